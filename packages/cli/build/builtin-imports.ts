@@ -1,20 +1,23 @@
 /**
- * `import { readFileSync } from "node:fs"` makes Node read every export of that module, and many of them load more code
- * when they are read (`fs.promises`, `util.diff`, `process.report`): together 10 ms, a fifth of a short command.
- * `process.getBuiltinModule` hands out the same objects and reads nothing. What starts processes and what encrypts are the
- * heaviest and are hardly ever used, so they wait for their first call.
+ * `import { readFileSync } from "node:fs"` makes Node read every export of the module, and many exports load more code
+ * when read (`fs.promises`, `util.diff`, `process.report`). That costs 10 ms, a fifth of a short command's run time.
+ * `process.getBuiltinModule` returns the same objects without reading them. The child process and crypto modules are
+ * the heaviest and are rarely used, so they are loaded on their first call.
  */
 
-/** Loaded at the first call of one of their functions; nothing but functions is imported from them. */
+/** Modules that are loaded on the first call of one of their functions. Only functions are imported from them. */
 const lazy: readonly string[] = ["node:child_process", "node:crypto"];
-/** The same for their functions; a class must be there when another one is made of it. */
+/**
+ * Modules that are loaded lazily only if the import names no class, because a class must exist before it can be
+ * extended.
+ */
 const lazyFunctions: readonly string[] = ["node:http", "node:net"];
 
 const namedImport = /^import \{([^}]*)\} from "(node:[^"]+)";$/gm;
 const mixedImport = /^import ([\w$]+), (\{[^}]*\}) from ("node:[^"]+");$/gm;
 const defaultImport = /^import ([\w$]+) from "(node:[^"]+)";$/gm;
 
-/** Rewrites the imports of built-in modules in the code of a chunk; any other form of import stays as it is. */
+/** Rewrites a chunk's named and default imports of built-in modules. Other forms of import are left unchanged. */
 export function fetchBuiltinsDirectly(code: string): string {
   return code
     .replace(mixedImport, "import $1 from $3;\nimport $2 from $3;")

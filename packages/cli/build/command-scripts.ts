@@ -1,12 +1,12 @@
 /**
- * `berth check` and `berth converge` once more, as CommonJS: editors and timers run them all day, and only of a script does V8 hand out
- * the compiled functions (bin/compiled-scripts.js).
+ * Builds `berth check` and `berth converge` a second time, as CommonJS. Editors and timers run them constantly, and V8
+ * provides a cache of compiled functions only for scripts (see bin/compiled-scripts.js).
  */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { InputOptions, OutputOptions, RolldownBuild } from "rolldown";
 
-/** Writes `scripts.cjs` and what it loads beside the bundle, with the bundle's own options. */
+/** Writes `scripts.cjs` and its chunks next to the bundle, using the bundle's options. */
 export async function writeCommandScripts(
   rolldown: (input: InputOptions) => Promise<RolldownBuild>,
   input: InputOptions,
@@ -29,7 +29,7 @@ export async function writeCommandScripts(
 const heavyRequire =
   /^let ([\w$]+) = (require\("node:(?:child_process|crypto|http|net|process|worker_threads|fs\/promises|timers\/promises)"\));(?:\n\1 = .*__toESM\(.*)?$/gm;
 
-/** Node's heavy modules are loaded when something of them is used. */
+/** Defers loading Node's heavy built-in modules until their first use. */
 function requireLazily(code: string): string {
   return code.replace(heavyRequire, 'let $1 = new Proxy({}, { get: (_, key) => (key === "default" ? $2 : $2[key]) });');
 }

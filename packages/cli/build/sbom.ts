@@ -1,6 +1,7 @@
 /**
- * The bill of materials, in CycloneDX 1.5. It is made from the files that went into the bundle: `npm sbom` reads the lockfile, which also names
- * what never reaches a host. It has no time and no serial number, so that one commit gives the same package.
+ * Software bill of materials in CycloneDX 1.5. It is built from the bundled files, because `npm sbom` reads the
+ * lockfile, which includes packages that are never deployed. It has no timestamp or serial number, so that builds are
+ * reproducible.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +12,11 @@ interface Manifest {
   readonly license?: string;
 }
 
-/** Writes `sbom.cdx.json` into `directory`. @param modules paths of all that the bundle is made of */
+/**
+ * Writes `sbom.cdx.json` into `directory`.
+ *
+ * @param modules paths of all bundled modules
+ */
 export function writeSbom(checkout: string, modules: readonly string[], directory: string): void {
   const read = (file: string): unknown => JSON.parse(readFileSync(file, "utf8"));
   const own = read(join(checkout, "package.json")) as Manifest;

@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import type { Session } from "./core/session.ts";
 
 export interface CommandModule {
-  /** Adds arguments, options, help and the action to `command`, which has its name and summary already. */
+  /** Adds the arguments, options, help and action to `command`, which already has its name and summary. */
   define(command: Command, session: Session): void;
 }
 
-/** The headings of the help and the reference, in their order. */
+/** Command group headings, in the order used by the help and the reference. */
 export const commandGroups = [
   "Inspection commands:",
   "Guest commands:",
@@ -23,7 +23,7 @@ export interface CommandEntry {
   readonly alias?: string;
   readonly group: (typeof commandGroups)[number];
   readonly summary: string;
-  /** Loads the file of the sub-command: only the one that runs is loaded, for a fast start. */
+  /** Imports the subcommand's module. Only the invoked subcommand is loaded, to keep startup fast. */
   readonly load: () => Promise<CommandModule>;
 }
 

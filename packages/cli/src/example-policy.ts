@@ -1,4 +1,7 @@
 import { fileURLToPath } from "node:url";
 
-/** The policy that the demonstration carries out. This file lies as deep as the bundle does, so that both find it. */
+/**
+ * Path of the demo's policy. This file is at the same directory depth as the bundle, so the relative path works in
+ * both.
+ */
 export const examplePolicy: string = fileURLToPath(new URL("../../../deploy/examples/web-shop.cf", import.meta.url));

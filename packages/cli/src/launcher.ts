@@ -1,4 +1,7 @@
 import { fileURLToPath } from "node:url";
 
-/** The launcher of this `berth`, to start another one with. This file lies as deep as the bundle does, so that both find it. */
+/**
+ * Path of the `berth` launcher, for starting child processes. This file is at the same directory depth as the bundle,
+ * so the relative path works in both.
+ */
 export const launcher: string = fileURLToPath(new URL("../bin/berth.js", import.meta.url));

@@ -7,10 +7,10 @@ import { outputTerminal, processTerminal, type Terminal } from "./core/terminal.
 import { buildProgram } from "./program.ts";
 
 /**
- * Runs one `berth` command line and returns how the process shall end. Never rejects for a mistake of the user or for
- * an unreachable hypervisor: these are told on stderr.
+ * Runs one `berth` command line and returns the exit code. User errors and unreachable hypervisors are printed on
+ * stderr and never cause a rejection.
  *
- * @param argv what follows `berth` on the command line
+ * @param argv the arguments after `berth`
  */
 export async function main(
   argv: readonly string[],
@@ -21,7 +21,8 @@ export async function main(
     run: (inner) => main(inner, terminal),
     wholeProgram: () => buildProgram(session, () => true),
   });
-  // These have bundles without the other commands, and what follows them are paths, also one that is called `plan`.
+  // These commands have their own bundles without the other commands, so an argument such as a file named `plan` must
+  // not load another command.
   const words = new Set(["check", "converge", "dead-man"].includes(argv[0] ?? "") ? argv.slice(0, 1) : argv);
   let program: Command | undefined;
   try {
@@ -37,7 +38,7 @@ export async function main(
   }
 }
 
-/** The sub-command that the words lead to, or the program itself. */
+/** Returns the subcommand that `argv` selects, or the program itself. */
 function invokedCommand(program: Command, argv: readonly string[]): Command {
   let command = program;
   for (const word of argv) command = subCommand(command, word) ?? command;
@@ -49,7 +50,7 @@ function nameOf(command: Command | undefined): string {
   return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`;
 }
 
-/** Tells what was thrown: what is wrong, then on its own line what to do. */
+/** Prints an expected error, with its remedy on a separate line, and returns the exit code. Rethrows other errors. */
 async function explain(error: unknown, session: Session, invoked: Command | undefined): Promise<ExitCode> {
   const command = nameOf(invoked);
   if (error instanceof CommanderError) return explainUsage(error, session, invoked);
@@ -86,7 +87,7 @@ async function suggestion(unknown: UnknownWord | undefined): Promise<string | un
   return near === undefined ? undefined : `Did you mean ${near}?`;
 }
 
-/** Failures that a script tells apart; every other one is an error. */
+/** Agent error codes that have their own exit code. All others exit with `exitCodes.error`. */
 const exitCodeOfFailure: Readonly<Record<string, ExitCode>> = {
   AGENT_UNREACHABLE: exitCodes.agentUnreachable,
   NOT_AUTHORISED: exitCodes.notAuthorised,
@@ -94,17 +95,17 @@ const exitCodeOfFailure: Readonly<Record<string, ExitCode>> = {
   REFUSED: exitCodes.refusedForSafety,
 };
 
-/** I/O failures of the agent carry a stable code; everything else that is thrown is a bug and shall be seen as one. */
+/** Expected I/O failures are AgentErrors with a stable code. Any other error is a bug and must surface as one. */
 function isExpectedFailure(error: unknown): error is Error & { code: string; remedy?: string } {
   return error instanceof Error && error.name === "AgentError" && "code" in error;
 }
 
 function explainUsage(error: CommanderError, session: Session, invoked: Command | undefined): ExitCode {
-  // Help and version that were asked for end this way too.
+  // Commander also throws for `--help` and `--version`.
   if (error.exitCode === 0) return exitCodes.fine;
   const command = nameOf(invoked);
   if (error.code === "commander.help") {
-    // Nothing was asked of a command that has sub-commands, or help for one that does not exist.
+    // A required subcommand is missing, or help was requested for an unknown command.
     session.note((invoked?.helpInformation() ?? "").trimEnd());
     return exitCodes.usage;
   }

@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 
-/** How this command is typed: in a checkout by way of npx; elsewhere npx would look for a package of that name. */
+/**
+ * How the user invokes this command. npx works only in a checkout; elsewhere it would look for a package named `berth`.
+ */
 export const ownName: string = existsSync(new URL("../../../package-lock.json", import.meta.url))
   ? "npx berth"
   : "berth";

@@ -7,8 +7,8 @@ import { colourModes } from "./output/colour.ts";
 import { version } from "./version.ts";
 
 /**
- * Builds the command line. Every sub-command is known by name and summary; only those that `wanted` picks are loaded
- * with their options, which is one in an ordinary run and all of them for a completion script.
+ * Builds the commander program. Every subcommand is registered with its name and summary, but only those that `wanted`
+ * selects are loaded: usually one, or all of them for a completion script.
  */
 export async function buildProgram(session: Session, wanted: (entry: CommandEntry) => boolean): Promise<Command> {
   const program = new Command("berth")
@@ -21,7 +21,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
     .configureHelp({ styleTitle: (title) => title, showGlobalOptions: true })
     .configureOutput({
       writeOut: (text) => session.terminal.stdout.write(text),
-      // Mistakes are thrown and told once, by the caller.
+      // Usage errors are thrown, and the caller prints them once.
       writeErr: () => {},
       getOutHelpWidth: () => session.terminal.stdout.columns ?? 100,
     })
@@ -38,7 +38,7 @@ export async function buildProgram(session: Session, wanted: (entry: CommandEntr
   return program;
 }
 
-/** Summaries stand in a list, descriptions stand alone. */
+/** Turns a summary into a full sentence, for use as the command's description. */
 function sentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
 }

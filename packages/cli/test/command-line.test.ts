@@ -3,14 +3,14 @@ import { commandTable } from "../src/command-table.ts";
 import { run } from "./support/terminal-double.ts";
 
 describe("the command line", () => {
-  it("without a command shows what there is and counts as a mistake", async () => {
+  it("prints the command list and exits with 64 if no command is given", async () => {
     const { exitCode, stdout, stderr } = await run([]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 64, stdout: "" });
     for (const { name, summary } of commandTable) expect(stderr).toMatch(new RegExp(`${name}[ |].*${summary}`));
   });
 
   it.each([["--help"], ["-h"], ["help"]])(
-    "answers %s on stdout, with the first steps and the exit codes",
+    "prints the help for %s on stdout, with examples and exit codes",
     async (word) => {
       const { exitCode, stdout, stderr } = await run([word]);
       expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: "" });
@@ -26,11 +26,11 @@ describe("the command line", () => {
     expect(sections.filter((text) => text.startsWith("Commands:"))).toEqual([]);
   });
 
-  it("tells its version", async () => {
+  it("prints its version", async () => {
     expect(await run(["--version"])).toEqual({ exitCode: 0, stdout: "0.3.0\n", stderr: "" });
   });
 
-  it.each(commandTable.map(({ name }) => name))("explains %s", async (name) => {
+  it.each(commandTable.map(({ name }) => name))("prints the help of %s", async (name) => {
     const { exitCode, stdout } = await run([name, "--help"]);
     expect(exitCode).toBe(0);
     expect(stdout).toContain(`Usage: berth ${name}`);
@@ -78,17 +78,17 @@ describe("the command line", () => {
       ["--color=blue", "classes"],
       'berth classes: --color is one of auto, always, never, not "blue"\n  See `berth classes --help`.\n',
     ],
-  ])("refuses %j with 64 and says what was probably meant", async (argv, stderr) => {
+  ])("rejects %j with exit code 64 and a hint", async (argv, stderr) => {
     expect(await run(argv)).toEqual({ exitCode: 64, stdout: "", stderr });
   });
 
-  it.each(["fleet", "token", "keys", "sim"])("shows what %s can do when nothing is asked of it", async (name) => {
+  it.each(["fleet", "token", "keys", "sim"])("lists the subcommands of %s if none is given", async (name) => {
     const { exitCode, stdout, stderr } = await run([name]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 64, stdout: "" });
     expect(stderr).toMatch(new RegExp(`^Usage: berth ${name} [\\s\\S]*Commands:`));
   });
 
-  it("tells apart what is wrong with the host from what is wrong with the command line", async () => {
+  it("reports a configuration error with exit code 1, not as a usage error", async () => {
     const { exitCode, stderr } = await run(["converge", "--config", "/nonexistent/berth.yaml", "x.cf"]);
     expect(exitCode).toBe(1);
     expect(stderr).toMatch(/^berth converge: \/nonexistent\/berth\.yaml: .* \(CONFIG_INVALID\)\n/);

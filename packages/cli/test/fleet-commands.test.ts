@@ -1,4 +1,4 @@
-/** Commands over the agent's socket: what a user sees of a fleet of which one host is silent, word for word. */
+/** Checks the exact output of commands that query the agent, in a fleet with one unreachable host. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ beforeEach(async () => {
   ({ folder: directory, agent } = await showFleet());
 });
 
-/** One command line at this test's agent. */
+/** Runs a command line against this test's agent. */
 function berth(line: string, init: RunInit = {}): Promise<Run> {
   return run([...line.split(" "), "--socket", agent.socketPath], init);
 }
@@ -24,7 +24,7 @@ function readable({ exitCode, stdout, stderr }: Run): string {
   return `--- exit code ${exitCode}\n--- stdout\n${stdout}--- stderr\n${stderr}`;
 }
 
-describe("a fleet with a silent host", () => {
+describe("a fleet with an unreachable host", () => {
   it.each([
     "status",
     "get guests",
@@ -42,12 +42,12 @@ describe("a fleet with a silent host", () => {
     "explain batch1",
     "explain batch1 --on h2",
     "explain web1 --on h3",
-  ])("is shown by %s", async (line) => {
+  ])("matches the golden output of %s", async (line) => {
     const file = `golden/fleet-${line.replaceAll(/[^a-z0-9]+/g, "-")}.txt`;
     await expect(readable(await berth(line))).toMatchFileSnapshot(file);
   });
 
-  it("never calls a guest of a silent host stopped, whatever that host said last", async () => {
+  it("shows an unreachable host's guests as unknown, whatever that host last reported", async () => {
     const { stdout } = await berth("get guests web3 batch1 -o json");
     const { items, partial, unreachable, asSeenBy } = JSON.parse(stdout);
     expect(asSeenBy).toBe("h1");
@@ -59,7 +59,7 @@ describe("a fleet with a silent host", () => {
     ]);
   });
 
-  it("has its guests off once every host has said so", async () => {
+  it("shows a guest as off only once every host is reachable and none runs it", async () => {
     const { peers, gossip } = fleetSnapshot();
     agent.show(
       fleetSnapshot({
@@ -71,7 +71,7 @@ describe("a fleet with a silent host", () => {
     expect(stdout).toMatch(/^batch1 +- +off +running +- +0s\n$/);
   });
 
-  it("does not list the copy of a fenced host beside the one that took over", async () => {
+  it("lists only the new owner after a failover, not the fenced host's copy", async () => {
     const { gossip } = fleetSnapshot();
     const [old] = gossip.filter(({ what }) => what.key === "guest/web3");
     if (old?.what.body?.kind !== "guest") throw new TypeError("the fixture has no web3");
@@ -81,7 +81,7 @@ describe("a fleet with a silent host", () => {
     expect(stdout).toMatch(/^web3 +h2 +running +running +h2 +0s\n$/);
   });
 
-  it("does not list a guest on the host that had it before a crash, and has not heard yet who took over", async () => {
+  it("ignores the outdated advert of a former owner that has just restarted", async () => {
     const { gossip } = fleetSnapshot();
     const [word] = gossip.filter(({ what }) => what.key === "guest/web2");
     if (word?.what.body?.kind !== "guest") throw new TypeError("the fixture has no web2");
@@ -92,7 +92,7 @@ describe("a fleet with a silent host", () => {
     expect(stdout).toMatch(/^web2 +h2 +running +running +h2 +0s\n$/);
   });
 
-  it("believes no gossip about a host that it never heard, however fresh that gossip is to it", async () => {
+  it("ignores even recent gossip about a host that it has never reached", async () => {
     const { peers, gossip } = fleetSnapshot();
     const never = peers.map((peer) => {
       if (peer.state === "up") return peer;
@@ -105,7 +105,7 @@ describe("a fleet with a silent host", () => {
     );
   });
 
-  it("says that the link is broken, and not the host, when others hear it", async () => {
+  it("reports a broken link, not a failed host, when other hosts can reach it", async () => {
     const { peers } = fleetSnapshot();
     agent.show(
       fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, heardBy: peer.state === "down" ? ["h2"] : [] })) }),
@@ -118,7 +118,7 @@ describe("a fleet with a silent host", () => {
     expect(agent.operated).toEqual([]);
   });
 
-  it("says plainly that a guest in gossip mode may run on the side that is not heard", async () => {
+  it("warns that a guest in gossip mode may also run on an unreachable host", async () => {
     const { gossip } = fleetSnapshot();
     const relaxed = gossip.map(({ ageMs, what }) => {
       if (what.body?.kind !== "guest" || what.body.guest !== "web2") return { ageMs, what };
@@ -129,7 +129,7 @@ describe("a fleet with a silent host", () => {
     expect((await berth("explain web2 --on h2")).stdout).toMatch(/claim +yes +h2 owns it, epoch 1; gossip mode: /);
   });
 
-  it("answers --detailed-exitcode with 2 while there is something to look at, and with 0 when all is well", async () => {
+  it("exits with 2 under --detailed-exitcode if a finding needs attention, and otherwise with 0", async () => {
     expect((await berth("status --detailed-exitcode")).exitCode).toBe(2);
     const { peers, gossip, policy, observation } = fleetSnapshot();
     agent.show(
@@ -147,7 +147,7 @@ describe("a fleet with a silent host", () => {
     expect(well.exitCode).toBe(0);
   });
 
-  it("shows control characters of what it was told instead of obeying them", async () => {
+  it("escapes control characters in the agent's response", async () => {
     agent.show(fleetSnapshot({ degraded: ["bad\u001b[2Jnews"] }));
     expect((await berth("status")).stdout).toContain("bad\\x1b[2Jnews");
   });
@@ -155,7 +155,7 @@ describe("a fleet with a silent host", () => {
 
 describe("a witness", () => {
   it.each(["status", "explain web1", "explain web1 --on h1", "drain"])(
-    "says by %s what it knows, and misses nothing",
+    "matches the golden output of %s and sends no command",
     async (line) => {
       agent.show(witnessSnapshot());
       const file = `golden/witness-${line.replaceAll(/[^a-z0-9]+/g, "-")}.txt`;
@@ -165,8 +165,8 @@ describe("a witness", () => {
   );
 });
 
-describe("names", () => {
-  it("that are not known are exit code 4, with what was probably meant", async () => {
+describe("resource names", () => {
+  it("exit with 4 and a suggestion if they are unknown", async () => {
     expect(await berth("get guests web9")).toMatchObject({
       exitCode: 4,
       stderr: 'berth get: no guest "web9" in the fleet, as seen by h1\n  Did you mean web1?\n',
@@ -176,7 +176,7 @@ describe("names", () => {
     expect((await berth("drain h9")).exitCode).toBe(4);
   });
 
-  it("of a kind that does not exist are exit code 64", async () => {
+  it("exit with 64 if their kind is invalid", async () => {
     expect(await berth("describe gest/web1")).toMatchObject({
       exitCode: 64,
       stderr: expect.stringContaining("Did you mean guest?"),
@@ -186,21 +186,21 @@ describe("names", () => {
   });
 });
 
-describe("a name that is not known", () => {
+describe("an unknown name", () => {
   it.each<[string, string]>([
     ["describe guest/wev1", "Did you mean web1?"],
     ["describe host/h22", "Did you mean h2?"],
     ["explain wev1", "Did you mean web1?"],
     ["explain web1 --on h22", "Did you mean h2?"],
-  ])("%s ends with 4 and the name that was probably meant", async (line, meant) => {
+  ])("makes %s exit with 4 and suggest the closest name", async (line, meant) => {
     const { exitCode, stdout, stderr } = await berth(line);
     expect({ exitCode, stdout }).toEqual({ exitCode: 4, stdout: "" });
     expect(stderr).toContain(meant);
   });
 });
 
-describe("a fast start", () => {
-  it("is kept by loading the client and nothing of the agent: no schema, no YAML, no network", async () => {
+describe("startup of berth status", () => {
+  it("loads only the API client and commander, without schema, YAML or network libraries", async () => {
     const list = join(directory, "loaded");
     const source = fileURLToPath(new URL("../src/main.ts", import.meta.url));
     const hook = new URL("./support/loaded-modules.mjs", import.meta.url).href;
@@ -220,8 +220,8 @@ describe("a fast start", () => {
   });
 });
 
-describe("a host that hears no other", () => {
-  it("says what tells a cut cable from a removal, and what to do", async () => {
+describe("a host that reaches no other host", () => {
+  it("lists the possible causes and remedies, except just after startup", async () => {
     const { peers } = fleetSnapshot();
     agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
     const { stdout } = await berth("status");

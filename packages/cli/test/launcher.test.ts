@@ -13,12 +13,12 @@ const olderNode = fileURLToPath(new URL("./support/older-node.cjs", import.meta.
 const directory = mkdtempSync(join(tmpdir(), "berth-launcher-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** The bundle knows the commit that it was made of, the sources do not. */
+/** The bundle's version includes its commit; the sources' version does not. */
 const isVersion = expect.stringMatching(
   new RegExp(`^${version.replaceAll(".", "\\.")}(\\+[0-9a-f]{10}(\\.dirty)?)?\n$`),
 );
 
-/** The environment of a user whose PATH knows nothing of this checkout. */
+/** An environment whose PATH contains no `node_modules` directory. */
 const plainEnvironment = {
   HOME: directory,
   PATH: (process.env.PATH ?? "")
@@ -33,7 +33,7 @@ function runProcess(command: string, ...args: string[]) {
 }
 
 describe("the launcher", () => {
-  it("runs by its own name, and through a link", () => {
+  it("runs directly and through a symbolic link", () => {
     const link = join(directory, "berth");
     symlinkSync(launcher, link);
     for (const command of [launcher, link]) {
@@ -41,17 +41,17 @@ describe("the launcher", () => {
     }
   });
 
-  it("runs under whatever node this machine has", () => {
+  it("runs under the system's node", () => {
     expect(runProcess("node", launcher, "--version")).toEqual({ status: 0, stdout: isVersion, stderr: "" });
   });
 
-  it("starts the right node where it is run by an older one, with the same arguments and exit code", () => {
+  it("re-executes under a newer node, preserving the arguments and the exit code", () => {
     const { status, stderr } = runProcess(process.execPath, "--require", olderNode, launcher, "chekc", "a b");
     expect(status).toBe(64);
     expect(stderr).toContain("berth: unknown command 'chekc'");
   });
 
-  it("says what to do where only an older node is to be found", () => {
+  it("prints a remedy if only an older node is available", () => {
     const lonely = join(directory, "lonely");
     const copy = `import fs from "node:fs"; fs.cpSync(${JSON.stringify(launcher)}, ${JSON.stringify(`${lonely}/a/b/c/berth.mjs`)})`;
     expect(spawnSync(process.execPath, ["--input-type=module", "-e", copy]).status).toBe(0);
@@ -60,21 +60,21 @@ describe("the launcher", () => {
     expect(stderr).toMatch(/Node 20\.0\.0, and Berth needs Node 24 or newer\.\n {2}Run `npm ci`/);
   });
 
-  it("keeps compiled code in the user's own cache folder", () => {
+  it("caches compiled code in the user's cache directory", () => {
     expect(runProcess(launcher, "--version").status).toBe(0);
     expect(readdirSync(join(directory, ".cache", "berth", "compiled"))).toHaveLength(1);
   });
 
-  it("ends quietly when the reader of its output goes away", () => {
+  it("exits quietly if its output pipe is closed", () => {
     const { status, stderr } = runProcess("bash", "-c", `set -o pipefail; ${launcher} completion zsh | head -1`);
     expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
   });
 
   it.each(["SIGTERM", "SIGINT"] as const)(
-    "passes %s on to the node that it started, and ends the same way",
+    "forwards %s to the node that it started, and exits by the same signal",
     async (signal) => {
       const socket = join(directory, `${signal}.sock`);
-      // A hypervisor that never answers: the command waits for it until the signal comes.
+      // This fake hypervisor never responds, so the command waits until the signal arrives.
       const silent = createServer();
       onTestFinished(() => void silent.close());
       silent.listen(socket);

@@ -12,7 +12,9 @@ import { run } from "./support/terminal-double.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-faults-"));
-/** Where `npm install` would put it: Berth's own frames then have `node_modules` in their paths too. */
+/**
+ * The bundle is placed where `npm install` would put it, so that Berth's own stack frames also contain `node_modules`.
+ */
 const dist = join(directory, "node_modules/berth/packages/cli/dist");
 beforeAll(async () => expect(await buildBundle(dist)).toBe(true));
 afterAll(() => rmSync(directory, { recursive: true }));

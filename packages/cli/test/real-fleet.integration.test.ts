@@ -1,4 +1,4 @@
-/** The commands on a fleet of real agents: what they say is what is, while a host is emptied, killed and cut off. */
+/** Checks that the commands report the true state of real agents while hosts are drained, killed and partitioned. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { type Run, run } from "./support/terminal-double.ts";
 const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-real-"));
 const dir = join(directory, "fleet");
-/** For what takes seconds on an idle machine. */
+/** Generous timeout for steps that take seconds on an idle machine. */
 const patience = { timeout: 40_000, interval: 250 };
 
 function sim(...argv: readonly string[]): void {
@@ -21,7 +21,7 @@ function sim(...argv: readonly string[]): void {
   expect(status, stderr).toBe(0);
 }
 
-/** One command line on a host of the fleet. */
+/** Runs a command line on one host of the fleet. */
 function berth(host: string, line: string): Promise<Run> {
   return run([...line.split(" "), "--config", join(dir, host, "config.yaml")]);
 }
@@ -34,12 +34,12 @@ async function guestsOn(host: string): Promise<readonly GuestItem[]> {
   return JSON.parse((await berth(host, "get guests -o json")).stdout).items;
 }
 
-/** Each guest with its state and host, as a host tells it. */
+/** Returns each guest's state and host, as reported by `host`. */
 async function placesOn(host: string): Promise<Record<string, string>> {
   return Object.fromEntries((await guestsOn(host)).map((guest) => [guest.name, `${guest.state} ${guest.host}`]));
 }
 
-/** Waits until every guest runs, and every host says where. */
+/** Waits until every guest runs and all hosts agree on where. */
 async function allAgree(): Promise<void> {
   await vi.waitFor(async () => {
     const [first, ...others] = await Promise.all(["h1", "h2", "h3"].map(placesOn));
@@ -55,7 +55,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 }, 30_000);
 
-/** What each agent did and why, for the developer who has to find out. */
+/** Prints each agent's event log, to help diagnose a failed test. */
 async function tellEvents(): Promise<void> {
   for (const host of ["h1", "h2", "h3"]) console.log(`${host}:\n${(await berth(host, "events")).stdout}`);
 }
@@ -63,7 +63,7 @@ async function tellEvents(): Promise<void> {
 describe("a real fleet", () => {
   beforeEach(() => onTestFailed(tellEvents));
 
-  it("is told alike by every host", async () => {
+  it("is reported consistently by every host", async () => {
     await allAgree();
     await expect
       .poll(async () => (await berth("h1", "doctor")).stdout, patience)
@@ -80,7 +80,7 @@ describe("a real fleet", () => {
     expect(status.guests).toMatchObject({ by_state: { running: 3 }, duplicates: [], not_running: [] });
   });
 
-  it("hands a guest over to the host that was named, and explains where it is", async () => {
+  it("releases a guest to the named host, and explains where it runs", async () => {
     const [guest] = await guestsOn("h1");
     const from = guest?.host ?? "";
     const to = from === "h3" ? "h1" : "h3";
@@ -96,7 +96,7 @@ describe("a real fleet", () => {
     expect((await berth(from, `events ${guest?.name}`)).stdout).toContain("RELEASED");
   });
 
-  it("moves a guest live, and refuses what makes no sense", async () => {
+  it("migrates a guest live, and refuses invalid requests", async () => {
     await allAgree();
     const { name, host: from } = (await guestsOn("h1"))[0] ?? {};
     expect((await berth("h2", `move ${name} --bandwidth fast`)).exitCode).toBe(64);
@@ -109,7 +109,7 @@ describe("a real fleet", () => {
       .toContain(`migrated live from ${from}`);
   });
 
-  it("keeps a guest whose drain is taken back, and boots one whose time for a live move is up", async () => {
+  it("keeps a guest when its drain is canceled, and restarts it elsewhere when --boot-after expires", async () => {
     await allAgree();
     const [guest] = await guestsOn("h1");
     const from = guest?.host ?? "";
@@ -126,7 +126,7 @@ describe("a real fleet", () => {
     await allAgree();
   });
 
-  it("empties a host that is drained, and says so there and elsewhere", async () => {
+  it("empties a drained host, and reports the drain on other hosts too", async () => {
     expect(await berth("h3", "drain --wait --timeout 30s")).toMatchObject({ exitCode: 0 });
     expect((await guestsOn("h3")).filter(({ here }) => here?.owned === true)).toEqual([]);
     await vi.waitFor(async () => {
@@ -137,7 +137,7 @@ describe("a real fleet", () => {
     expect((await statusOn("h3")).draining).toBe(false);
   });
 
-  it("follows a policy that is pushed to all of its hosts, and goes back", async () => {
+  it("rolls a pushed policy out to all hosts, and rolls it back", async () => {
     const site = join(dir, "site.cf");
     writeFileSync(site, `${readFileSync(join(dir, "h1", "policy.cf"), "utf8")}\n# pushed\n`);
     const pushed = await berth("h1", `policy push ${site} --first h2 --wait --operator ann`);
@@ -153,7 +153,7 @@ describe("a real fleet", () => {
     expect((await berth("h2", "policy push --operator ann")).exitCode).toBe(5);
   });
 
-  it("refuses to call a host dead that answers, and takes over from one that lost its power", async () => {
+  it("refuses confirm-dead for a reachable host, and fails over after a power cut", async () => {
     expect((await berth("h1", "confirm-dead h2 --i-have-fenced h2 --operator ann")).exitCode).toBe(6);
     sim("kill", "h2");
     await vi.waitFor(async () => {
@@ -168,8 +168,8 @@ describe("a real fleet", () => {
     await vi.waitFor(async () => expect((await statusOn("h1")).peers.up).toBe(2), patience);
   });
 
-  it("shows a host that was cut off its own paused guests, and those of the others as unknown", async () => {
-    // h2 has just come back: until it has heard who took over, it believes that it owns guests which are off there.
+  it("shows a partitioned host its own guests as paused and the others as unknown", async () => {
+    // h2 has just rebooted. Until it learns of the failover, it believes that it still owns its former guests.
     await allAgree();
     const victim = (await guestsOn("h1"))[0]?.host ?? "h1";
     const rest = ["h1", "h2", "h3"].filter((host) => host !== victim);

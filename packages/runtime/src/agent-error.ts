@@ -2,21 +2,21 @@
 export type AgentErrorCode =
   /** A configuration file is unreadable or invalid. */
   | "CONFIG_INVALID"
-  /** No hypervisor of this type can be reached; the message carries libvirt's own reason. */
+  /** No hypervisor of this type is reachable; the message includes libvirt's reason. */
   | "HYPERVISOR_UNREACHABLE"
-  /** The connection to the hypervisor was lost or did not answer in time. */
+  /** The connection to the hypervisor was lost or timed out. */
   | "HYPERVISOR_LOST"
   /** The named domain, network or volume does not exist. */
   | "NOT_FOUND"
-  /** The step does not fit the present state, such as resuming a domain that is off. */
+  /** The operation is invalid in the current state, such as resuming a domain that is off. */
   | "OPERATION_INVALID"
-  /** The XML was refused: malformed, or not what this hypervisor takes. */
+  /** The XML is malformed or not supported by this hypervisor. */
   | "XML_INVALID"
   /** The hypervisor refused or failed for another reason, stated in the message. */
   | "OPERATION_FAILED"
   /** The change cannot be applied in the guest's current state. It is deferred, not failed. */
   | "CHANGE_WAITS"
-  /** The step was given up because its signal was aborted. */
+  /** The operation was canceled by its abort signal. */
   | "ABORTED"
   /** A state file is corrupt. It is left untouched. */
   | "STATE_FILE_CORRUPT"
@@ -26,23 +26,23 @@ export type AgentErrorCode =
   | "STATE_FILE_LOCKED"
   /** The protocol's store is damaged. What remains may be an older state, so none of it is used. */
   | "STORE_CORRUPT"
-  /** The store is intact, but was rolled back or restored, and may lack later promises. */
+  /** The store is intact, but was rolled back or restored, so it may lack votes that this host cast later. */
   | "STORE_SET_BACK"
   /** Another process has the store open. */
   | "STORE_LOCKED"
   /** The store cannot be read or written: permissions, a full or failing disk. Its content may be intact. */
   | "STORE_UNAVAILABLE"
-  /** The store was written by a release with another layout. */
+  /** The store was written by a release with a different schema. */
   | "STORE_SCHEMA"
   /** A batch may not have reached the disk; the process must exit and reopen the store. */
   | "STORE_WRITE_FAILED"
   /** The store was closed before this call. */
   | "STORE_CLOSED"
-  /** The two clocks of this machine disagree in a way that sleep does not explain, or one went backwards. */
+  /** This machine's two clocks disagree in a way that suspend does not explain, or a clock went backward. */
   | "CLOCK_UNUSABLE"
   /** The dead-man's file in tmpfs cannot be replaced. */
   | "DEAD_MAN_FEED_FAILED"
-  /** This host belongs to no fleet, or to one already. */
+  /** This host belongs to no fleet, or (FLEET_EXISTS) already belongs to one. */
   | "FLEET_ABSENT"
   | "FLEET_EXISTS"
   /** A member list, token or fleet file has an invalid signature, serial number or format. */

@@ -2,7 +2,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { StorageHost } from "./backend.ts";
 import type { ClassifiedDisk } from "./classify.ts";
 
-/** Never rejects: a check that fails is advice too. */
+/** Returns the back end's advice for a disk. Never rejects: a failed check is returned as advice. */
 export async function adviseOn(
   { backend, location }: Pick<ClassifiedDisk, "backend" | "location">,
   host: StorageHost,

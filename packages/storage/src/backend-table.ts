@@ -13,7 +13,7 @@ import { san } from "./backends/san.ts";
 import { unknown } from "./backends/unknown.ts";
 import type { Mount } from "./mounts.ts";
 
-/** The first row that detects a location applies. */
+/** All back ends in detection order: the first that detects a location applies. */
 export const storageBackends: readonly StorageBackend[] = [
   nfs4,
   nfs3,
@@ -33,13 +33,16 @@ export function backendOf(location: DiskLocation): StorageBackend {
   return storageBackends.find((backend) => backend.detects(location)) ?? unknown;
 }
 
-/** Whether a mount is known to depend on other machines. Any access to it may hang. */
+/** Whether a mount is known to depend on other machines, so that any access to it may hang. */
 export function isRemoteMount(mount: Mount): boolean {
   const backend = backendOf({ file: { mount, path: mount.root, local: mount.point } });
   return backend.shared && backend !== unknown;
 }
 
-/** A FUSE file system of unknown kind depends on a process at least, and often on a server too. */
+/**
+ * Whether access to a mount may hang. This includes unknown FUSE file systems, which depend on a process and often on a
+ * server.
+ */
 export function canHang(mount: Mount): boolean {
   return isRemoteMount(mount) || /^fuse(?:\.|$)/.test(mount.type);
 }

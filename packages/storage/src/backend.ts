@@ -12,7 +12,7 @@ export type DiskAuth = NonNullable<DiskSource["auth"]>;
 export interface DiskLocation {
   readonly file?: ResolvedPath | undefined;
   readonly device?: BlockDevice | undefined;
-  /** QEMU itself is the storage's client. */
+  /** Set if QEMU itself is the storage client. */
   readonly network?: DiskSource;
 }
 
@@ -22,33 +22,47 @@ export interface StorageProbe {
   readonly blockDevice: (path: string) => BlockDevice | undefined;
 }
 
-/** What a back end may use of this host. */
+/** The host facilities that a back end may use. */
 export interface StorageHost {
   readonly self: HostId;
   readonly run: RunTool;
-  /** The value of a libvirt secret; empty if none is set, undefined if this host lacks the secret. @throws if it is private, or libvirt does not respond */
+  /**
+   * Returns the value of a libvirt secret: empty if no value is set, undefined if this host lacks the secret.
+   * @throws if the secret is private, or libvirt does not respond
+   */
   readonly secret: (auth: DiskAuth) => Promise<Uint8Array | undefined>;
 }
 
 export interface Acquisition extends StorageHost {
   readonly guest: GuestId;
-  /** During a migration the source still writes, and must not be disturbed. */
+  /** For a `migration`, the source host is still writing and must not be disturbed. */
   readonly purpose: "start" | "migration";
   /** Hosts that lost the guest without stopping it. Empty unless this start is a failover in quorum mode. */
   readonly formerOwners: readonly HostId[];
-  /** The IP addresses that they are known to have, without any that this host has too. */
+  /** Known IP addresses of the former owners, excluding any that this host also has. */
   readonly formerAddresses?: readonly string[];
-  /** Call right before anything that affects another host. @throws unless this host has the guest's claim and a lease */
+  /**
+   * Call this immediately before any operation that affects another host.
+   * @throws unless this host has the guest's claim and a lease
+   */
   readonly requireClaim: () => void;
-  /** Reports a problem that does not keep the guest off. It is a finding until `advise` has no objection, or the guest leaves this host. */
+  /**
+   * Reports a problem that does not prevent the guest's start. It remains a finding until `advise` reports nothing or
+   * the guest leaves this host.
+   */
   readonly warn: (text: string) => void;
-  /** With `scsi_reservations`: registers this host with the device's SCSI units, and preempts the former owners there. */
+  /**
+   * Registers this host with the device's SCSI units and preempts the former owners. Present only with
+   * `scsi_reservations`.
+   */
   readonly reserve?: ((device: BlockDevice) => Promise<void>) | undefined;
 }
 
 /**
- * `hangs`: I/O to it blocks or fails, and guests that run on it may be moved away. `lacks`: it is not set up here, which need not disturb a guest
- * that has it open. `unknown`: the probe cannot be run.
+ * Result of probing a disk's store.
+ * - `hangs`: I/O blocks or fails, so guests that run on the store may be moved away.
+ * - `lacks`: the store is not set up on this host, which need not affect a guest that has it open.
+ * - `unknown`: the probe could not be run.
  */
 export type StoreState =
   | { readonly is: "responds" }
@@ -60,53 +74,61 @@ export interface ReplicationState {
   readonly role: "primary" | "secondary";
   readonly isUpToDate: boolean;
   readonly peer: {
-    /** As the storage's configuration names it, which need not be its name in the fleet. */
+    /** The peer's name in the storage configuration, which may differ from its name in the fleet. */
     readonly name: string;
-    /** Connected, and no write is acknowledged without it. */
+    /** The peer is connected, and no write is acknowledged without it. */
     readonly isInSync: boolean;
   };
-  /** In the storage's own terms. */
+  /** The state in the storage system's own terms. */
   readonly summary: string;
-  /** From 0 to 1. */
+  /** Fraction of the resync that is complete, from 0 to 1. */
   readonly resyncProgress?: number;
-  /** Why Berth leaves these replicas to their operator: it neither promotes nor reconnects them. */
+  /** If set, the reason why Berth neither promotes nor reconnects these replicas, leaving that to the operator. */
   readonly unmanaged?: string;
 }
 
 /** One kind of storage. To add one, write a file in `backends/` and list it in `backend-table.ts`. */
 export interface StorageBackend {
   readonly name: string;
-  /** Title and notes are the manual's text for this back end. */
+  /** `title` and `notes` describe this back end in the manual. */
   readonly title: string;
   readonly notes: string;
-  /** Other hosts may reach the same data. */
+  /** Whether other hosts may reach the same data. */
   readonly shared: boolean;
-  /** QEMU's image lock can be relied on to keep out a writer on another host. */
+  /** Whether QEMU's image lock reliably excludes a writer on another host. */
   readonly locksReachPeers: boolean;
-  /** The kernel may still deliver writes to shared storage after QEMU was killed: only a reset or a fence stops them. */
+  /**
+   * Whether the kernel may still deliver writes to shared storage after QEMU was killed. Only a reset or a fence stops
+   * such writes.
+   */
   readonly writesOutliveQemu: boolean;
-  /** Does no I/O. */
+  /** Whether this back end handles the location. Must do no I/O. */
   detects(location: DiskLocation): boolean;
   /**
-   * A string that is equal on all hosts for one disk and different for every other disk; undefined if there is none.
-   * Its hash is a key in the voters' registers, shared with hosts on other releases: it must never change.
+   * Returns a string that is equal on all hosts for one disk and different for every other disk, or undefined if there
+   * is none. Its hash is a key in the voters' registers and is shared with hosts on other releases, so its format must
+   * never change.
    */
   identity(location: DiskLocation, probe: StorageProbe): string | undefined;
   /** Makes the disk writable on this host. Idempotent. @throws AgentError with the tool's own error */
   acquire?(location: DiskLocation, acquisition: Acquisition): Promise<void>;
-  /** Undoes `acquire` once the guest's process has gone. Idempotent. */
+  /** Undoes `acquire` once the guest's process has exited. Idempotent. */
   release?(location: DiskLocation, host: StorageHost): Promise<void>;
-  /** Names what the disk is lost together with, such as a mount or a cluster. Equal on all hosts. Does no I/O. */
+  /** Names the disk's failure domain, such as a mount or a cluster. The name is equal on all hosts. Does no I/O. */
   store?(location: DiskLocation): string | undefined;
-  /** Whether this host reaches the disk's store. Never rejects, and changes nothing. `deadlineMs` is for probes that can take a late answer into account. */
+  /**
+   * Checks whether this host can reach the disk's store. Never rejects and changes nothing. `deadlineMs` applies to
+   * probes that can still use a late result.
+   */
   probe?(location: DiskLocation, host: StorageHost, deadlineMs?: number): Promise<StoreState>;
-  /** For doctor: settings that would break a failover, each with its remedy. Changes nothing. */
+  /** Returns the settings that would break a failover, each with its remedy, for `berth doctor`. Changes nothing. */
   advise?(location: DiskLocation, host: StorageHost): Promise<readonly string[]>;
-  /** Only where each host has a replica of its own. */
+  /** Returns the replication state. Implemented only by back ends in which each host has its own replica. */
   replication?(location: DiskLocation, host: StorageHost): Promise<ReplicationState>;
   /**
-   * Reconnects the replica, and frees a killed guest from suspended I/O. Call it on both hosts while they are out of sync: it never
-   * disturbs a guest that is running or frozen. `isStale`: the voters' record allows this host's data to be discarded.
+   * Reconnects the replica, and frees a killed guest from suspended I/O. Call this on both hosts while they are out of
+   * sync; it never disturbs a running or frozen guest. `isStale` means that the voters' record allows this host's data
+   * to be discarded.
    */
   rejoin?(location: DiskLocation, host: StorageHost, isStale: boolean): Promise<void>;
 }

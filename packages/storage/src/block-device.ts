@@ -4,11 +4,11 @@ import { attempt, readAttribute } from "./kernel-files.ts";
 import { parseMapperName, type VolumeName } from "./lvm/volume-path.ts";
 
 export interface BlockDevice {
-  /** WWID or device-mapper UUID: the same on every host. */
+  /** WWID or device-mapper UUID, which is the same on every host. */
   readonly id: string | undefined;
-  /** The sysfs paths of the device and of all that it is built on. They show the transport. Undefined if unreadable. */
+  /** The sysfs paths of the device and of all devices below it, which reveal the transport. Undefined if unreadable. */
   readonly layers: readonly string[] | undefined;
-  /** Under the kernel's own name. An inactive volume has none. */
+  /** Device node under the kernel's name for the device. An inactive volume has none. */
   readonly node?: string | undefined;
   readonly volume?: LogicalVolume | undefined;
 }
@@ -16,15 +16,18 @@ export interface BlockDevice {
 export interface LogicalVolume extends VolumeName {
   readonly isActive: boolean;
   /**
-   * `stacked` (RAID, cache, origin of a snapshot) keeps state of its own on disk, so only one host may have it active.
-   * `pooled` (thin, VDO, snapshot) shares that state with other volumes.
+   * A `stacked` volume (RAID, cache, snapshot origin) keeps its own metadata on disk, so only one host may have it
+   * active. A `pooled` volume (thin, VDO, snapshot) shares that metadata with other volumes.
    */
   readonly layout: "plain" | "stacked" | "pooled";
-  /** The nodes of its physical volumes; while it is inactive, of all in its group. */
+  /** Device nodes of the volume's physical volumes, or of all those in its group while the volume is inactive. */
   readonly physical: readonly string[];
 }
 
-/** Undefined if the path is missing or no block device. Reads the device node and sysfs, never the device. */
+/**
+ * Returns undefined if the path is missing or not a block device. Reads only the device node and sysfs, never the
+ * device's data.
+ */
 export function readBlockDevice(path: string): BlockDevice | undefined {
   const node = statSync(path, { throwIfNoEntry: false });
   if (node === undefined || !node.isBlockDevice()) return undefined;
@@ -48,13 +51,16 @@ function nodeOf(sysfsPath: string): string {
   return `/dev/${basename(sysfsPath).replaceAll("!", "/")}`;
 }
 
-/** The link to a disk that has vanished stays, and leads nowhere. */
+/** Returns the sysfs links to a device's underlying devices. The link to a vanished disk remains, dangling. */
 function slavesOf(sysfsPath: string): readonly string[] {
   const directory = `${sysfsPath}/slaves`;
   return existsSync(directory) ? readdirSync(directory).map((name) => `${directory}/${name}`) : [];
 }
 
-/** The UUID is `LVM-`, 32 characters each for group and volume, and a suffix for LVM's internal devices. */
+/**
+ * Describes the device if it is an active logical volume. Its UUID is `LVM-`, 32 characters each for group and volume,
+ * and a suffix for LVM's internal devices.
+ */
 function activeVolume(sysfsPath: string): LogicalVolume | undefined {
   const uuidOf = (path: string) => readAttribute(`${path}/dm/uuid`) ?? "";
   const [, prefix] = /^(LVM-[^-]{32})[^-]{32}$/.exec(uuidOf(sysfsPath)) ?? [];
@@ -75,7 +81,7 @@ function layersOf(sysfsPath: string): readonly string[] {
   const directory = realpathSync(sysfsPath);
   const disk = existsSync(`${directory}/partition`) ? dirname(directory) : directory;
   const slaves = slavesOf(disk);
-  // The paths that a multipath device has left still show its transport.
+  // A multipath device's remaining paths still reveal its transport, so vanished paths are skipped.
   const present = slaves.filter((slave) => existsSync(slave));
   const isMultipath = readAttribute(`${disk}/dm/uuid`)?.startsWith("mpath-") === true && present.length > 0;
   return [disk, ...(isMultipath ? present : slaves).flatMap(layersOf), ...nvmeControllers(dirname(disk))];

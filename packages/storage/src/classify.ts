@@ -8,22 +8,26 @@ import { inactiveDevice, listedGroups, listVolumes, type VolumeGroups } from "./
 import { mapperPathOf, type VolumeName, volumeNameOf } from "./lvm/volume-path.ts";
 import { type Mount, type ResolvedPath, readMounts, resolvePath } from "./mounts.ts";
 
-/** Translates `pool/volume` to the file, device or network disk behind it. Undefined if that is not known. */
+/**
+ * Translates `pool/volume` to the underlying file, device or network disk. Returns undefined if the volume is unknown.
+ */
 export type VolumeResolver = (volume: string) => DiskSource | undefined;
 
 export interface DiskHost extends StorageProbe {
   readonly mounts: readonly Mount[];
-  /** Undefined if the path is no symbolic link. */
+  /** Returns a symbolic link's target, or undefined if the path is not a link. */
   readonly readLink: (path: string) => string | undefined;
   readonly resolveVolume?: VolumeResolver | undefined;
-  /** LVM's last listing, which identifies inactive volumes. A different object whenever it has changed. */
+  /** The latest LVM listing, which identifies inactive volumes. The object is replaced whenever the listing changes. */
   readonly volumeGroups?: VolumeGroups | undefined;
 }
 
 export interface ClassifiedDisk {
   readonly backend: StorageBackend;
   readonly location: DiskLocation;
-  /** The same on all hosts that reach the disk, and the key of its claim. Undefined if the disk has none. */
+  /**
+   * Key of the disk's resource claim, equal on all hosts that reach the disk. Undefined if the disk has no identity.
+   */
   readonly identity: string | undefined;
 }
 
@@ -32,7 +36,7 @@ export function classifyDisk(disk: DiskSource, host: DiskHost): ClassifiedDisk {
   const classify = (location: DiskLocation) => {
     const backend = backendOf(location);
     const identity = backend.identity(location, host);
-    // Truncated, because thousands of them are sent to the voters.
+    // The hash is truncated, because thousands of identities are sent to the voters.
     return { backend, location, identity: identity && hash("sha256", identity, "base64url").slice(0, 22) };
   };
   return attempt(() => classify(locate(disk, host))) ?? classify({});
@@ -57,7 +61,9 @@ function locate(disk: DiskSource, host: DiskHost): DiskLocation {
   }
 }
 
-/** False for plain files, whose back ends have no `acquire`. Does no I/O, and is the same on all hosts. */
+/**
+ * Whether a disk may need `acquire`, which plain files never do. Does no I/O, and gives the same result on all hosts.
+ */
 export function mayBeAcquired({ type, place }: Pick<DiskSource, "type" | "place">): boolean {
   return (type !== "file" && type !== "dir") || place.startsWith("/dev/");
 }
@@ -67,14 +73,20 @@ export function locatePath(path: string, { mounts, readLink }: DiskHost): Resolv
   return resolvePath(path, mounts, readLink, canHang);
 }
 
-/** The mount point, if the path leads to a mount that can hang. The root does not count: the agent itself runs from it. */
+/**
+ * Returns the mount point if the path is on a mount that can hang. The root mount is excluded, because the agent itself
+ * runs from it.
+ */
 export function riskyMountOf(path: string, host: DiskHost): string | undefined {
-  // A name with NUL reaches no file system.
+  // A path that contains NUL never reaches a file system.
   const mount = path.includes("\0") ? undefined : locatePath(path, host)?.mount;
   return mount !== undefined && mount.point !== "/" && canHang(mount) ? mount.point : undefined;
 }
 
-/** This host. It never touches a mount that can hang. Mounts and links are cached, so make a new one for each batch of disks. */
+/**
+ * Returns a `DiskHost` for this machine that never touches a mount that can hang. It caches mounts and links, so create
+ * a new instance for each batch of disks.
+ */
 export function diskHost(resolveVolume?: VolumeResolver): DiskHost {
   const links = new Map<string, string | undefined>();
   const readLink = (path: string) => {
@@ -100,7 +112,7 @@ export function mayBeVolume({ type, place }: DiskSource): boolean {
   return type === "volume" || type === "block" || place.startsWith("/dev/");
 }
 
-/** The logical volume that a path would name, also through a symbolic link. */
+/** Returns the logical volume that a path names, directly or through a symbolic link. */
 export function volumeAt(path: string, host: DiskHost): VolumeName | undefined {
   return volumeNameOf(path) ?? volumeNameOf(locatePath(path, host)?.local ?? "");
 }
@@ -112,9 +124,10 @@ function listedDevice(path: string, host: DiskHost): BlockDevice | undefined {
 }
 
 /**
- * Lists LVM's volumes if one of the disks may be an inactive volume that is not known yet. `classifyDisk` then recognizes it.
+ * Refreshes the LVM listing if any disk may be an inactive volume that is not listed yet, so that `classifyDisk`
+ * recognizes it.
  *
- * @param maxAgeMs a listing that began this long ago is not repeated
+ * @param maxAgeMs a listing that started less than this long ago is reused
  */
 export async function findInactiveVolumes(disks: readonly DiskSource[], host: DiskHost, maxAgeMs = 0): Promise<void> {
   const isUnlisted = (disk: DiskSource) => {
@@ -129,7 +142,10 @@ function linkTarget(path: string): string | undefined {
   return attempt(() => (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined));
 }
 
-/** Inodes are reused, hence the birth time. A cloned host has the same of both, hence the machine's UUID. */
+/**
+ * Identifies a local file. The id includes the birth time because inodes are reused, and the machine's UUID because a
+ * cloned host has the same inode and birth time.
+ */
 function fileId(path: string): string | undefined {
   const status = statSync(path, { throwIfNoEntry: false, bigint: true });
   return status && fileIdOf(String(status.ino), status.birthtimeNs);

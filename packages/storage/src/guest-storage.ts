@@ -7,14 +7,17 @@ interface StorageUse {
   readonly writesOutlive: boolean;
 }
 
-/** Records how each guest reaches its storage while it runs: once its process has ended, the kernel no longer shows that. */
+/**
+ * Records how each running guest reaches its storage, because the kernel no longer shows that once the guest's process
+ * has exited.
+ */
 export class GuestStorage {
   readonly #recorded = new Map<GuestId, StorageUse>();
-  /** Batched per turn of the event loop, so that one call of `ss` serves all guests. */
+  /** Connections to destroy, batched per event loop iteration so that one `ss` call serves all guests. */
   #severing: Map<GuestId, readonly Endpoints[]> | undefined;
   #table: ReadonlyMap<string, Endpoints> = new Map();
 
-  /** The last record of a process that has ended is kept. */
+  /** Records the guests' current storage use. If a process has exited, its last record is kept. */
   record(guests: ReadonlyMap<GuestId, ProcessIdentity>): void {
     if (guests.size === 0) return;
     const all = tcpConnections();
@@ -30,7 +33,7 @@ export class GuestStorage {
     return this.#recorded.get(guest)?.writesOutlive ?? false;
   }
 
-  /** Whether it reaches any storage through a network, itself or through the kernel. */
+  /** Whether the guest reaches any storage over a network, directly or through the kernel. */
   isRemote(guest: GuestId, process: ProcessIdentity): boolean {
     if (!this.#recorded.has(guest)) this.record(new Map([[guest, process]]));
     const use = this.#recorded.get(guest);
@@ -62,7 +65,8 @@ export class GuestStorage {
   #severAll(): void {
     const connections = [...(this.#severing?.values() ?? [])].flat();
     this.#severing = undefined;
-    // A host that cannot do this reports it at start-up. The kill follows in any case.
+    // The result is ignored: a host that cannot destroy connections reports that at startup, and the guest is killed in
+    // any case.
     if (connections.length > 0) void destroyConnections(connections);
   }
 }

@@ -1,4 +1,4 @@
-/** What this host has at the places that a definition names. Nothing here blocks on guest storage, and nothing throws. */
+/** Inspects the disk paths that a guest definition names. No function here blocks on guest storage or throws. */
 
 import { constants } from "node:fs";
 import { dirname } from "node:path";
@@ -8,7 +8,7 @@ import { inactiveDevice, listVolumes } from "./lvm/volume-listing.ts";
 import { readMounts } from "./mounts.ts";
 import { runProbe } from "./probe-process.ts";
 
-/** As in stat(2). */
+/** Status of an existing path, as in stat(2). */
 export interface PresentPath {
   readonly is: "present";
   readonly inode: string;
@@ -25,24 +25,24 @@ export interface PresentPath {
 export type PathStatus =
   | PresentPath
   | { readonly is: "missing"; readonly why?: string }
-  /** The agent may not look, as under NFS's `root_squash`. QEMU's user may still open it. */
+  /** The agent lacks permission, as under NFS `root_squash`. QEMU's user may still be able to open the path. */
   | { readonly is: "denied" }
   | { readonly is: "unknown"; readonly why: string };
 
-/** Enough to recognise a disk on any host. */
+/** The data needed to recognize a disk on any host. */
 export interface DiskFingerprint {
   readonly shared: boolean;
-  /** Two disks are the same if they have one of these in common. */
+  /** Two disks are the same if they share any of these ids. */
   readonly ids: readonly string[];
   readonly inode?: string;
 }
 
 export interface InspectedDisk extends DiskFingerprint {
-  /** A network disk counts as present: only QEMU can tell. */
+  /** A network disk always counts as present, because only QEMU can check it. */
   readonly status: PathStatus;
   /** The file or device, with a pool volume resolved. */
   readonly path?: string;
-  /** It is missing, and its back end would activate it for a start. */
+  /** The disk is missing now, but its back end would activate it for a start. */
   readonly awaitsAcquire?: true;
 }
 
@@ -60,7 +60,10 @@ const networkDisk: PresentPath = {
   changedNs: 0n,
 };
 
-/** One child process for each mount. The paths must be absolute. A logical volume is present even while it is inactive. */
+/**
+ * Stats absolute paths in child processes, with a separate process for each mount. An inactive logical volume counts as
+ * present.
+ */
 export async function statPaths(
   paths: readonly string[],
   host: DiskHost,
@@ -106,7 +109,7 @@ async function statOnMount(
   const found = new Map<string, PathStatus>();
   for (const [, path = "", fields = ""] of String(output.stdout).matchAll(/([^\0]*)\0([^\n]*)\n\0/g))
     found.set(path, parseStat(fields));
-  // One line of error for each other path, in order.
+  // stderr has one line for each failed path, in order.
   const errors = output.stderr.split("\n").map((line) => line.slice(line.lastIndexOf(": ") + 2));
   return paths.map((path) => [path, found.get(path) ?? statusOfError(errors.shift() ?? "")]);
 }
@@ -131,7 +134,9 @@ function statusOfError(error: string): PathStatus {
   return error === "Permission denied" ? { is: "denied" } : { is: "unknown", why: error || "it cannot be inspected" };
 }
 
-/** @param self this host's name, which tells local disks without another identity from those of other hosts */
+/**
+ * @param self this host's name, which distinguishes local disks that have no other identity from those of other hosts
+ */
 export async function inspectDisks(
   sources: readonly DiskSource[],
   host: DiskHost,
@@ -141,7 +146,7 @@ export async function inspectDisks(
   const pathOf = (source: DiskSource | undefined) =>
     source && ["file", "dir", "block"].includes(source.type) ? source.place : undefined;
   const statuses = await statPaths(resolved.map(pathOf).filter(isDefined), host);
-  // Looking at a path may have triggered an automount.
+  // Inspecting a path may have triggered an automount.
   const mounted = host.mounts.some(({ type }) => type === "autofs") ? { ...host, mounts: readMounts() } : host;
   return resolved.map((source, index): InspectedDisk => {
     const path = pathOf(source);
@@ -161,7 +166,7 @@ export async function inspectDisks(
   });
 }
 
-/** Takes the file's identity from its probe. */
+/** Classifies a disk, taking the file's identity from `status` instead of touching the file. */
 export function classifyProbed(source: DiskSource, status: PathStatus, host: DiskHost): ClassifiedDisk {
   const fileId = () => (status.is === "present" ? fileIdOf(status.inode, status.birthNs) : undefined);
   return classifyDisk(source, { ...host, fileId });
@@ -172,7 +177,7 @@ function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, sel
   const { backend, location, identity } = classifyProbed(source, status, host);
   const { file } = location;
   const { shared } = backend;
-  // For storage whose back end has no identity, or one that changes with the machine.
+  // Fallback ids for storage whose back end provides no identity, or an identity that changes with the machine.
   const place = file && shared ? `${file.mount.type} ${file.mount.source} ${file.path}` : source.place;
   const onThisHost = file === undefined ? source.place : present && `${present.inode} ${present.birthNs}`;
   const fallback = shared ? (file || identity === undefined) && place : onThisHost && `${self} ${onThisHost}`;
@@ -185,18 +190,18 @@ function fingerprint(source: DiskSource, status: PathStatus, host: DiskHost, sel
 
 export function isSameDisk(one: DiskFingerprint, other: DiskFingerprint): boolean {
   if (one.ids.some((id) => other.ids.includes(id))) return true;
-  // To an NFS server the export is a local file system, with the inode numbers that its clients see.
+  // On the NFS server itself the export is a local file system, with the same inode numbers that its clients see.
   return one.shared !== other.shared && one.inode !== undefined && one.inode === other.inode;
 }
 
-/** qcow2 keeps its backing file's name in the first cluster, right behind the header extensions. */
+/** qcow2 stores the backing file's name in the first cluster, directly after the header extensions. */
 const headerBytes = 4096;
 
 /**
- * qcow2 images beside `image` that have it as their backing file and were written after it: external snapshots.
- * Undefined if the storage does not respond.
+ * Finds external snapshots: qcow2 images in the same directory that use `image` as their backing file and were written
+ * later. Returns undefined if the storage does not respond.
  *
- * @param ignored files that are known to be something else, which saves reading them
+ * @param ignored files that are known not to be overlays and need not be read
  */
 export async function newerOverlays(
   image: string,
@@ -224,7 +229,7 @@ export async function newerOverlays(
   );
 }
 
-/** Offsets as in QEMU's docs/interop/qcow2. */
+/** Returns the backing file name from a qcow2 header. Offsets are from QEMU's docs/interop/qcow2. */
 function backingFileOf(header: Buffer): string | undefined {
   if (header.length < headerBytes || header.toString("latin1", 0, 4) !== "QFI\xfb") return undefined;
   const offset = Number(header.readBigUInt64BE(8));

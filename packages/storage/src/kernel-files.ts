@@ -1,6 +1,6 @@
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
-/** Undefined if `read` throws: processes and devices disappear while they are inspected. */
+/** Returns undefined if `read` throws, because processes and devices can disappear while they are inspected. */
 export function attempt<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -9,7 +9,7 @@ export function attempt<T>(read: () => T): T | undefined {
   }
 }
 
-/** A file of procfs or sysfs, trimmed. Undefined if it is empty or unreadable. */
+/** Returns the trimmed content of a procfs or sysfs file, or undefined if it is empty or unreadable. */
 export function readAttribute(path: string): string | undefined {
   return attempt(() => readUtf8(path, "state").trim()) || undefined;
 }

@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 
 export type MountResponse = "responds" | "waits" | "unknown";
 
-/** A mount that has not answered for this long counts as hanging. */
+/** A mount that has not responded for this long counts as hanging. */
 const patienceMs = 300;
-/** An older answer says nothing about the present. */
+/** Maximum age of a response that still counts as current. */
 const freshMs = 1_500;
 
 interface Probe {
@@ -12,11 +12,16 @@ interface Probe {
   answeredMs: number;
 }
 
-/** Asks whether mounts respond, without waiting: from a child process, one per mount. statfs(2) is never answered from a cache. */
+/**
+ * Checks without blocking whether mounts respond, with one child process per mount. It uses statfs(2), which is never
+ * served from a cache.
+ */
 export class MountProbes {
   readonly #probes = new Map<string, Probe>();
 
-  /** Starts the next probe and returns what the earlier ones found. An error is a response too. */
+  /**
+   * Starts a probe unless one is running, and returns the result of the earlier probes. An error counts as a response.
+   */
   ask(mount: string, path: string): MountResponse {
     const nowMs = performance.now();
     const probe = this.#probes.get(mount) ?? { startedMs: undefined, answeredMs: Number.NEGATIVE_INFINITY };

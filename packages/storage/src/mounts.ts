@@ -1,4 +1,6 @@
-/** Finds a path's file system from mountinfo, without touching the path: that hangs if its server is unreachable. */
+/**
+ * Finds a path's file system from mountinfo without touching the path, which would hang if its server is unreachable.
+ */
 import { dirname, join, resolve } from "node:path";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
@@ -8,19 +10,19 @@ export interface Mount {
   readonly point: string;
   /** The directory of the file system that is mounted: `/` except for a bind mount. */
   readonly root: string;
-  /** `ext4`, `nfs4`, `fuse.glusterfs`. */
+  /** File system type, such as `ext4`, `nfs4` or `fuse.glusterfs`. */
   readonly type: string;
   /** Device, or server and export. */
   readonly source: string;
-  /** The mount option that keeps file locks on this host, such as `nolock`. */
+  /** The mount option, such as `nolock`, that makes file locks local to this host. */
   readonly localLocks?: string;
 }
 
 export interface ResolvedPath {
   readonly mount: Mount;
-  /** Relative to the file system's root, so the same on every host that mounts it. */
+  /** The path relative to the file system's root, which is the same on every host that mounts it. */
   readonly path: string;
-  /** On this host, with symbolic links resolved. */
+  /** The path on this host, with symbolic links resolved. */
   readonly local: string;
 }
 
@@ -35,10 +37,14 @@ export function parseMounts(mountinfo: string): readonly Mount[] {
   });
 }
 
-/** The table is read several times a second and rarely changes. */
+/** Cache of the parsed mount table, which is read several times a second and rarely changes. */
 let lastRead: { readonly text: string; readonly mounts: readonly Mount[] } = { text: "", mounts: [] };
 
-/** Empty if the process has ended. @throws AgentError STATE_FILE_UNAVAILABLE */
+/**
+ * Returns a process's mount table, which is empty if the process has exited.
+ *
+ * @throws AgentError STATE_FILE_UNAVAILABLE
+ */
 export function readMounts(pid: number | "self" = "self"): readonly Mount[] {
   const text = readTextOrUndefined(`/proc/${pid}/mountinfo`) ?? "";
   if (text !== lastRead.text) lastRead = { text, mounts: parseMounts(text) };
@@ -84,7 +90,10 @@ export function resolvePath(
   return { mount, local, path: join(mount.root, local.slice(mount.point === "/" ? 0 : mount.point.length)) };
 }
 
-/** The longest mount point above the path. Of two mounts on one point, the later hides the earlier. */
+/**
+ * Returns the mount with the longest mount point that contains the path. Of two mounts on the same point, the later
+ * hides the earlier.
+ */
 export function mountOf(path: string, mounts: readonly Mount[]): Mount | undefined {
   let found: Mount | undefined;
   for (const mount of mounts) {

@@ -1,4 +1,6 @@
-/** Inspects a process's open files through procfs. The files themselves are never touched: their storage may hang. */
+/**
+ * Inspects a process's open files through procfs, never touching the files themselves, because their storage may hang.
+ */
 import { readdirSync, readlinkSync } from "node:fs";
 import type { DiskLocation } from "./backend.ts";
 import { backendOf } from "./backend-table.ts";
@@ -8,11 +10,11 @@ import { type Mount, mountOf, readMounts } from "./mounts.ts";
 
 export interface OpenFile {
   readonly fd: string;
-  /** A path, or `socket:[INODE]` and the like. */
+  /** The descriptor's link target: a path, or a name such as `socket:[INODE]`. */
   readonly target: string;
 }
 
-/** Empty if the process has ended. */
+/** Returns an empty list if the process has exited. */
 export function openFiles(pid: number): readonly OpenFile[] {
   return (attempt(() => readdirSync(`/proc/${pid}/fd`)) ?? []).flatMap((fd) => {
     const target = attempt(() => readlinkSync(`/proc/${pid}/fd/${fd}`));
@@ -20,7 +22,10 @@ export function openFiles(pid: number): readonly OpenFile[] {
   });
 }
 
-/** Whether writes to any of these files can reach shared storage after the process is killed. Undefined if it has ended. */
+/**
+ * Whether writes to any of these files can reach shared storage after the process is killed. Undefined if the process
+ * has exited.
+ */
 export function writesOutliveProcess(pid: number, files: readonly OpenFile[]): boolean | undefined {
   const mounts = attempt(() => readMounts(pid)) ?? [];
   if (mounts.length === 0) return undefined;
@@ -30,7 +35,7 @@ export function writesOutliveProcess(pid: number, files: readonly OpenFile[]): b
   });
 }
 
-/** Whether it uses a replicated device, and no storage on which a kill could let a write land late. */
+/** Whether the process uses a replicated device, and no storage on which a write could arrive after a kill. */
 export function isOnReplica(pid: number): boolean {
   const mounts = attempt(() => readMounts(pid)) ?? [];
   const backends = openFiles(pid)
@@ -42,15 +47,15 @@ export function isOnReplica(pid: number): boolean {
 }
 
 export interface WritableFile {
-  /** In procfs. */
+  /** The descriptor's path in procfs. */
   readonly path: string;
-  /** QEMU holds its image lock on it. */
+  /** Whether QEMU holds its image lock on the file. */
   readonly isLocked: boolean;
-  /** Names its mount if other hosts may share that. */
+  /** Identifies the file's mount if other hosts may share it. */
   readonly remoteMount: string | undefined;
 }
 
-/** The files, not devices, that a process has open for writing. */
+/** Returns the files, excluding devices, that a process has open for writing. */
 export function writableFiles(pid: number): readonly WritableFile[] {
   const mounts = attempt(() => readMounts(pid)) ?? [];
   return openFiles(pid).flatMap((file) => {

@@ -1,4 +1,7 @@
-/** Any path that a definition names may hang, and a thread that waits for it is lost. So only child processes touch such paths. */
+/**
+ * Runs probes of guest storage in child processes. Any path that a definition names may hang, and a thread that blocks
+ * on it cannot be recovered.
+ */
 import { spawn } from "node:child_process";
 
 export interface ProbeOutput {
@@ -6,16 +9,16 @@ export interface ProbeOutput {
   readonly stderr: string;
 }
 
-/** Long enough for a healthy server under load; a start waits this long at most for each mount. */
+/** Probe timeout, long enough for a healthy server under load. A guest start waits at most this long per mount. */
 export const probeDeadlineMs = 10_000;
 
-/** The last probe of each mount. It resolves to false while a process is stuck there. */
+/** The most recently queued probe of each mount. */
 const queues = new Map<string, Promise<unknown>>();
 const stuck = new Set<string>();
 
 /**
- * Runs one command at a time for each mount. Undefined if it does not end within the deadline, and at once while an earlier
- * one is still stuck in the kernel.
+ * Runs a command, one at a time per mount. Resolves to undefined if the command misses the deadline, or immediately
+ * while an earlier command is still stuck in the kernel.
  */
 export function runProbe(
   mount: string,
@@ -36,7 +39,7 @@ function run(mount: string, [program, ...words]: readonly [string, ...string[]],
   const env = { PATH: process.env.PATH, LC_ALL: "C" };
   try {
     const child = spawn(program, words, { cwd: "/", env, stdio: ["ignore", "pipe", "pipe"] });
-    // It is not killed: while it waits, it shows that the mount still hangs, and it ends when the mount recovers.
+    // The child is not killed: as long as it is blocked the mount still hangs, and it exits when the mount recovers.
     const timer = setTimeout(() => {
       stuck.add(mount);
       resolve(undefined);

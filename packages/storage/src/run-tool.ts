@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { AgentError } from "@berth/runtime/agent-error";
 
 export interface ToolOptions {
-  /** For secrets, which would be visible among the arguments. */
+  /** Standard input. Use it for secrets, which would be visible as arguments. */
   readonly input?: string | Uint8Array;
   readonly env?: Readonly<Record<string, string>>;
   /** @default 10 s */
@@ -11,11 +11,16 @@ export interface ToolOptions {
   readonly package?: string;
 }
 
-/** Runs a program without a shell. @returns its standard output @throws ToolError */
+/**
+ * Runs a program without a shell.
+ *
+ * @returns its standard output
+ * @throws ToolError
+ */
 export type RunTool = (command: readonly [string, ...string[]], options?: ToolOptions) => Promise<string>;
 
 export class ToolError extends AgentError {
-  /** An exit code, or why there is none. */
+  /** The exit code, or the reason why there is none. */
   readonly exit: number | "missing" | "timeout" | "signal";
   readonly output: string;
   /** The message without the output. */
@@ -39,7 +44,7 @@ export const runTool: RunTool = ([program, ...args], { input, env, timeoutMs = 1
   const fail = (what: string, exit: ToolError["exit"]) =>
     reject(new ToolError(`${program} ${what}`, exit, output.stderr.trim() || output.stdout));
   const child = spawn(program, args, { cwd: "/", env: { ...process.env, LC_ALL: "C", ...env } });
-  // A process that waits for storage in the kernel survives SIGKILL, so its end is not awaited.
+  // Do not wait for the exit, because a process that is blocked on storage in the kernel survives SIGKILL.
   const timer = setTimeout(() => {
     child.kill("SIGKILL");
     fail(`did not finish within ${timeoutMs / 1_000} s`, "timeout");

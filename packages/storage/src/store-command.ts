@@ -10,13 +10,16 @@ export interface StoreCommand {
   readonly command: readonly [string, ...string[]];
 }
 
-/** Errors that a guest's own I/O gets too. Any other says nothing of the store. */
+/** Errors that a guest's own I/O would get too. Other errors say nothing about the store. */
 const lostErrors =
   /Stale file handle|Input\/output error|not connected|Host is down|No route to host|timed out|connection abort|endpoint shutdown|No such device/i;
 
 const running = new Map<string, Promise<StoreState>>();
 
-/** A probe that misses its deadline is awaited again by the next call, so a store or a host that is merely slow still responds. Undefined until then. */
+/**
+ * Awaits a probe and returns undefined if it misses the deadline. The next call awaits the same probe again, so that a
+ * store or host that is merely slow is eventually seen to respond.
+ */
 export async function awaitProbe(
   key: string,
   begin: () => Promise<StoreState>,

@@ -1,4 +1,4 @@
-/** `store` and `probe` for disks on mounts and on servers that QEMU connects to. */
+/** Implementations of `store` and `probe` for disks on mounts, and on servers that QEMU connects to. */
 import { connect, isIP } from "node:net";
 import type { DiskLocation, StorageBackend, StoreState } from "./backend.ts";
 import { attempt } from "./kernel-files.ts";
@@ -10,7 +10,10 @@ type StoreMembers = Required<Pick<StorageBackend, "store" | "probe">>;
 
 export const mountStore: StoreMembers = { store: mountName, probe: probeMount };
 
-/** Device names differ between hosts, and a source such as `glusterfs` tells no two mounts apart. */
+/**
+ * Names a mount by its export, or else by its mount point, because device names differ between hosts and a source such
+ * as `glusterfs` is not unique.
+ */
 function mountName({ file }: DiskLocation): string | undefined {
   if (file === undefined || file.mount.type === "autofs") return undefined;
   const { source, point } = file.mount;
@@ -18,7 +21,7 @@ function mountName({ file }: DiskLocation): string | undefined {
   return namesExport ? `share ${source.toLowerCase().replace(/(?<=[^:])\/+$/, "")}` : `mount ${point}`;
 }
 
-/** statfs(2) is never answered from a cache. */
+/** Probes a mount with statfs(2), which is never served from a cache. */
 async function probeMount({ file }: DiskLocation, _host: unknown, deadlineMs?: number): Promise<StoreState> {
   const mounts = attempt(readMounts);
   if (file === undefined || mounts === undefined) return { is: "unknown", why: "the mount table cannot be read" };
@@ -35,7 +38,10 @@ const defaultPorts: Readonly<Record<string, number>> = {
   ...{ ssh: 22, http: 80, https: 443, ftp: 21, ftps: 990 },
 };
 
-/** None for a Unix socket. A server's port follows its last colon, unless that belongs to an IPv6 address. */
+/**
+ * Returns the disk's TCP servers, skipping Unix sockets. A port follows the last colon, unless that colon is part of an
+ * IPv6 address.
+ */
 function endpointsOf({ network }: DiskLocation): readonly { readonly host: string; readonly port: number }[] {
   return (network?.servers ?? []).flatMap((server) => {
     const [, host = server, given] = /^([^:]+|\[.*\]|.*:.*[^:]):(\d{2,5})$/.exec(server) ?? [];
@@ -50,13 +56,16 @@ function serverName(location: DiskLocation): string | undefined {
   return servers.length === 0 ? undefined : `${location.network?.protocol} server ${servers.sort().join(",")}`;
 }
 
-/** Only a TCP connection: a login could take the one session that the server allows, or end a `qemu-nbd` that is not persistent. */
+/**
+ * Only opens a TCP connection, because a login could take the server's only session or end a `qemu-nbd` that is not
+ * persistent.
+ */
 async function probeServers(location: DiskLocation): Promise<StoreState> {
   const states = await Promise.all(endpointsOf(location).map(({ host, port }) => probeServer(host, port)));
   return states.find(({ is }) => is === "responds") ?? states[0] ?? { is: "unknown", why: "it names no server" };
 }
 
-/** A name that does not resolve leaves the guest's connection alone. */
+/** A DNS failure yields `unknown`, because it does not affect the guest's established connection. */
 function probeServer(host: string, port: number): Promise<StoreState> {
   const { promise, resolve } = Promise.withResolvers<StoreState>();
   const socket = connect({ host, port, timeout: probeDeadlineMs }).unref();

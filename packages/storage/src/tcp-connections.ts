@@ -7,13 +7,13 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { readAttribute } from "./kernel-files.ts";
 import type { OpenFile } from "./open-files.ts";
 
-/** In the syntax of `ss`. */
+/** The two ends of a TCP connection, in the syntax of `ss`. */
 export interface Endpoints {
   readonly local: string;
   readonly remote: string;
 }
 
-/** The connections of this network namespace by the inode of their socket. */
+/** Returns the TCP connections of this network namespace, keyed by socket inode. */
 export function tcpConnections(): ReadonlyMap<string, Endpoints> {
   const found = new Map<string, Endpoints>();
   for (const family of ["tcp", "tcp6"]) {
@@ -36,10 +36,10 @@ export function connectionsOf(files: readonly OpenFile[], all: ReadonlyMap<strin
   });
 }
 
-/** Connections in one call of `ss`: its filter becomes a program for the kernel, which limits its length. */
+/** Connections per `ss` call. The filter is compiled to a kernel program, whose length is limited. */
 const batchSize = 32;
 
-/** Destroys connections, whatever state they are in. Resolves to how many there were, or to why it is impossible. */
+/** Destroys connections in any state. Resolves to the number destroyed, or to an error message. */
 export async function destroyConnections(connections: readonly Endpoints[]): Promise<number | string> {
   let destroyed = 0;
   for (let first = 0; first < connections.length; first += batchSize) {
@@ -54,7 +54,10 @@ export async function destroyConnections(connections: readonly Endpoints[]): Pro
   return destroyed;
 }
 
-/** The same for all connections that have this address and port at one end. Listeners stay. */
+/**
+ * Like {@link destroyConnections}, for all connections with this address and port at the given end. Listening sockets
+ * are not affected.
+ */
 export function destroyConnectionsAt(end: keyof Endpoints, endpoint: string): Promise<number | string> {
   return runSs(["-K", "-H", "-t", "-n", `${end === "local" ? "src" : "dst"} ${endpoint}`]);
 }
@@ -77,8 +80,9 @@ function runSs(args: readonly string[]): Promise<number | string> {
 }
 
 /**
- * Destroys a loopback connection as a test: a kernel without INET_DIAG_DESTROY ignores the request silently.
- * @returns why connections cannot be destroyed; undefined where they can
+ * Destroys a loopback connection as a test, because a kernel without INET_DIAG_DESTROY silently ignores the request.
+ *
+ * @returns the reason if connections cannot be destroyed, and otherwise undefined
  */
 export async function probeConnectionDestroy(): Promise<string | undefined> {
   const server = createServer((socket) => socket.on("error", () => {}));
@@ -100,7 +104,10 @@ export async function probeConnectionDestroy(): Promise<string | undefined> {
   }
 }
 
-/** `0100007F:1F90` is 127.0.0.1:8080: 32-bit words in host byte order, then the port. */
+/**
+ * Converts a /proc/net/tcp address, which has 32-bit words in host byte order and then the port: `0100007F:1F90` is
+ * 127.0.0.1:8080.
+ */
 function formatEndpoint(end: string): string {
   const [address = "", port = ""] = end.split(":");
   const bytes = (address.match(/.{8}/g) ?? []).flatMap((word) => (word.match(/../g) ?? []).reverse());

@@ -1,6 +1,7 @@
 /**
- * A disk that a live migration copies has its final name from the first byte. A mark beside it, durable before the file exists, says
- * that it is not the guest's disk yet. Unlike the state directory, the mark cannot be lost or restored apart from the copy.
+ * A live migration copies a disk directly to its final name. A marker file next to it, made durable before the copy is
+ * created, shows that the copy is incomplete. Unlike a record in the state directory, the marker cannot be lost or
+ * restored separately from the copy.
  */
 import { open, rm, writeFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
@@ -8,14 +9,14 @@ import type { DiskSource } from "./backend.ts";
 import type { DiskHost } from "./classify.ts";
 import { statPaths } from "./inspect.ts";
 
-/** Linux's NAME_MAX. A disk whose name leaves no room for a mark is never copied. */
+/** Linux's NAME_MAX. A disk whose name is too long for a marker file is never copied. */
 const fileNameBytesMax = 255;
 
 export function unfinishedMarkPath(disk: string): string {
   return `${disk}.berth-unfinished`;
 }
 
-/** @param note for whoever finds the mark */
+/** @param note content of the marker file, for the operator who finds it */
 export async function markUnfinished(disk: string, note: string): Promise<void> {
   await writeFile(unfinishedMarkPath(disk), `${note}\n`, { flush: true });
   await syncDirectory(dirname(disk));
@@ -26,7 +27,7 @@ export async function unmarkUnfinished(disk: string): Promise<void> {
   await syncDirectory(dirname(disk));
 }
 
-/** Why no guest may start from these disks; undefined if none of them is marked. */
+/** Returns why no guest may start from these disks, or undefined if none is marked as an unfinished copy. */
 export async function unfinishedCopyProblem(
   sources: readonly DiskSource[],
   host: DiskHost,

@@ -68,7 +68,10 @@ const other = (type: string): Sample => ({
 const [sata, iscsi, lvm] = ["pci0000:00/ata1/block/sda", "platform/host3/session1/block/sdb", "virtual/block/dm-0"];
 const subsystem = "virtual/nvme-subsystem/nvme-subsys0/nvme0n1";
 
-/** For each back end: shared, locks reach other hosts, writes outlive QEMU; and disks that it must detect. */
+/**
+ * For each back end: the expected `shared`, `locksReachPeers` and `writesOutliveQemu`, followed by disks that it must
+ * detect.
+ */
 const expected: Readonly<Record<string, readonly [facts: readonly boolean[], ...Sample[]]>> = {
   nfs4: [[true, true, true], file("nfs4", "NAS:/vm/", "nas:/vm/a")],
   nfs3: [[true, false, true], file("nfs", "nas:/vm", "nas:/vm/a")],
@@ -126,7 +129,7 @@ test("the contract covers every back end", () => {
 describe.each(storageBackends)("$name", (backend) => {
   const [facts, ...samples] = expected[backend.name] ?? [];
 
-  test("states what its storage guarantees", () => {
+  test("declares the expected storage guarantees", () => {
     expect([backend.shared, backend.locksReachPeers, backend.writesOutliveQemu]).toEqual(facts);
   });
 
@@ -138,7 +141,7 @@ describe.each(storageBackends)("$name", (backend) => {
       if (identity !== undefined) expect(classifyDisk(disk("b"), host).identity).not.toBe(found.identity);
     });
 
-    test("is classified alike as a pool volume", () => {
+    test("is classified the same when given as a pool volume", () => {
       const volume = { type: "volume", place: "tank/a", servers: [] };
       expect(classifyDisk(volume, { ...host, resolveVolume: () => disk("a") })).toEqual(classifyDisk(disk("a"), host));
     });
@@ -160,7 +163,7 @@ test("the contract covers every back end that acts on its storage", () => {
   expect(driven.map(({ name }) => name)).toEqual(Object.keys(drivenStorage));
 });
 
-describe.each(driven)("$name, acting on its storage,", (backend) => {
+describe.each(driven)("$name storage operations", (backend) => {
   const { location: locate, reads, local, takesOver = false, output } = drivenStorage[backend.name] as DrivenStorage;
   const secret = Buffer.from("the guest's own key");
   const server = createServer((socket) => socket.destroy());
@@ -176,7 +179,10 @@ describe.each(driven)("$name, acting on its storage,", (backend) => {
   const changes = (log: readonly string[]) => log.filter((entry) => entry !== claimCheck && !reads?.test(entry));
   const affectOthers = (log: readonly string[]) => changes(log).filter((entry) => !local?.test(entry));
 
-  /** A failover from h1, unless `change` says otherwise. With `failure`, every tool of `StorageHost.run` fails. */
+  /**
+   * Sets up a failover from h1, with `change` as overrides. If `failure` is given, every call of `StorageHost.run`
+   * throws it.
+   */
   function setUp(change: Partial<Acquisition> = {}, failure?: ToolError) {
     const [log, warnings, failed]: [string[], string[], string[]] = [[], [], []];
     const situation = change.formerOwners?.length === 0 && change.purpose !== "migration" ? "orderly" : "held";
@@ -203,20 +209,20 @@ describe.each(driven)("$name, acting on its storage,", (backend) => {
     return { acquisition, log, warnings, failed };
   }
 
-  test("detects the sample, and names a store if it probes one", () => {
+  test("detects the sample, and implements `store` exactly if it implements `probe`", () => {
     setUp();
     expect(backendOf(location)).toBe(backend);
     expect(backend.store?.(location) !== undefined).toBe(backend.probe !== undefined);
   });
 
-  test("only reads to probe and to advise", async () => {
+  test("runs only read-only commands in `probe` and `advise`", async () => {
     const { acquisition, log } = setUp();
     await backend.probe?.(location, acquisition);
     await backend.advise?.(location, acquisition);
     expect(changes(log)).toEqual([]);
   });
 
-  test("checks the claim right before each step that affects another host", async () => {
+  test("checks the claim immediately before each step that affects another host", async () => {
     const { acquisition, log, warnings } = setUp();
     await backend.acquire?.(location, acquisition);
     const before = affectOthers(log).map((command) => log[log.indexOf(command) - 1]);
@@ -224,7 +230,7 @@ describe.each(driven)("$name, acting on its storage,", (backend) => {
     expect(warnings).toEqual([]);
   });
 
-  test("affects no other host without the claim, and fails instead", async () => {
+  test("fails without affecting another host if the claim is lost", async () => {
     const requireClaim = () => {
       throw new Error("no claim");
     };
@@ -238,7 +244,7 @@ describe.each(driven)("$name, acting on its storage,", (backend) => {
     ["a migration", { purpose: "migration", formerOwners: [] }],
     ["a migration, even if it is given former owners", { purpose: "migration" }],
     ["a start after an orderly stop", { formerOwners: [] }],
-  ])("affects no other host in %s, or in the release", async (_title, change) => {
+  ])("affects no other host when acquiring or releasing for %s", async (_title, change) => {
     const { acquisition, log } = setUp(change);
     await backend.acquire?.(location, acquisition);
     await backend.release?.(location, acquisition);
@@ -250,20 +256,20 @@ describe.each(driven)("$name, acting on its storage,", (backend) => {
     ["fails", new ToolError("tool failed with exit code 5", 5, "its own words")],
     ["hangs", new ToolError("tool did not finish within 10 s", "timeout")],
   ])("when its tool %s", (_title, failure) => {
-    test.each(["acquire", "release"] as const)("%s passes the error on, and affects no other host", async (step) => {
+    test.each(["acquire", "release"] as const)("%s reports the error and affects no other host", async (step) => {
       const { acquisition, log, warnings, failed } = setUp({}, failure);
       const thrown = await backend[step]?.(location, acquisition).then(() => undefined, reasonOf);
       expect([thrown, ...warnings].join().includes(failure.message)).toBe(failed.length > 0);
       expect(affectOthers(log)).toEqual([]);
     });
 
-    test("advice has the error", async () => {
+    test("the advice includes the error", async () => {
       const { acquisition, failed } = setUp({}, failure);
       const advice = await adviseOn({ backend, location }, acquisition);
       expect(advice.join().includes(failure.message)).toBe(failed.length > 0);
     });
 
-    test("a probe does not reject, and a missing tool moves no guest", async () => {
+    test("`probe` does not reject, and never reports a missing tool as a hanging store", async () => {
       const state = await backend.probe?.(location, setUp({}, failure).acquisition);
       expect(state?.is === "hangs" && failure.exit === "missing").toBe(false);
     });

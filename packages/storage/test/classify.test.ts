@@ -31,7 +31,7 @@ const network = (protocol: string, name: string, server: string) =>
   `<disk type='network'><source protocol='${protocol}' name='${name}'><host name='${server}'/></source></disk>`;
 
 describe("the disks of a definition", () => {
-  test("are the guest's alone unless they are read only, shared, or a medium", () => {
+  test("are exclusive unless they are read-only, shareable, removable media or share their backing file", () => {
     const source = "<source file='/d'/>";
     const disks = disksOf(
       `<disk>${source}</disk>`,
@@ -45,8 +45,8 @@ describe("the disks of a definition", () => {
   });
 });
 
-describe("a disk's name", () => {
-  test("is one on all hosts that mount a server's directory, wherever and however deep", () => {
+describe("a disk's identity", () => {
+  test("is the same on all hosts that mount an export, regardless of mount point and export depth", () => {
     const one = hostWith("/ /srv/vm rw - nfs4 nas:/export/vm rw");
     const other = hostWith("/ /mnt/my\\040disks rw - nfs4 NAS:/ rw");
     expect(nameOf(one, file("/srv/vm/g.img"))).toBeDefined();
@@ -54,19 +54,19 @@ describe("a disk's name", () => {
     expect(nameOf(one, file("/srv/vm/h.img"))).not.toBe(nameOf(one, file("/srv/vm/g.img")));
   });
 
-  test("is another one for one path on two hosts of which each has its own file there", () => {
+  test("differs between two hosts' local files at the same path", () => {
     const other = { ...hostWith(), fileId: () => "another inode" };
     expect(nameOf(hostWith(), file("/var/g.img"))).not.toBe(nameOf(other, file("/var/g.img")));
   });
 
-  test("needs no server where pool and image, or target and unit, say it all", () => {
+  test("ignores the server for RBD, iSCSI and Gluster, but not for NBD", () => {
     const host = hostWith();
     for (const protocol of ["rbd", "iscsi", "gluster"])
       expect(nameOf(host, network(protocol, "a/b", "m1"))).toBe(nameOf(host, network(protocol, "a/b", "m2")));
     expect(nameOf(host, network("nbd", "a", "m1"))).not.toBe(nameOf(host, network("nbd", "a", "m2")));
   });
 
-  test("is not there for a socket of this host, and for what is mounted on first use", () => {
+  test("is undefined for a local socket and for an automount that is not mounted", () => {
     const socket =
       "<disk type='network'><source protocol='nbd'><host transport='unix' socket='/run/n'/></source></disk>";
     expect(nameOf(hostWith(), socket)).toBeUndefined();
@@ -74,7 +74,7 @@ describe("a disk's name", () => {
   });
 });
 
-test("a link is followed to a server's directory, and nothing is asked of the server", () => {
+test("follows a symbolic link into a remote mount without accessing that mount", () => {
   const asked: string[] = [];
   const readLink = (path: string) => {
     asked.push(path);
@@ -85,7 +85,7 @@ test("a link is followed to a server's directory, and nothing is asked of the se
   expect(asked.filter((path) => path.startsWith("/mnt/nas"))).toEqual([]);
 });
 
-test("two paths of one real file are one disk, and two files are two", () => {
+test("two paths to one file have the same identity, and different files do not", () => {
   const directory = temporaryDirectory();
   const [disk, link, other] = ["disk", "link", "other"].map((name) => join(directory, name)) as [
     string,
@@ -101,7 +101,7 @@ test("two paths of one real file are one disk, and two files are two", () => {
   expect(nameOf(host, file(join(directory, "none")))).toBeUndefined();
 });
 
-test("a path that cannot be read is unknown", () => {
+test("an unreadable path is classified as unknown", () => {
   const directory = temporaryDirectory();
   symlinkSync("loop", join(directory, "loop"));
   for (const type of ["file", "block"]) {
@@ -112,7 +112,7 @@ test("a path that cannot be read is unknown", () => {
   }
 });
 
-test("sysfs gives a block device's ID and every layer below it", () => {
+test("reads a block device's id and underlying layers from sysfs", () => {
   const sysfs = temporaryDirectory();
   const add = (path: string, files: Record<string, string> = {}, links: Record<string, string> = {}) => {
     for (const name of ["slaves", "dm", "device"]) mkdirSync(join(sysfs, path, name), { recursive: true });

@@ -9,7 +9,7 @@ import { runDiskFence } from "../src/fencing/fence-command.ts";
 const directory = mkdtempSync(join(tmpdir(), "disk-fence-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** A real command of an operator's. */
+/** Writes an executable shell script that serves as a fence command. */
 function command(name: string, lines: string): string {
   const file = join(directory, name);
   writeFileSync(file, `#!/bin/sh\n${lines}\n`);
@@ -17,12 +17,12 @@ function command(name: string, lines: string): string {
   return file;
 }
 
-describe("the command that keeps a host from a guest's disks", () => {
+describe("the disk fence command", () => {
   test.each([
     [`--name "rack 3" --plug='a b' ''`, "--name|rack 3|--plug=a b||"],
     [String.raw`it's a"b"c "open back\slash`, String.raw`it's|a"b"c|"open|back\slash|`],
     [`'"kept"'`, '"kept"|'],
-  ])("has quotes removed only around a whole argument: %s", async (args, expected) => {
+  ])("has quotes stripped only around a whole argument: %s", async (args, expected) => {
     const received = join(directory, "received");
     const setting = `"${command("my fence", `printf '%s|' "$@" > ${received}`)}" ${args}`;
     expect(setting).toMatch(diskFencePattern);
@@ -31,25 +31,25 @@ describe("the command that keeps a host from a guest's disks", () => {
     expect(readFileSync(received, "utf8")).toBe(`${expected}h1|web|`);
   });
 
-  test("cannot take a guest's name for an option, and succeed by printing its help", async () => {
+  test("never receives a guest's name in a form that looks like an option", async () => {
     const file = command("helpful", 'for word; do [ "$word" != -h ] || exit 0; done; echo "$2"; exit 1');
     await expect(runDiskFence(file, "h1", "-h")).rejects.toThrow("guest/-h");
   });
 
-  test("has its arguments hidden where its output repeats them", async () => {
+  test("has its arguments redacted in its output", async () => {
     const file = command("verbose", 'echo "failed: $*"; exit 1');
     const failure = runDiskFence(`${file} --plug 3 -p hunter2 --auth=hunter3 -Phunter4`, "h1", "web");
     await expect(failure).rejects.toThrow("failed: --plug 3 -p *** --auth=*** -P*** h1 web");
   });
 
-  test("is given its own arguments, the host and the guest, none of them read by a shell", async () => {
+  test("receives its own arguments, the host and the guest, without shell expansion", async () => {
     const told = join(directory, "told");
     const file = command("fence", `printf '%s|' "$@" > ${told}`);
     await runDiskFence(`${file} --pdu 3`, "h1", "web $(date)");
     expect(readFileSync(told, "utf8")).toBe("--pdu|3|h1|web $(date)|");
   });
 
-  test("fails with its own words, what it complained of before what it said", async () => {
+  test("fails with its stderr, or with its stdout if stderr is empty", async () => {
     const file = command("refused", "echo asking the switch\necho 'outlet 4:' >&2\necho 'no such outlet' >&2\nexit 3");
     await expect(runDiskFence(file, "h1", "web1")).rejects.toThrow(
       `${file} failed with exit code 3: outlet 4: no such outlet`,
@@ -58,24 +58,24 @@ describe("the command that keeps a host from a guest's disks", () => {
     await expect(runDiskFence(quiet, "h1", "web1")).rejects.toThrow("failed with exit code 1: the switch is busy");
   });
 
-  test("is ended when its time is over", async () => {
+  test("is killed at its timeout", async () => {
     const file = command("slow", "echo asking >&2\nexec sleep 600");
     await expect(runDiskFence(file, "h1", "web1", 1_000)).rejects.toThrow(/did not finish within 1 s/);
   });
 
-  test("that is not there is told as that", async () => {
+  test("fails with ENOENT if it does not exist", async () => {
     await expect(runDiskFence(join(directory, "none"), "h1", "web1")).rejects.toThrow(/cannot be run \(ENOENT\)/);
   });
 });
 
-describe("the setting disk_fence", () => {
+describe("the disk_fence setting", () => {
   const read = (value: string) => {
     const file = join(directory, "config.yaml");
     writeFileSync(file, `disk_fence: ${value}\n`);
     return readAgentConfig({ file, env: {} });
   };
 
-  test("takes none, wait, or a command", async () => {
+  test("accepts none, wait or a command", async () => {
     for (const value of ["none", "wait", "/usr/sbin/fence-disk --pdu 3"])
       expect((await read(value)).agent.diskFence).toBe(value);
     expect(
@@ -83,7 +83,7 @@ describe("the setting disk_fence", () => {
     ).toMatchObject({ diskFence: "wait" });
   });
 
-  test("refuses anything else with its place and what it may be", async () => {
+  test("rejects other values, reporting their position and the valid choices", async () => {
     for (const value of ["fence-disk", "Wait", "''", "true"])
       await expect(read(value)).rejects.toThrow(/config\.yaml:1:\d+: .*disk_fence/);
     await expect(read("fence-disk")).rejects.toThrow(/one of none, wait, or a command with its absolute path/);
@@ -92,7 +92,7 @@ describe("the setting disk_fence", () => {
     ).rejects.toThrow();
   });
 
-  test("names a command that this host cannot run", () => {
+  test("reports a command that this host cannot run", () => {
     const file = join(directory, "plain");
     writeFileSync(file, "");
     expect(diskFenceFault("none")).toBeUndefined();

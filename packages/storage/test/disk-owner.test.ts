@@ -18,7 +18,7 @@ test.for<[string, Record<string, string>, string | undefined]>([
   ["QEMU as root", { "etc/libvirt/qemu.conf": 'user = "root"' }, undefined],
   ["SELinux and no setfattr", { ...stock, ...hook, ...selinux }, "setfattr is missing"],
   ["SELinux and setfattr", { ...stock, ...hook, ...selinux, "usr/bin/setfattr": "" }, undefined],
-])("disk owners on a host with %s", ([, files, cause]) => {
+])("diskOwnerProblem on a host with %s", ([, files, cause]) => {
   const root = mkdtempSync(join(tmpdir(), "berth-disk-owner-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const [path, text] of Object.entries(files)) {

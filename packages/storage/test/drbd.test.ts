@@ -1,4 +1,4 @@
-/** The parsers and rules. `test/storage/drbd.system.test.ts` runs them against the real tools. */
+/** Tests the DRBD parsers and rules. `test/storage/drbd.system.test.ts` runs them against the real tools. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
@@ -36,12 +36,12 @@ describe("replication state", () => {
     ["Connected", "Inconsistent/UpToDate", "SyncTarget", false, true],
     ["Connecting", "Consistent/DUnknown", "Off", true, false],
     ["StandAlone", "Outdated/DUnknown", "Off", false, false],
-  ])("%s %s %s", (connection, disks, replication, isUpToDate, isInSync) => {
+  ])("derives data and sync state from %s %s %s", (connection, disks, replication, isUpToDate, isInSync) => {
     const state = stateOf(...primary(connection), ...volume(0, disks, replication));
     expect(state).toMatchObject({ role: "primary", isUpToDate, peer: { isInSync } });
   });
 
-  it("is that of the worst volume", () => {
+  it("reflects the worst volume", () => {
     const volumes = [...volume(0, "UpToDate/UpToDate"), ...volume(1, "UpToDate/Inconsistent", "SyncSource", 500)];
     expect(stateOf(...primary(), ...volumes)).toMatchObject({
       peer: { isInSync: false },
@@ -50,7 +50,7 @@ describe("replication state", () => {
     });
   });
 
-  it("names suspended I/O", () => {
+  it("reports suspended I/O in its summary", () => {
     const state = stateOf(...primary("Connecting", "fencing"), ...volume(0, "UpToDate/DUnknown", "Off"));
     expect(state?.summary).toBe("Connecting, UpToDate/DUnknown, I/O suspended");
   });
@@ -76,7 +76,7 @@ describe("replication state", () => {
     expect(stateOf()).toBeUndefined();
   });
 
-  it("ignores the further objects and fields of DRBD 9", () => {
+  it("ignores the additional objects and fields of DRBD 9", () => {
     const state = stateOf(
       "resource name:r0 role:Secondary suspended:no force-io-failures:no may_promote:no promotion_score:10102",
       "connection name:r0 peer-node-id:1 conn-name:h2 connection:Connected role:Primary ap-in-flight:0",
@@ -116,11 +116,11 @@ describe("settings", () => {
     [{}, "fencing resource-and-stonith;\nfencing dont-care; # default", /fencing/],
     [{ "fence-peer": "/usr/lib/drbd/crm-fence-peer.sh" }, "", /handler/],
     [{ "fence-peer": `${safe["fence-peer"]}; exit 4` }, "", /handler/],
-  ])("keep Berth from promoting: %j %s", (options, running, reason) => {
+  ])("are unsafe for promotion: %j %s", (options, running, reason) => {
     expect(unsafeSettings(resource(options), parseRunningOptions(running))).toEqual([expect.stringMatching(reason)]);
   });
 
-  it("allow only two nodes", () => {
+  it("are unsafe with more than two nodes", () => {
     expect(unsafeSettings(resource({}, ["h1", "h2", "h3"]), none)).toEqual(["it has 3 nodes instead of 2"]);
   });
 
@@ -134,7 +134,7 @@ describe("settings", () => {
     ["md-flushes", "no"],
     ["become-primary-on", "both"],
     ["ping-int", "60"],
-  ])("doctor names %s %s", (name, value) => {
+  ])("doctor warns about %s %s", (name, value) => {
     expect(unwiseSettings(resource({ [name]: value }), none)).toEqual([expect.stringContaining(name)]);
   });
 
@@ -143,7 +143,7 @@ describe("settings", () => {
   });
 });
 
-it("a frozen process still uses a device, and a killed one does not", async () => {
+it("a frozen process counts as a device user, and a killed process does not", async () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-drbd-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const device = join(directory, "device");

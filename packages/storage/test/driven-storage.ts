@@ -1,17 +1,23 @@
-/** For the contract test: each back end that acts on its storage, with a disk that a lost host still holds. `test/storage` has the real tools. */
+/**
+ * Fixtures for the contract test: for each back end that operates on its storage, a disk that a failed host still
+ * holds. `test/storage` uses the real tools.
+ */
 import type { DiskLocation } from "../src/index.ts";
 import { parseMounts } from "../src/mounts.ts";
 
 export interface DrivenStorage {
   /** @param server a TCP server on loopback, as `host:port` */
   readonly location: (server: string) => DiskLocation;
-  /** Commands that change nothing. */
+  /** Matches commands that change nothing. */
   readonly reads?: RegExp;
-  /** Commands that change only this host. Every other command counts as affecting another host. */
+  /** Matches commands that affect only this host. Every other command counts as affecting another host. */
   readonly local?: RegExp;
-  /** A failover takes the disk from the lost host with a command of the back end's own. */
+  /** Whether a failover runs a command that takes the disk from the failed host. */
   readonly takesOver?: true;
-  /** @param situation `orderly`: the old host has released the disk */
+  /**
+   * Returns a command's fake output.
+   * @param situation `orderly` if the former owner has released the disk
+   */
   readonly output?: (command: string, situation: "held" | "orderly") => string;
 }
 
@@ -31,7 +37,7 @@ function mounted(type: string): DrivenStorage {
 }
 
 const iscsi = "/sys/devices/platform/host3/session1/block/sdb";
-/** Probes read it, so it must exist. */
+/** A device node that must exist, because probes read it. */
 const node = "/dev/null";
 const volume = { group: "contract", name: "a", isActive: false, layout: "plain", physical: [node] } as const;
 const onVolume = (layer: string): DrivenStorage => ({
@@ -70,7 +76,7 @@ export const drivenStorage: Readonly<Record<string, DrivenStorage>> = {
         auth: { user: "libvirt", type: "ceph", usage: "vms" },
       },
     }),
-    // The Python program's request is malformed on purpose.
+    // The Python script counts as read-only, because its blocklist request is deliberately malformed.
     reads: /^rbd .* (?:lock ls|info) |^rados .* stat |^\/usr\/bin\/python3 .*"none\/0"/s,
     takesOver: true,
     output: (command) =>

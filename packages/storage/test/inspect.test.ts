@@ -12,7 +12,7 @@ const directory = mkdtempSync(join(tmpdir(), "berth-inspect-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
 
-/** This host, with the test's directory on a file system of this type. */
+/** Returns a `DiskHost` on which the test directory appears as a mount of the given type. */
 function mounted(type: string, source = "/dev/sda") {
   return {
     ...diskHost(),
@@ -25,7 +25,7 @@ async function inspect(name: string, host = mounted("ext4"), self = "h1"): Promi
   return disk ?? expect.fail();
 }
 
-it("tells present, missing and unreadable paths apart, whatever their names", async () => {
+it("distinguishes present, missing and unreadable paths, even with unusual names", async () => {
   const odd = "-a: b'\nc";
   writeFileSync(at(odd), "");
   symlinkSync("loop", at("loop"));
@@ -34,7 +34,7 @@ it("tells present, missing and unreadable paths apart, whatever their names", as
   expect(names.map((name) => statuses.get(at(name))?.is)).toEqual(["missing", "present", "unknown", "missing"]);
 });
 
-it("gives up on a mount that hangs, starts no second process there, and recovers with it", async () => {
+it("times out on a hanging mount, starts no second process there, and recovers when the mount does", async () => {
   execFileSync("mkfifo", [at("fifo")]);
   expect(await runProbe("/hung", ["cat", at("fifo")], 50)).toBeUndefined();
   expect(await runProbe("/hung", ["true"])).toBeUndefined();
@@ -44,7 +44,7 @@ it("gives up on a mount that hangs, starts no second process there, and recovers
 });
 
 describe("a disk", () => {
-  it("stays the same while it is written to, and is another one once a copy has replaced it", async () => {
+  it("keeps its identity when written to, but not when replaced by a copy", async () => {
     writeFileSync(at("local"), "a");
     const before = await inspect("local");
     writeFileSync(at("local"), "bb");
@@ -54,7 +54,7 @@ describe("a disk", () => {
     expect(isSameDisk(before, await inspect("local"))).toBe(false);
   });
 
-  it("on NFS is the same for the export's clients and its server, but not under another export or an unmounted share", async () => {
+  it("on NFS has the same identity on clients and server, but not under another export or an unmounted share", async () => {
     writeFileSync(at("shared"), "");
     const client = await inspect("shared", mounted("nfs4", "nas:/vm"));
     expect(isSameDisk(client, await inspect("shared", mounted("nfs4", "nas:/vm/"), "h2"))).toBe(true);

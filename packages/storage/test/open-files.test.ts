@@ -14,7 +14,7 @@ async function holding(paths: readonly string[]) {
   return { child, pid: child.pid ?? 0 };
 }
 
-test("pipes, character devices and kernel files are no storage; a file counts as it does for the policy checks", async () => {
+test("ignores pipes, character devices and kernel files, and classifies regular files like the policy checks do", async () => {
   const place = import.meta.filename;
   const { pid } = await holding(["/dev/zero", "/proc/uptime", place]);
   const files = openFiles(pid);
@@ -25,7 +25,7 @@ test("pipes, character devices and kernel files are no storage; a file counts as
   expect(writesOutliveProcess(pid, disks)).toBe(backend.writesOutliveQemu);
 });
 
-test("nothing is concluded about a process that has ended", async () => {
+test("returns undefined for a process that has exited", async () => {
   const { child, pid } = await holding([import.meta.filename]);
   const files = openFiles(pid);
   child.kill();

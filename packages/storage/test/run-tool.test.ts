@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { runTool } from "../src/run-tool.ts";
 
-test("input goes to the tool, and its output comes back", async () => {
+test("passes input to the tool and returns its output", async () => {
   expect(await runTool(["cat"], { input: "secret" })).toBe("secret");
 });
 
@@ -12,13 +12,13 @@ test("a failure carries the tool's own error and exit code", async () => {
   });
 });
 
-test("a missing tool names its package", async () => {
+test("names the package to install if the tool is missing", async () => {
   await expect(runTool(["no-such-tool"], { package: "lvm2" })).rejects.toMatchObject({
     message: "no-such-tool cannot be run (ENOENT): install the package lvm2",
     exit: "missing",
   });
 });
 
-test("a tool that hangs is given up at its deadline", async () => {
+test("times out if the tool hangs", async () => {
   await expect(runTool(["sleep", "600"], { timeoutMs: 50 })).rejects.toMatchObject({ exit: "timeout" });
 });

@@ -25,11 +25,11 @@ it.each([
   ["/srv/c", "gfs2", "/dev/sdb", "mount /srv/c"],
   ["/srv/d", "virtiofs", "images", "mount /srv/d"],
   ["/srv/e", "autofs", "systemd-1", undefined],
-])("%s of type %s from %s is the store %s", (point, type, source, name) => {
+])("names the store of %s (type %s, source %s) as %s", (point, type, source, name) => {
   expect(mountStore.store(onMount(point, type, source))).toBe(name);
 });
 
-it("a mount responds while it is in the mount table, and is lacking once it is not", async () => {
+it("a mount responds while it is in the mount table, and is reported as lacking otherwise", async () => {
   const mount = readMounts().find(({ point }) => point === "/proc") ?? expect.fail();
   const probe = (source: string) => mountStore.probe(onMount("/proc", "nfs4", source), host);
   expect(await probe(mount.source)).toEqual({ is: "responds" });
@@ -41,7 +41,7 @@ it.each([
   [["fd00::1:24008"], "gluster server fd00::1:24008"],
   [["fd00::10"], "gluster server fd00::10:24007"],
   [["/run/glusterd.socket"], undefined],
-])("the servers %j are the store %s", (servers, name) => {
+])("names the store of the servers %j as %s", (servers, name) => {
   expect(serverStore.store(onServers("gluster", ...servers))).toBe(name);
 });
 
@@ -57,7 +57,7 @@ it("a network disk responds while one of its servers accepts connections", async
   expect(states).toEqual([{ is: "responds" }, { is: "hangs", why: expect.stringContaining("ECONNREFUSED") }]);
 });
 
-it("a probe that answers after its deadline counts at the next call", async () => {
+it("a probe that finishes after its deadline provides the result of the next call", async () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-stores-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, "pipe");
@@ -68,7 +68,7 @@ it("a probe that answers after its deadline counts at the next call", async () =
   expect(await probeByCommand(probe, 60_000)).toEqual({ is: "responds" });
 });
 
-it("a probe whose program is missing proves nothing", async () => {
+it("a probe whose program is missing reports unknown", async () => {
   const state = await probeByCommand({ key: "none", path: "/nas", command: ["/nonexistent/stat"] }, 60_000);
   expect(state).toEqual({ is: "unknown", why: "/nas: /nonexistent/stat cannot be run (ENOENT)" });
 });

@@ -9,7 +9,7 @@ const file = (name: string) => ({ type: "file", place: join(directory, name), se
 
 afterAll(() => rmSync(directory, { recursive: true }));
 
-test("a marked disk is refused, as a file and as a pool volume, until the mark is removed", async () => {
+test("a marked disk is refused, as a file and as a pool volume, until its marker is removed", async () => {
   const copy = file("copy.img");
   const host = diskHost(() => copy);
   const volume = { type: "volume", place: "pool/copy.img", servers: [] };
@@ -24,6 +24,6 @@ test("a marked disk is refused, as a file and as a pool volume, until the mark i
   expect(await unfinishedCopyProblem([copy, volume], host)).toBeUndefined();
 });
 
-test("a disk whose name leaves no room for a mark is not refused", async () => {
+test("a disk whose name is too long for a marker file is not refused", async () => {
   expect(await unfinishedCopyProblem([file("x".repeat(250))], diskHost())).toBeUndefined();
 });

@@ -8,7 +8,7 @@ test.each([
   ["/dev/mapper/my--vg-db----1", "my-vg", "db--1"],
   ["/dev/mapper/vg---db", "vg-", "db"],
   ["/dev/disk/by-id/dm-name-my--vg-db", "my-vg", "db"],
-])("%s names %s/%s", (path, group, name) => {
+])("parses %s as volume %s/%s", (path, group, name) => {
   expect(volumeNameOf(path)).toEqual({ group, name });
   expect(volumeNameOf(mapperPathOf({ group, name }))).toEqual({ group, name });
 });
@@ -20,4 +20,4 @@ test.each([
   "/dev/mapper/vg-db-real",
   "/dev/zvol/tank/db",
   "/srv/vg/db",
-])("%s names no volume", (path) => expect(volumeNameOf(path)).toBeUndefined());
+])("does not parse %s as a volume", (path) => expect(volumeNameOf(path)).toBeUndefined());

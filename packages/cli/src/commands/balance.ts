@@ -68,7 +68,10 @@ async function evenOut(options: Options, session: Session): Promise<void> {
   await printOutcomes(acts, options, session, asSeenBy);
 }
 
-/** A guest that cannot go is pinned, and others are looked for in its place. */
+/**
+ * Plans the balancing moves. A guest that cannot move is pinned and the plan is recomputed, so that other guests move
+ * instead.
+ */
 async function choose(client: AgentClient, { boot }: Options) {
   const books = await client.books();
   const staying: MovePlan[] = [];

@@ -6,7 +6,7 @@ import { choiceArgument } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { printable } from "../output/printable.ts";
 
-/** `berth completion SHELL`: the script that makes a shell complete commands, options, and names of guests and hosts. */
+/** `berth completion SHELL` prints a script that completes commands, options, and guest and host names. */
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<shell>", "the shell to generate the script for", shells))
@@ -31,7 +31,7 @@ async function offerLines(words: readonly string[], session: Session): Promise<s
     .join("");
 }
 
-/** None where no agent tells them: a press of the tab key is no place for an error. */
+/** Returns no names if the agent is unreachable, because tab completion must not print errors. */
 async function namesOf(kind: NamedKind, prefixed: boolean, session: Session): Promise<readonly Offer[]> {
   const list = await connect({}, session)
     .then((client) => client.list(`${kind}s`))

@@ -37,12 +37,13 @@ async function attach(guest: string, options: Options, session: Session): Promis
   const client = await connect(options, session);
   const request = { guest, operator, device: vnc ? "vnc" : "serial", force } as const;
   const first = await client.attach(request).catch((error: unknown) => {
-    // An unknown guest has the same code, and releases word an unknown route differently.
+    // An unknown guest also yields NOT_FOUND, and the message for an unknown route differs between releases, so match
+    // on the path.
     const lacksRoute =
       error instanceof AgentError && error.code === "NOT_FOUND" && error.message.includes("/v1/consoles");
     throw lacksRoute ? oldAgentError("`berth console`") : error;
   });
-  // A closed terminal must free the console at once.
+  // Closing the terminal must release the console immediately.
   const hangUp = new AbortController();
   process.once("SIGHUP", () => hangUp.abort());
   const interrupt = AbortSignal.any([session.terminal.interruptSignal(), hangUp.signal]);
@@ -51,7 +52,7 @@ async function attach(guest: string, options: Options, session: Session): Promis
   else await (await import("../console/serial.ts")).followSerial(run, periods);
 }
 
-/** Within the range of a timer. */
+/** Parses a duration into milliseconds, capped at the maximum timer delay. */
 function periodMs(flag: string, text: string): number {
   return Math.min(1_000 * parsePeriod(flag, text), 2 ** 31 - 1);
 }

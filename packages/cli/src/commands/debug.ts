@@ -20,7 +20,7 @@ import { version } from "../version.ts";
 
 type Options = FleetOptions & OutcomeOptions;
 
-/** One file of the bundle; what cannot be had says why in its place. */
+/** One file of the debug bundle. If `read` fails, the file contains the error message instead. */
 interface Part {
   readonly name: string;
   readonly read: () => Promise<string> | string;
@@ -118,10 +118,10 @@ async function partsOf(options: Options, session: Session): Promise<readonly Par
   ];
 }
 
-/** Parameters that only say what to fence. */
+/** Fence parameters that only identify the target, and are therefore safe to include. */
 const addressParameters = new Set(["ip", "ipaddr", "ipport", "plug", "port", "nodename"]);
 
-/** Any other argument may be a password, whatever its name. */
+/** Redacts all fence arguments except addresses, because any of them may be a password, whatever its name. */
 function withoutFenceArguments({ diskFence, fencing, ...rest }: AgentConfig): object {
   const [program, ...args] = diskFenceWords(diskFence);
   const shown = (parameters: FenceParameters) =>
@@ -140,7 +140,10 @@ function mapValues<T>(record: Readonly<Record<string, T>>, map: (value: T, key: 
   return Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(value, key)]));
 }
 
-/** Maps and sets as lists; the definitions of guests are their owners' matter. */
+/**
+ * Serializes to JSON with support for maps and sets. Guest definitions and policy bundles are omitted because they are
+ * private.
+ */
 function json(value: unknown): string {
   const text = JSON.stringify(
     value,
@@ -154,7 +157,7 @@ function json(value: unknown): string {
   return `${text}\n`;
 }
 
-/** Enough for some days of an ordinary host. */
+/** Limit on each included log file; enough for several days on a typical host. */
 const tailBytes = 4 * 1024 ** 2;
 
 function lastOf(path: string): string {

@@ -14,7 +14,7 @@ interface DemoOptions {
   readonly stay?: true;
 }
 
-/** `berth demo`: a policy on one host, each step with the command that does it, and then a fleet that things happen to. */
+/** `berth demo` applies a policy on one host, showing each command, and then injects faults into a simulated fleet. */
 export function define(command: Command, session: Session): void {
   command
     .option("--one-host", "only the single-host part, in full")
@@ -65,7 +65,7 @@ async function showFleet(directory: string, stay: boolean, session: Session): Pr
 interface DemoStep {
   readonly title: string;
   readonly argv: readonly string[];
-  /** Said after it, where it prints nothing by itself. */
+  /** Note printed after a step that has no output of its own. */
   readonly afterwards?: string;
 }
 
@@ -73,7 +73,7 @@ async function showSteps(directory: string, whole: boolean, session: Session): P
   const here = ["--embedded", "--state-dir", directory];
   const policy = shortPath(examplePolicy);
   const steps = demoSteps(policy, here);
-  // Checked and planned is enough to see what a policy is; the fleet shows what comes of it.
+  // In the full demo, `check` and `plan` are enough to introduce policy; the fleet part shows the result.
   for (const { title, argv, afterwards } of whole ? steps : steps.slice(0, 2)) {
     session.note("");
     session.note(`# ${title}`, "bold");

@@ -47,7 +47,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const [tuning, bootAfter] = [tuningOf(options), await bootAfterOf(options, session)];
   const client = await connect(options, session);
   const { anyway, dryRun, operator: asker = requesterName(session) } = options;
-  // A dry run shows stranded guests in its table.
+  // A dry run allows stranded guests, so that its table can list them.
   const command = { kind: "drain", allow_stranded: anyway ?? dryRun, skip_held: anyway } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: asker });
   const { host, guests: names = [] } = plan;
@@ -75,7 +75,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
     session,
   );
   await startMoves(client, plans, { tuning, drain: true, anyway, bootAfter, operator: asker });
-  // The guests are on their way, and already count against their destinations' memory.
+  // Skip the checks this time: the migrating guests already count against their destinations' memory.
   await send({ kind: "drain", allow_stranded: true, skip_held: true });
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it moves its guests away and accepts none until \`${undo}\`.`);
@@ -83,7 +83,7 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const progress = new MoveProgress(client, session, options.progress);
   const look = async (): Promise<Progress> => {
     const owned = await ownedBy(client, host);
-    // In post-copy a guest needs the host that no longer owns it.
+    // During post-copy a guest still depends on the source host, which no longer owns it.
     const isSending = await progress.isSending(plans);
     return owned.done && isSending ? { done: false, left: `${host} is still sending memory` } : owned;
   };
@@ -93,11 +93,11 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   await printOutcomes([drained(host, "done", operator)], options, session, plan.asSeenBy);
 }
 
-/** Seconds for live moves; undefined where they may take their time. */
+/** Returns the seconds allowed for live migration, or undefined for no limit. */
 async function bootAfterOf(options: Options, session: Session): Promise<number | undefined> {
   if (options.bootAfter === undefined) return undefined;
   if (options.bootAfter !== "at_shutdown") return parsePeriod("--boot-after", options.bootAfter);
-  // A host that goes down must give its guests up, also with a broken file.
+  // A host that is shutting down must release its guests even if its configuration file is invalid.
   return readDaemonConfig(options, session).then(
     ({ agent }) => agent.moves.atShutdown,
     () => 0,
@@ -151,7 +151,7 @@ async function guestsOf(client: AgentClient, host: string): Promise<readonly str
   ];
 }
 
-/** By the host's own agent where that answers, by the fleet's word elsewhere. */
+/** Uses the local agent's own state if `host` is this host, and the owner known through gossip otherwise. */
 function isOwnedBy(host: string, { here, owner }: GuestItem, self: string): boolean {
   return host === self ? here?.owned === true : owner === host;
 }

@@ -38,7 +38,11 @@ export function define(command: Command, session: Session): void {
     });
 }
 
-/** A name that no policy and no host of the fleet knows is a mistake, and no guest that is not there. @throws CliError NOT_FOUND */
+/**
+ * Treats a name that no policy and no host knows as a user error, not as a guest that is not running.
+ *
+ * @throws CliError NOT_FOUND
+ */
 async function refuseUnknown(item: ExplanationItem | undefined, client: AgentClient): Promise<void> {
   if (item?.decided_by !== "promise") return;
   const known = await knownNames(client, "guest");
@@ -68,7 +72,7 @@ const columns: readonly Column<Row>[] = [
   { title: "WHY", cell: ({ text, decides }) => (decides ? `${text}   <- decides` : text) },
 ];
 
-/** The sentence first, then the questions that lead to it, then what cannot be known from here. */
+/** Renders the conclusion, then the checks that led to it, then what this host cannot know. */
 function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter, room?: number): string {
   const rows = item.steps.map((step) => ({ ...step, decides: step.check === item.decided_by }));
   const table = renderTable(columns, rows, { wide: false, headers, paint, room });

@@ -43,7 +43,7 @@ async function format(paths: readonly string[], options: Options, session: Sessi
 
 interface FormattedFile {
   readonly file: string;
-  /** With `--check` a `changed` file is one that would change. */
+  /** With `--check`, `changed` means that the file would change. */
   readonly outcome: "same" | "changed" | "failed";
 }
 
@@ -101,7 +101,7 @@ function readPolicyBytes(file: string): Uint8Array {
   }
 }
 
-/** The old text or the new one, never half of it; owner and mode stay, and so does a link to the file. */
+/** Replaces a file atomically, preserving its owner and mode, and any symbolic link to it. */
 function replaceFile(file: string, text: string): void {
   const path = realpathSync(file);
   const { mode, uid, gid } = statSync(path);

@@ -1,2 +1,2 @@
-/** `berth forget HOST`: `fleet remove`, where an operator looks for it after `confirm-dead`. */
+/** `berth forget HOST` is `fleet remove` as a top-level command, where operators look for it after `confirm-dead`. */
 export { defineRemoval as define } from "../membership/member-commands.ts";

@@ -12,7 +12,9 @@ type Kind = (typeof kinds)[number];
 
 type Options = HostListOptions & AgentOptions & WatchOptions & { readonly local?: true };
 
-/** `berth get KIND [NAME...]`: the fleet as this host's agent sees it, or this host alone where there is no fleet. */
+/**
+ * `berth get KIND [NAME...]` lists the fleet as this host's agent sees it, or only this host if it is not in a fleet.
+ */
 export function define(command: Command, session: Session): void {
   command
     .addArgument(choiceArgument("<kind>", "what to list", kinds))
@@ -37,7 +39,10 @@ async function get(kind: Kind, names: readonly string[], options: Options, sessi
   await show(session, options, () => lookAtFleet({ kind, names, choice: { output, headers } }, client, session));
 }
 
-/** A command line that names policy or hypervisors means this host; without a socket and without a fleet's files there is no agent to ask. */
+/**
+ * Whether to query this host directly: the command line names policy or hypervisors, or there is no agent socket and no
+ * fleet state.
+ */
 async function isLocal(options: Options, session: Session): Promise<boolean> {
   if (options.local === true) return true;
   const named = [options.file, options.uri, options.embedded, options.define, options.stateDir];

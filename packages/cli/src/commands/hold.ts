@@ -65,7 +65,7 @@ function subjectOf(target = "fleet"): HoldItem["subject"] {
   return `${kind}/${name}`;
 }
 
-/** 0 for an end; undefined where no time is named. */
+/** Returns the hold's duration in seconds: 0 for `--end`, and undefined if no time option is given. */
 function secondsOf({ for: period, until, end }: Options, nowMs: number): number | undefined {
   if (until !== undefined) return Math.ceil((parseEnd("--until", until, nowMs) - nowMs) / 1_000);
   if (period === undefined) return end && 0;

@@ -7,11 +7,11 @@ interface Options {
   readonly config?: string;
 }
 
-/** How long the definition may take to come, and how long it may be. */
+/** Timeout and size limit for reading the guest's XML from stdin. */
 const definitionMs = 200;
 const definitionMax = 500_000;
 
-/** `berth hook qemu GUEST OPERATION SUB-OPERATION EXTRA`: what libvirt calls before it starts a guest. */
+/** `berth hook qemu GUEST OPERATION SUB-OPERATION EXTRA` is called by libvirt before it starts a guest. */
 export function define(command: Command, session: Session): void {
   command
     .addArgument(new Argument("<driver>", "libvirt's driver").choices(["qemu", "lxc", "libxl"]))
@@ -34,7 +34,10 @@ export function define(command: Command, session: Session): void {
     );
 }
 
-/** libvirt writes the guest's XML and closes. A person who tries the hook by hand gives none, and is not waited for. */
+/**
+ * Reads the guest's XML, which libvirt writes to stdin and then closes. Does not wait for input when the hook is run
+ * manually.
+ */
 async function definition(): Promise<{ readonly xml?: string }> {
   const { stdin } = process;
   if (stdin.isTTY) return {};
@@ -48,7 +51,7 @@ async function definition(): Promise<{ readonly xml?: string }> {
       if (size <= definitionMax * 4) chunks.push(Buffer.from(chunk));
     }
   } catch {
-    // Without the definition the name decides.
+    // Without the XML, the guest is identified by its name alone.
   } finally {
     clearTimeout(timer);
   }
@@ -57,8 +60,8 @@ async function definition(): Promise<{ readonly xml?: string }> {
 }
 
 /**
- * A broken file must not keep every guest of the host from starting: an agent that runs still has the settings of
- * before, and the lists that it left tell which guests are Berth's.
+ * Falls back to the defaults if the configuration is invalid, which must not block every guest start on the host. A
+ * running agent still has its earlier settings, and the lists that it wrote identify Berth's guests.
  */
 async function settings(options: Options, session: Session): ReturnType<typeof readDaemonConfig> {
   try {

@@ -118,7 +118,10 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   await printOutcomes([act], options, session);
 }
 
-/** A host that comes back later believes no signature of the old key. */
+/**
+ * Re-signs the current policy with the new fleet key, because a host that returns later rejects signatures of the old
+ * key.
+ */
 async function signPolicyAnew(stateDir: string, session: Session): Promise<void> {
   const { newestDocument, newestForAll } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
@@ -126,7 +129,7 @@ async function signPolicyAnew(stateDir: string, session: Session): Promise<void>
   const { pushPolicy } = await import("@berth/agent/policy/rollout/policy-push");
   const { entry, bundle, digest, first, by } = newest;
   const pusher = { by, nowMs: session.terminal.nowMs() };
-  // During a trial the policy for all hosts keeps its number, so that the trial host does not return to it.
+  // During a trial, the fleet-wide policy keeps its number, so that the trial host does not switch back to it.
   const forAll = first === undefined ? undefined : newestForAll(stateDir);
   if (forAll !== undefined) await pushPolicy(stateDir, { ...pusher, by: forAll.by }, () => forAll);
   const { number } = await pushPolicy(stateDir, pusher, () => ({ entry, bundle, digest, first }));

@@ -20,7 +20,7 @@ export function define(command: Command, session: Session): void {
       const connection = createConnection(messages, process.stdout);
       const ended = new Promise<void>((done, fail) => {
         messages.once("end", done).once("error", (error) => {
-          // The library would end the process on this, before the refusal is printed.
+          // The library exits the process on `close`, which would happen before the error is printed.
           messages.removeAllListeners("close");
           process.stdin.destroy();
           fail(error);

@@ -77,7 +77,7 @@ const escapes: Readonly<Record<string, string>> = {
   "\n": " ",
 };
 
-/** One line of text that roff prints as it is, so that options and quotes can be copied. */
+/** Escapes a string as one literal roff line, so that options and quotes can be copied from the page. */
 function roff(text: string): string {
   const unicode = (char: string) => `\\[u${char.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}]`;
   return text.replace(/[\\\-'"`]|[^ -~]/gu, (char) => escapes[char] ?? unicode(char)).replace(/^\./, "\\&.");

@@ -18,7 +18,7 @@ export function define(command: Command, session: Session): void {
       const client = agentClient({ socketPath });
       for (;;) {
         const answer = await client.fencePeer(resource).catch((error: unknown) => {
-          // DRBD does not call its handler again, so an agent that restarts has to be waited for.
+          // DRBD does not call its handler again, so keep retrying while the agent restarts.
           const isAway = error instanceof AgentError && error.code === "AGENT_UNREACHABLE";
           if (!isAway || !existsSync(join(stateDir, "fleet.json"))) throw error;
         });

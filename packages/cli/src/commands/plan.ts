@@ -14,7 +14,10 @@ type Options = PassOptions &
   AgentOptions &
   OutputChoice & { readonly fleet?: true; readonly without?: readonly string[] };
 
-/** `berth plan [FILE...]`: the steps that a pass would take on this host, each with its effect and reason; and the fleet's plan. */
+/**
+ * `berth plan [FILE...]` prints the steps that a convergence run would take on this host, with their effects and
+ * reasons, and the fleet's failover plan.
+ */
 export function define(command: Command, session: Session): void {
   command.argument("[file...]", "policy files (default: the configured policy)");
   addSocketOption(addPassOptions(addOutputOptions(command)))
@@ -39,7 +42,7 @@ async function plan(files: readonly string[], options: Options, session: Session
     columns: planColumns,
     printReports: false,
   } as const;
-  // Data for scripts stays the plan of this host.
+  // Machine-readable output contains only this host's plan.
   if (files.length > 0 || options.output !== "table" || !(await isInFleet(options, session)))
     return runPass(pass, session);
   const fleet = await askFleet(options, session);
@@ -54,7 +57,10 @@ async function plan(files: readonly string[], options: Options, session: Session
   });
 }
 
-/** Undefined where no agent answers. */
+/**
+ * Asks the agent whether this host is a witness and which guests it leaves alone. Returns undefined if the agent is
+ * unreachable.
+ */
 async function askFleet(options: Options, session: Session) {
   try {
     const client = await connect(options, session);

@@ -104,7 +104,8 @@ async function pull(directory: string, options: FleetOptions & OutcomeOptions, s
     throw new CliError("NOT_FOUND", "no pushed policy is in force: each host reads its own files");
   if (existsSync(directory))
     throw new CliError("REFUSED", `${directory} already exists`, { remedy: "Name a new directory." });
-  // Unpacking removes leftovers beside its target, which here could be the operator's files.
+  // Unpack in a temporary directory: unpacking removes leftovers next to its target, which could be the operator's
+  // files.
   const work = mkdtempSync(`${directory}-`);
   try {
     await unpackPolicy({ ...newest, entry: newest.entry }, join(work, "files"));
@@ -165,10 +166,10 @@ interface Typed {
 
 interface Push extends PolicyContent {
   readonly first?: string | undefined;
-  /** @default the next one */
+  /** @default the next policy number */
   readonly number?: number;
   readonly isWithdrawn?: boolean;
-  /** The policy that this one was made from: nothing is signed unless it is still the newest. */
+  /** The policy that this push extends. The push is refused unless that policy is still the newest. */
   readonly extending?: { readonly signature: string | undefined };
 }
 
@@ -215,7 +216,7 @@ async function tell(
   await printOutcomes([{ act, target: `policy/${signed}`, outcome: done, details }], options, session, from);
 }
 
-/** @throws CliError POLICY_INVALID where a host refuses it, NOT_DONE_YET */
+/** @throws CliError POLICY_INVALID if a host rejects the policy, NOT_DONE_YET */
 async function waitForHosts(
   { number: signed, first }: PolicyDocument,
   options: SignOptions,
@@ -240,7 +241,11 @@ async function waitForHosts(
   session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
 }
 
-/** A policy with errors is not signed. @throws CliError POLICY_INVALID, NO_POLICY */
+/**
+ * Validates the policy and packs it for a push.
+ *
+ * @throws CliError POLICY_INVALID, NO_POLICY
+ */
 export async function packed(path: string | undefined, options: PushOptions, session: Session) {
   const { config } = await readDaemonConfig(options, session);
   const named = resolve(path ?? config.policyPath);

@@ -36,7 +36,7 @@ async function reboot(guest: string, options: Options, session: Session): Promis
   const isDone = (copies: readonly GuestItem[]) => copies.some(({ state }) => state === "running");
   if (options.wait) await awaitGuest({ guest, isDone, timeoutSeconds, what: "the reboot" }, client, session);
   session.note(`${guest} was ${force ? "reset" : "asked to reboot"} on ${host}.`);
-  // Only the guest knows whether it follows a request.
+  // The guest OS may ignore a reboot request, so only a reset counts as done.
   const outcome = force && options.wait ? "done" : "asked";
   const act = { act: "reboot", target: `guest/${guest}`, outcome, details: { host, force, operator } } as const;
   await printOutcomes([act], options, session, plan.asSeenBy);

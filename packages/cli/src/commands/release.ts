@@ -56,7 +56,7 @@ async function release(guest: string, options: Options, session: Session): Promi
   await printOutcomes([{ ...act, outcome: "done", details }], options, session, plan.asSeenBy);
 }
 
-/** Where the guest runs but at its owner's, and where it stands now, in words. */
+/** Returns the host other than `owner` on which the guest runs, if any, and a description of its current state. */
 async function elsewhere(
   { guest, to, owner }: { readonly guest: string; readonly to: string | undefined; readonly owner: string },
   client: AgentClient,

@@ -15,7 +15,10 @@ interface Options extends AgentOptions, OutcomeOptions {
   readonly confirm?: string;
 }
 
-/** `berth reset-quorum`: a new set of voters from this host's own, when no majority of the old set will ever answer again. */
+/**
+ * `berth reset-quorum` creates a new voter set from this host's state, after a majority of the voters is permanently
+ * lost.
+ */
 export function define(command: Command, session: Session): void {
   command
     .option("--dead <host>", "a host that stays off permanently, or until it is wiped; repeat for each host", repeated)
@@ -49,7 +52,11 @@ async function reset(options: Options, session: Session): Promise<void> {
   await printOutcomes([act], options, session, plan.asSeenBy);
 }
 
-/** @throws CliError REFUSED */
+/**
+ * Requires the operator to confirm by typing the fleet's name.
+ *
+ * @throws CliError REFUSED
+ */
 async function requireTyped(fleet: string, given: string | undefined, self: string, session: Session): Promise<void> {
   const typed = given ?? (await askFor(fleet, self, session));
   if (typed?.trim() === fleet) return;
@@ -58,7 +65,7 @@ async function requireTyped(fleet: string, given: string | undefined, self: stri
   });
 }
 
-/** On a terminal only: a script says what it means by `--confirm`. */
+/** Prompts for the fleet's name on a terminal. Scripts must use `--confirm`. */
 async function askFor(fleet: string, self: string, session: Session): Promise<string | undefined> {
   const { person } = session.terminal;
   if (person === undefined) return undefined;

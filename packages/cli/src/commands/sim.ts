@@ -33,7 +33,7 @@ interface UpOptions extends DirectoryOption {
   readonly detach?: true;
 }
 
-/** More agents than this do not come up in time on one machine. */
+/** With more agents than this on one machine, startup times out. */
 const hostsMax = 20;
 
 function defineUp(command: Command, session: Session): void {
@@ -62,7 +62,7 @@ async function up(options: UpOptions, session: Session): Promise<void> {
   const directory = simulationDirectory(options.dir);
   const policy = options.policy === undefined ? guestsPolicy(options.guests) : readPolicyFile(options.policy);
   const { hosts, profile, watchdog = false } = options;
-  // A given policy may promise a network of that name.
+  // A custom policy may promise its own `default` network.
   const defaultNetwork = options.policy === undefined;
   profileOf({ profile, watchdog });
   if (options.detach !== true) {
@@ -76,7 +76,7 @@ async function up(options: UpOptions, session: Session): Promise<void> {
   return detachSimulation(directory, [...given, ...source], session);
 }
 
-/** What a small real guest takes from the start to its first instruction. */
+/** Simulated start delay, matching the time that a small real guest takes to execute its first instruction. */
 const guestStartMs = 300;
 
 function readPolicyFile(file: string): string {
@@ -171,7 +171,7 @@ async function watch(options: DirectoryOption, session: Session): Promise<void> 
       status = await statusOf(directory);
     }
   } catch (error) {
-    // The simulation's end is the end of the view, and no fault of it.
+    // The view ends normally when the simulation stops.
     if (!(error instanceof CliError) || error.code !== "SIMULATION_ABSENT") throw error;
   } finally {
     screen.close();

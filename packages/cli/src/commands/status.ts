@@ -32,7 +32,7 @@ export function define(command: Command, session: Session): void {
     });
 }
 
-/** For an agent of an older release, which runs until it is started anew. */
+/** Computes the findings locally, for an agent of an older release that has not been restarted yet. */
 async function judged(status: StatusItem): Promise<readonly FindingItem[]> {
   const { findingsOf } = await import("@berth/agent/status/findings/findings");
   return findingsOf({ status, guests: [] });

@@ -50,7 +50,10 @@ function isOver(copies: readonly GuestItem[]): boolean {
   return copies.every((copy) => copy.stopped === undefined || (isOff(copy) && copy.host === null));
 }
 
-/** Without an owner, a guest shows as unknown while any host is unreachable. No host may run it then. */
+/**
+ * A guest without an owner shows as unknown while any host is unreachable, but counts as off because no host may run
+ * it.
+ */
 function isOff({ state, host, owner }: GuestItem): boolean {
   return state === "off" || (host === null && owner === null);
 }

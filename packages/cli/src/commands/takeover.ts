@@ -12,7 +12,10 @@ interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions {
   readonly operator?: string;
 }
 
-/** `berth takeover GUEST --from HOST --i-have-fenced HOST`: this host takes a guest of a host that a person has made sure is off. */
+/**
+ * `berth takeover GUEST --from HOST --i-have-fenced HOST` takes over a guest from a host that the operator has verified
+ * is off.
+ */
 export function define(command: Command, session: Session): void {
   command
     .argument("<guest>", "guest/NAME or NAME")

@@ -9,7 +9,7 @@ import { version } from "../version.ts";
 
 interface Row {
   readonly name: "command" | "agent";
-  /** Null if it is unknown, for the given reason. */
+  /** Null if the release is unknown; `reason` then explains why. */
   readonly release: string | null;
   readonly reason: string | null;
 }

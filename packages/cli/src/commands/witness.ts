@@ -29,7 +29,7 @@ async function beWitness(token: string | undefined, options: JoinOptions, sessio
   await runDaemon({ config, agent: { ...agent, socketPath: options.socket ?? agent.socketPath }, withDeadMan: false });
 }
 
-/** @throws CliError REFUSED */
+/** @throws CliError REFUSED if this member runs guests */
 async function requireWitness(stateDir: string, session: Session): Promise<void> {
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { self, fleet, hypervisor } = openFleetHome(stateDir);

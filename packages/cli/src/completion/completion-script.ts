@@ -1,12 +1,14 @@
-/** Each shell hands the words of its line to `berth completion`, and shows what that offers: a word on each line, and after a tab what it is. */
+/**
+ * Shell completion scripts. Each passes the command line to `berth completion`, which prints one candidate per line,
+ * optionally followed by a tab and a description.
+ */
 
 export const shells = ["bash", "zsh", "fish"] as const;
 export type Shell = (typeof shells)[number];
 
-/** The only line where a file is wanted: shells know best how to offer those. */
+/** Printed as the only line when a file name is expected, so that the shell uses its own file completion. */
 export const anyFile = ":file";
 
-/** To be sourced. */
 export const completionScripts: Readonly<Record<Shell, string>> = {
   bash: `# bash completion for berth
 _berth() {

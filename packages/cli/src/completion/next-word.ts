@@ -1,4 +1,4 @@
-/** What may be typed next, taken from the commands themselves: no option is offered that a command lacks, and none is missed. */
+/** Derives completion candidates from the command definitions, so that they always match the real options. */
 import type { Command, Option } from "commander";
 import { subCommand } from "../core/options.ts";
 
@@ -9,7 +9,7 @@ export interface Offer {
 
 export type NamedKind = "guest" | "host" | "network";
 
-/** `prefixed`: as `guest/web1`. */
+/** What the next word may be. With `prefixed`, names are offered in the form `guest/web1`. */
 export type NextWord =
   | { readonly is: "one of"; readonly offers: readonly Offer[] }
   | { readonly is: "name"; readonly kinds: readonly NamedKind[]; readonly prefixed: boolean }
@@ -17,7 +17,10 @@ export type NextWord =
 
 const namedKinds: readonly NamedKind[] = ["guest", "host", "network"];
 
-/** @param before the whole words after `berth` @param current as much of the next one as is typed */
+/**
+ * @param before the complete words after `berth`
+ * @param current the partly typed word
+ */
 export function nextWord(program: Command, before: readonly string[], current: string): NextWord {
   const { command, operands, option } = readLine(program, before);
   if (option !== undefined) return valueFor(option.argChoices, /<(\w+)/.exec(option.flags)?.[1] ?? "", current);
@@ -34,12 +37,12 @@ export function nextWord(program: Command, before: readonly string[], current: s
       offers: below.flatMap((one) => [one.name(), ...one.aliases()].map((word) => ({ word, summary: one.summary() }))),
     };
   const argument = command.registeredArguments.find(({ variadic }, index) => variadic || index === operands.length);
-  // In `get guests NAME` the word before says what it names.
+  // In `get guests NAME`, the preceding word determines the kind of name.
   const placeholder = argument?.name() === "name" ? operands[0] : argument?.name();
   return valueFor(argument?.argChoices, placeholder ?? "", current);
 }
 
-/** The command that the words lead to, its arguments so far, and the option that waits for its value. */
+/** Parses the words into the selected command, its operands so far, and the option that still needs a value. */
 function readLine(program: Command, words: readonly string[]) {
   let command = program;
   let option: Option | undefined;
@@ -60,7 +63,7 @@ function optionsOf(command: Command): readonly Option[] {
   return [...help.visibleOptions(command), ...help.visibleGlobalOptions(command)];
 }
 
-/** Placeholders such as `<file>` and `<host>` say what is expected. */
+/** Infers the expected kind of value from a placeholder such as `<file>` or `<host>`. */
 function valueFor(choices: readonly string[] | undefined, placeholder: string, current: string): NextWord {
   if (choices !== undefined) return { is: "one of", offers: choices.map((word) => ({ word })) };
   if (/file|dir|path/.test(placeholder)) return { is: "file" };

@@ -1,4 +1,4 @@
-/** Copies bytes between local streams and one session on the guest's owner. */
+/** Copies bytes between local streams and one console session on the guest's owner. */
 import { once } from "node:events";
 import type { Writable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
@@ -14,12 +14,18 @@ export interface LocalEnd {
   onInputSent(): void;
 }
 
-/** `lost`: the owner or the local agent did not answer. `detached`: the signal was aborted. */
+/**
+ * Why a relay ended. `lost` means that the owner or the local agent did not respond, and `detached` that the signal was
+ * aborted.
+ */
 export type Outcome = ConsoleEnd | { readonly reason: "lost" | "detached"; readonly by?: string };
 
 const retryMs = 50;
 
-/** Input that the owner did not accept stays queued, for the next session. Input whose fate is unknown is not repeated. */
+/**
+ * Relays one session until it ends. Input that the owner rejected stays queued for the next session. Input that may
+ * have been delivered is never sent again.
+ */
 export async function relay(
   client: AgentClient,
   attachment: Attachment,

@@ -1,4 +1,6 @@
-/** Serves a guest's VNC display on a local Unix socket. Each viewer gets a session of its own, on the owner of that moment. */
+/**
+ * Serves a guest's VNC display on a local Unix socket. Each viewer gets its own session with the guest's current owner.
+ */
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
@@ -11,12 +13,12 @@ import { relay } from "./attachment.ts";
 import { InputQueue } from "./input-queue.ts";
 import { type ConsoleRun, explain } from "./serial.ts";
 
-/** Node silently truncates a longer one. */
+/** Node silently truncates longer socket paths. */
 const pathBytesMax = 107;
 
 export async function forwardDisplay(run: ConsoleRun, wanted: string | undefined): Promise<void> {
   const { client, session, request, first, interrupt } = run;
-  // It has shown that the display can be reached.
+  // The first session only served to check that the display is reachable.
   await client.console(first.host, "close", { session: first.session });
   const directory = wanted === undefined ? mkdtempSync(join(tmpdir(), "berth-vnc-")) : undefined;
   const path = resolve(wanted ?? `${directory}/vnc.sock`);
@@ -38,7 +40,7 @@ async function listenPrivately(server: Server, path: string): Promise<void> {
   const remedy = "Give --listen a short, unused path in a directory that you can write.";
   if (Buffer.byteLength(path) > pathBytesMax)
     throw new CliError("USAGE", `${path}: a socket path can have at most ${pathBytesMax} bytes`, { remedy });
-  // A chmod afterwards would leave a moment in which others could connect.
+  // Use the umask, because a later chmod would leave a window in which other users could connect.
   const umask = process.umask(0o177);
   try {
     await once(server.listen(path), "listening");

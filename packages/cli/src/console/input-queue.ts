@@ -5,14 +5,17 @@ const queuedBytesMax = 64 * 1024;
 /** Ctrl-], as in virsh and telnet. */
 const escapeKey = 0x1d;
 
-/** Input that the guest's owner has not accepted yet. It outlasts a session. */
+/** Queue of console input that the guest's owner has not accepted yet. It persists across sessions. */
 export class InputQueue {
   readonly #source: Readable;
   readonly #changes = new EventEmitter();
   #queued: Buffer = Buffer.alloc(0);
   #hasEnded = false;
 
-  /** @param onEscape for a terminal, which is never paused, so that the escape key works while the guest reads nothing */
+  /**
+   * @param onEscape given if the source is a terminal. A terminal is never paused, so that the escape key works even
+   * when the guest reads no input.
+   */
   constructor(source: Readable, onEscape?: () => void) {
     this.#source = source;
     source.on("data", (chunk: Buffer) => {
@@ -28,7 +31,7 @@ export class InputQueue {
       });
   }
 
-  /** Waits for input, and leaves it queued. Empty at the end. */
+  /** Waits for input and returns it without dequeuing it. Returns an empty buffer at the end of input. */
   async peek(bytesMax: number, signal: AbortSignal): Promise<Buffer> {
     while (this.#queued.length === 0 && !this.#hasEnded) await once(this.#changes, "change", { signal });
     return this.#queued.subarray(0, bytesMax);

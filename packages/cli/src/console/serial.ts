@@ -1,4 +1,6 @@
-/** Connects this process's stdin and stdout to a guest's serial console, wherever the guest goes. */
+/**
+ * Connects this process's stdin and stdout to a guest's serial console, and reattaches when the guest changes hosts.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Attachment, ConsoleRequest } from "@berth/agent/guests/console/console-calls";
@@ -12,7 +14,7 @@ export interface ConsoleRun {
   readonly client: AgentClient;
   readonly session: Session;
   readonly request: ConsoleRequest<"open">;
-  /** The session that is already open. */
+  /** The initial session, which the caller has already opened. */
   readonly first: Attachment;
   readonly interrupt: AbortSignal;
 }
@@ -44,7 +46,7 @@ export async function followSerial(run: ConsoleRun, { lingerMs, timeoutMs }: Ser
       if (outcome.reason === "taken") throw new CliError("CONSOLE_TAKEN", `${outcome.by} took over the console`);
       session.note(`${explain(outcome, request.guest, attachment.host)}; waiting to reattach.`);
       attachment = await reattach(run, attachment, timeoutMs, signal);
-      // Keys pressed meanwhile were not meant for whatever the guest shows now.
+      // Discard keys pressed while detached: they were not meant for the guest's current screen.
       if (isTerminal) input.discard();
       if (attachment !== undefined) session.note(`Reattached to ${request.guest} on ${attachment.host}.`);
     }
@@ -60,7 +62,11 @@ export function explain({ reason, by }: Outcome, guest: string, host: string): s
   return `${guest} has stopped or left ${host}`;
 }
 
-/** Never by force, or two clients would take the console from each other for ever. @returns undefined once aborted */
+/**
+ * Reattaches without force, because two clients would otherwise take the console from each other indefinitely.
+ *
+ * @returns undefined if aborted
+ */
 async function reattach(
   { client, session, request }: ConsoleRun,
   previous: Attachment,
@@ -76,7 +82,7 @@ async function reattach(
       const waitedMs = performance.now() - startMs;
       const isFinal = !(error instanceof AgentError) || error.code === "REFUSED" || error.code === "NOT_AUTHORISED";
       if (isFinal || waitedMs >= timeoutMs) throw error;
-      // A migration passes through several states that are not worth a line.
+      // Stay quiet at first, because a migration passes through several transient error states.
       if (waitedMs < 2_000) await delay(retryMs);
       else {
         if (!reported.has(error.message)) session.note(`Still waiting: ${error.message}.`);

@@ -1,4 +1,4 @@
-/** What `plan` and `converge` share: one pass on this host, then its table, its troubles and its exit code. */
+/** Shared code of `plan` and `converge`: one convergence run on this host, its output and its exit code. */
 
 import type { PassReport, PromiseReport } from "@berth/agent/converge/pass-report";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -23,13 +23,19 @@ export interface PassRequest {
   readonly ignoreLocks: boolean;
   readonly loudness: Loudness;
   readonly columns: readonly Column<PassRow>[];
-  /** Whether the policy's reports promises are printed, as cf-agent does. */
+  /** Whether to print the policy's `reports` promises, as cf-agent does. */
   readonly printReports: boolean;
-  /** Guests that are stopped or that other hosts run, with their pending changes: this host would do nothing for them. */
+  /**
+   * Pending changes of guests that have a stop order or run on other hosts. This host takes no steps for those guests.
+   */
   readonly elsewhere?: ReadonlyMap<string, PromiseReport["pending"]>;
 }
 
-/** Runs one pass and shows it. @throws CliError POLICY_INVALID, NO_POLICY, USAGE, REFUSED */
+/**
+ * Performs one convergence run and prints the result.
+ *
+ * @throws CliError POLICY_INVALID, NO_POLICY, USAGE, REFUSED
+ */
 export async function runPass(request: PassRequest, session: Session): Promise<void> {
   const { BerthHost } = await import("@berth/agent/converge/converge");
   const config = await readHostConfig(request.options, session);
@@ -60,7 +66,8 @@ function inFleet(report: PassReport, elsewhere: NonNullable<PassRequest["elsewhe
 }
 
 /**
- * A pass takes this host for the only one. In a fleet that would start guests which another host runs, so it is only shown there.
+ * A convergence run assumes a standalone host. In a fleet it could start guests that another host runs, so only a dry
+ * run is allowed there.
  *
  * @throws CliError REFUSED
  */
@@ -86,7 +93,10 @@ async function mindTheFleet(config: BerthConfig, { options, dryRun }: PassReques
   });
 }
 
-/** `--state-dir` says where a pass keeps its locks; the host's real guests are the fleet's all the same. */
+/**
+ * Returns the directory to check for fleet state. `--state-dir` only relocates the locks: the host's real guests still
+ * belong to the fleet in the configured directory.
+ */
 async function fleetDirectory(config: BerthConfig, options: PassOptions, session: Session): Promise<string> {
   if (config.embedded || options.stateDir === undefined) return config.stateDir;
   return (await readHostConfig(options.config === undefined ? {} : { config: options.config }, session)).stateDir;
@@ -126,7 +136,7 @@ function unreachableOf(report: PassReport, host: string): Unreachable[] {
     }));
 }
 
-/** Failures first, then refusals; changes that wait count only where the command line asks for them. */
+/** Failures take precedence over refusals. Pending changes count only with `--detailed-exitcode`. */
 function exitCodeOf({ counts, promises, interrupted }: PassReport, detailed: boolean): ExitCode {
   if (counts.failed > 0 || interrupted) return exitCodes.error;
   if (counts.denied > 0) return exitCodes.refusedForSafety;

@@ -5,7 +5,7 @@ import { describeStep } from "@berth/planner";
 import type { Session } from "../core/session.ts";
 import { formatCount } from "../output/units.ts";
 
-/** How much is told while the pass runs: `inform` is cf-agent's -I, `verbose` its -v. */
+/** Verbosity of a convergence run: `inform` is cf-agent's -I, and `verbose` is its -v. */
 export type Loudness = "quiet" | "inform" | "verbose";
 
 export function passListener(loudness: Loudness, session: Session): (event: PassEvent) => void {
@@ -36,7 +36,7 @@ function promiseLines(report: PromiseReport): string[] {
   return [title, ...(report.explanation ?? []).map((line) => `  ${line}`)];
 }
 
-/** Tells what a person must know of a finished pass: warnings, and each failure with where, why and what to do. */
+/** Prints the warnings of a finished convergence run, and each failure with its position, reason and remedy. */
 export function tellTrouble(report: PassReport, session: Session): void {
   for (const promise of report.promises) {
     for (const warning of promise.warnings) session.note(`${placeOf(promise)}: warning: ${warning}`);
@@ -54,13 +54,13 @@ export function tellTrouble(report: PassReport, session: Session): void {
   if (report.interrupted) session.note("interrupted: steps that had not started were skipped; run the command again");
 }
 
-/** Promises that were not looked at because of `ifelapsed`, or because of one that they depend on. */
+/** Reports promises that were skipped because of `ifelapsed` or because of a dependency. */
 function tellEarly(promises: readonly PromiseReport[], session: Session): void {
   const reasons = [...new Set(promises.map(({ reason }) => reason))];
   session.note(`${formatCount(promises.length, "promise")} skipped: ${reasons.slice(0, 3).join("; ")}`);
 }
 
-/** One line for all the promises that a lost connection took with it. */
+/** Reports an unreachable hypervisor once, instead of once for each affected promise. */
 function tellLost({ type, uri, error }: HypervisorReport, report: PassReport, session: Session): void {
   const hit = report.promises.filter((promise) => isSameFailure(error, promise.failure));
   const names = hit.slice(0, 3).map(({ name }) => name);
@@ -70,7 +70,7 @@ function tellLost({ type, uri, error }: HypervisorReport, report: PassReport, se
   tellRemedy(error?.remedy, session);
 }
 
-/** `kvm: qemu:///system: reason`; most reasons begin with the URI already. */
+/** Formats `kvm: qemu:///system: reason`, omitting the URI if the reason already contains it. */
 export function unreachableText(type: string, uri: string | undefined, reason: string): string {
   return uri === undefined || reason.includes(uri) ? `${type}: ${reason}` : `${type}: ${uri}: ${reason}`;
 }

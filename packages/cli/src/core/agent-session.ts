@@ -18,15 +18,15 @@ export function addAgentOptions(command: Command): Command {
   return addSocketOption(command).option("--config <file>", "configuration file (default: /etc/berth/config.yaml)");
 }
 
-/** `--socket` alone, for commands that have `--config` already. */
+/** Adds only `--socket`, for commands that already have `--config`. */
 export function addSocketOption(command: Command): Command {
   return command.option("--socket <path>", "the agent's socket (default: as configured, or /run/berth/agent.sock)");
 }
 
 /**
- * The agent of this host. Nothing is sent yet.
+ * Returns a client for this host's agent, without sending a request yet.
  *
- * @throws CliError NO_FLEET, exit code 3, where neither a socket nor the files of a fleet are to be found
+ * @throws CliError NO_FLEET, exit code 3, if there is neither a socket nor fleet state
  */
 export async function connect(options: AgentOptions, session: Session): Promise<AgentClient> {
   const { agentClient } = await import("@berth/agent/api/client");
@@ -42,14 +42,14 @@ export async function connect(options: AgentOptions, session: Session): Promise<
 }
 
 /**
- * Whether this host belongs to a fleet: an agent's socket is there, or the files of a fleet are. Where neither is, commands that can
- * speak of one host alone do so.
+ * Whether this host belongs to a fleet, that is, an agent socket or fleet state exists. If neither does, commands that
+ * support a standalone host fall back to that mode.
  */
 export async function isInFleet(options: AgentOptions & HostOptions, session: Session): Promise<boolean> {
   return namedSocket(options, session) !== undefined || (await look(options, session)).isInFleet;
 }
 
-/** The flag over the variable; the configuration is read only where neither says it. */
+/** Returns the socket path from `--socket`, or else from `BERTH_SOCKET`. Both override the configuration. */
 export function namedSocket({ socket }: AgentOptions, session: Session): string | undefined {
   return [socket, session.terminal.environment.BERTH_SOCKET].find((path) => path !== undefined && path !== "");
 }
@@ -68,6 +68,6 @@ async function look(
   session: Session,
 ): Promise<{ readonly socketPath: string; readonly isInFleet: boolean }> {
   const { socketPath, stateDir } = await readAgentPaths(options, session);
-  // What this user may not see may be there all the same: then the agent itself shall say that he may not.
+  // A path that this user cannot access may still exist. The request to the agent then reports the missing permission.
   return { socketPath, isInFleet: signOf(socketPath) !== "absent" || fleetSign(stateDir) !== "absent" };
 }

@@ -1,4 +1,4 @@
-/** Whether a script runs this command although a terminal is attached, so that nobody would answer a question. */
+/** Detects whether a script runs this command although a terminal is attached, so that nobody would answer a prompt. */
 import { basename } from "node:path";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
@@ -16,7 +16,7 @@ export function isAskedByScript(): boolean {
   }
 }
 
-/** @param ancestors the parent first */
+/** @param ancestors command lines of the ancestor processes, starting with the parent */
 export function includesScript(ancestors: readonly CommandLine[]): boolean {
   for (const [index, [command = "", ...args]] of ancestors.entries()) {
     // npx runs a command through `sh -c`, and Berth's launcher may stay as its parent.
@@ -27,7 +27,10 @@ export function includesScript(ancestors: readonly CommandLine[]): boolean {
   return false;
 }
 
-/** Ends below the program that provides the terminal, such as sshd or tmux. sudo passes on its caller's terminal. */
+/**
+ * Returns the ancestors' command lines, up to but excluding the program that provides the terminal, such as sshd or
+ * tmux. The walk continues through sudo, which passes on its caller's terminal.
+ */
 function ancestorsOnTerminal(): readonly CommandLine[] {
   const ancestors: CommandLine[] = [];
   for (let child = statOf(process.pid); child.parent > 1; ) {

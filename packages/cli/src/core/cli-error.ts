@@ -7,34 +7,34 @@ export type CliErrorCode =
   | "POLICY_INVALID"
   | "NO_POLICY"
   | "HYPERVISOR_UNREACHABLE"
-  /** There is no agent to ask: this host belongs to no fleet. */
+  /** This host has no agent and belongs to no fleet. */
   | "NO_FLEET"
-  /** The agent answered, and then went away. */
+  /** The agent responded at first, and then became unreachable. */
   | "AGENT_GONE"
   /** The files are in use by this host's agent. */
   | "AGENT_RUNS"
-  /** It could make a guest run twice, or stand still, and what was typed does not say that this is meant. */
+  /** The command could cause split brain or an outage, and was not confirmed. */
   | "REFUSED"
-  /** What was asked for was begun and did not end within the time given. */
+  /** The operation was started but did not finish within the timeout. */
   | "NOT_DONE_YET"
   | "MESSAGE_TOO_LARGE"
   | "CONSOLE_TAKEN"
   | "MOVE_FAILED"
   | "DEMO_FAILED"
-  /** A simulation could not be started, or did not come to what was waited for. */
+  /** A simulation failed to start, or did not reach the expected state. */
   | "SIMULATION_FAILED"
-  /** No simulation runs where one was looked for, or one does where a new one should. */
+  /** No simulation is running in the given directory, or (SIMULATION_RUNS) one is already running there. */
   | "SIMULATION_ABSENT"
   | "SIMULATION_RUNS"
-  /** The simulation will not do this. */
+  /** The simulation rejected the request. */
   | "SIMULATION_REFUSED";
 
 export interface CliErrorInit {
   readonly remedy?: string;
-  /** How the process ends. @default by code: 64 for USAGE, 4 for NOT_FOUND, 6 for REFUSED, 1 otherwise */
+  /** @default by code: 64 for USAGE, 4 for NOT_FOUND, 6 for REFUSED, 1 otherwise */
   readonly exitCode?: ExitCode;
   readonly cause?: unknown;
-  /** The word that is not known and those that would be, for "did you mean". */
+  /** The unrecognized word and the valid candidates, for a "did you mean" suggestion. */
   readonly unknown?: UnknownWord;
 }
 
@@ -43,7 +43,7 @@ export interface UnknownWord {
   readonly known: readonly string[];
 }
 
-/** The one class that this package throws: a message for a person, a code for a program, and how to go on. */
+/** The only error class that this package throws. It carries a message, a stable code and an optional remedy. */
 export class CliError extends Error {
   readonly code: CliErrorCode;
   readonly exitCode: ExitCode;

@@ -1,4 +1,4 @@
-/** Says what an act leads to before it is done, and asks. A script cannot be asked: what it types is what it means. */
+/** Confirmation prompts for operator actions. Scripts cannot answer a prompt, so their commands count as confirmed. */
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import type { Session } from "./session.ts";
@@ -11,7 +11,10 @@ export function addConfirmOption(command: Command): Command {
   return command.option("-y, --yes", "do not ask for confirmation");
 }
 
-/** @param sentences what will happen. @throws CliError REFUSED where a person says no, or nothing */
+/**
+ * @param sentences the consequences to print before the prompt
+ * @throws CliError REFUSED unless the operator answers yes
+ */
 export async function confirmAct(
   sentences: readonly string[],
   { yes }: ConfirmOptions,
@@ -43,12 +46,16 @@ export async function confirmOrProceed(
   if (options.yes !== true && (await person.countDown(countdownSeconds))) await confirmAct([], options, session);
 }
 
-/** `web1, web2 and 3 more`. */
+/** Formats an abbreviated list, such as `web1, web2 and 3 more`. */
 export function someOf(names: readonly string[], most = 8): string {
   return names.length <= most ? names.join(", ") : `${names.slice(0, most).join(", ")} and ${names.length - most} more`;
 }
 
-/** The name must be typed twice, so that no host is declared dead by accident. @throws CliError USAGE */
+/**
+ * Requires the host's name to be repeated in `--i-have-fenced`, so that no host is declared dead by accident.
+ *
+ * @throws CliError USAGE
+ */
 export function requireFenced(host: string, fenced: readonly (string | undefined)[] = []): void {
   if (fenced.includes(host)) return;
   throw new CliError(

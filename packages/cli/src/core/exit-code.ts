@@ -1,6 +1,6 @@
 /**
- * How a run of `berth` ends, for scripts. Nothing to do is success, and so are changes that wait, unless
- * `--detailed-exitcode` asks to tell them apart.
+ * Exit codes of `berth`. Having nothing to do counts as success, and so do pending changes unless `--detailed-exitcode`
+ * is given.
  */
 export const exitCodes = {
   fine: 0,

@@ -1,7 +1,10 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 
-/** `hidden`: this user may not look, or the disk does not answer. It may be there all the same. */
+/**
+ * Result of checking whether a path exists. `hidden` means that access is denied or the disk failed, so the path may
+ * still exist.
+ */
 export type FleetSign = "there" | "absent" | "hidden";
 
 export function fleetSign(stateDir: string): FleetSign {

@@ -1,13 +1,19 @@
-/** Puts the fleet's own spelling into a command's arguments before its action runs. A new command gets this by naming its argument `guest`. */
+/**
+ * Replaces guest names in a command's arguments with the Unicode form that the fleet uses, before the action runs. A
+ * command opts in by naming its argument `guest`.
+ */
 import { hasOtherForms, knownName } from "@berth/agent/api/typed-name";
 import type { Command } from "commander";
 import type { Session } from "./session.ts";
 
-/** Arguments that may hold `NAME` or `guest/NAME`. Lists of names are matched against the list that they select from. */
+/**
+ * Names of the arguments that may hold `NAME` or `guest/NAME`. List commands match their names against the listed items
+ * instead.
+ */
 export const guestArguments: ReadonlySet<string> = new Set(["guest", "thing", "target"]);
 
 export async function resolveGuestArguments(command: Command, session: Session): Promise<void> {
-  // This leaves out libvirt's hook, for which another Unicode form is another domain.
+  // Requiring `--socket` excludes libvirt's hook, for which a different Unicode form is a different domain.
   if (!command.options.some(({ long }) => long === "--socket")) return;
   for (const [at, argument] of command.registeredArguments.entries()) {
     const typed: unknown = command.processedArgs[at];
@@ -27,7 +33,7 @@ async function fleetGuests(command: Command, session: Session): Promise<readonly
   try {
     return await knownNames(await connect(command.opts(), session), "guest");
   } catch {
-    // The command meets the same failure, and reports it in its own terms.
+    // The command will hit the same failure and report it with its own message.
     return [];
   }
 }

@@ -6,7 +6,8 @@ import type { HostOptions } from "./options.ts";
 import type { Session } from "./session.ts";
 
 /**
- * The configuration that one command line leads to: its options over `BERTH_*` over the files. Its policy is the one that the host follows.
+ * Reads the host configuration. Options override `BERTH_*` variables, which override the files. The policy path is that
+ * of the policy the host currently follows.
  *
  * @throws CliError USAGE for a `--uri` that is not `type=URI`
  */
@@ -16,7 +17,11 @@ export async function readHostConfig(options: HostOptions, session: Session): Pr
   return withFollowedPolicy(await readConfig(await configInit(options, session)));
 }
 
-/** The same with the settings of the daemon, for the agent itself and for those that speak to it. @throws as above */
+/**
+ * Reads the host configuration together with the agent's settings, for the agent and its clients.
+ *
+ * @throws CliError USAGE for an invalid `--uri`
+ */
 export async function readDaemonConfig(
   options: HostOptions,
   session: Session,
@@ -25,14 +30,23 @@ export async function readDaemonConfig(
   return await readAgentConfig(await daemonConfigInit(options, session));
 }
 
-/** The sources of an agent that is started with these options. @throws as above */
+/**
+ * Returns the configuration sources for an agent started with these options.
+ *
+ * @throws CliError USAGE for an invalid `--uri`
+ */
 export async function daemonConfigInit(options: HostOptions, session: Session): Promise<ConfigInit> {
   const init = await configInit(options, session);
-  // A pass takes them from its own options; the daemon has no other place for them.
+  // A convergence run takes `--define` classes as its own option, but the agent gets them only through its
+  // configuration.
   return { ...init, flags: { ...init.flags, ...(options.define === undefined ? {} : { classes: options.define }) } };
 }
 
-/** Where this host's agent is, from the same sources. @throws as above */
+/**
+ * Reads the agent's socket path and state directory from the configuration.
+ *
+ * @throws CliError USAGE for an invalid `--uri`
+ */
 export async function readAgentPaths(
   options: HostOptions,
   session: Session,

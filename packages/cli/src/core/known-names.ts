@@ -1,15 +1,19 @@
-/** What the fleet has, when an operator names what it has not: for "did you mean". */
+/** Looks up the fleet's resource names for "did you mean" suggestions. */
 import type { AgentClient } from "@berth/agent/api/client";
 import { CliError } from "./cli-error.ts";
 import type { ThingKind } from "./resource-name.ts";
 
-/** Names of one kind, as far as this host hears. */
+/** Returns the names of one kind of resource, as seen by this host. */
 export async function knownNames(client: AgentClient, kind: ThingKind): Promise<readonly string[]> {
   const { items } = await client.list(`${kind}s`);
   return items.map(({ name }) => name);
 }
 
-/** Does it, and tells of a name that the agent does not know which names it does. @throws CliError NOT_FOUND */
+/**
+ * Awaits `work`, and adds the known names to a NOT_FOUND error so that one can be suggested.
+ *
+ * @throws CliError NOT_FOUND
+ */
 export async function withKnownNames<T>(
   work: Promise<T>,
   client: AgentClient,

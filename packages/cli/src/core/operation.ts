@@ -9,9 +9,9 @@ import type { Session } from "./session.ts";
 
 export interface Prepared {
   readonly plan: Plan;
-  /** For `-o json`: null where this host executes the command itself. */
+  /** The operator's name for `-o json` if another host executes the command; otherwise null. */
   readonly remoteOperator: string | null;
-  /** @param command sent in place of the prepared one */
+  /** @param command replaces the prepared command */
   send(command?: AgentCommand): Promise<void>;
 }
 
@@ -68,12 +68,19 @@ function loginName({ terminal }: Session): string | undefined {
   return [SUDO_USER, USER, LOGNAME].find((name) => name !== undefined && name !== "");
 }
 
-/** For commands that assert nothing: a uid will do if the environment has no name. */
+/**
+ * Returns the user's name for commands in which the operator confirms nothing. Falls back to the uid if the environment
+ * has no name.
+ */
 export function requesterName(session: Session): string {
   return loginName(session) ?? `uid ${process.getuid?.() ?? "unknown"}`;
 }
 
-/** For commands that need a person's name. @throws CliError USAGE */
+/**
+ * Returns the operator's name for commands that must record who confirmed them.
+ *
+ * @throws CliError USAGE
+ */
 export function operatorName(named: string | undefined, session: Session): string {
   const name = named ?? loginName(session);
   if (name !== undefined) return name;

@@ -15,7 +15,7 @@ export interface HostOptions extends ClassOptions {
   readonly embedded?: true;
 }
 
-/** An option with a fixed set of values. A value outside of it is a CliError USAGE that knows what was probably meant. */
+/** Creates an option with a fixed set of values. Any other value throws CliError USAGE with a suggestion. */
 export function choiceOption(flags: string, description: string, choices: readonly string[]): Option {
   const option = new Option(flags, description).choices(choices);
   return option.argParser((text: string) => knownChoice(option.long ?? flags, text, choices));
@@ -52,7 +52,9 @@ export function addClassOptions(command: Command): Command {
     );
 }
 
-/** As {@link addClassOptions}, and which hypervisors: for commands that look at this host. */
+/**
+ * Adds the options of {@link addClassOptions} and those that select hypervisors, for commands that inspect this host.
+ */
 export function addHostOptions(command: Command): Command {
   return addClassOptions(command)
     .addOption(
@@ -71,7 +73,7 @@ export interface PassOptions extends HostOptions {
   readonly detailedExitcode?: true;
 }
 
-/** As {@link addHostOptions}, for commands that go through a whole pass; cf-agent's letters. */
+/** Adds the options of {@link addHostOptions} and those of a convergence run. The short options match cf-agent's. */
 export function addPassOptions(command: Command): Command {
   command
     .addOption(
@@ -106,7 +108,6 @@ export function repeated(text: string, before: readonly string[] = []): readonly
   return [...before, text];
 }
 
-/** The sub-command with this name or alias. */
 export function subCommand(command: Command, word: string): Command | undefined {
   return command.commands.find((one) => one.name() === word || one.aliases().includes(word));
 }

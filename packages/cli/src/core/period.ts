@@ -1,6 +1,6 @@
 import { CliError } from "./cli-error.ts";
 
-/** Units by the words for them, each with its seconds. A month and a year are those of a calendar, so they are no lengths here. */
+/** Duration units and their lengths in seconds. Months and years are not supported, because their lengths vary. */
 const units: readonly (readonly [words: RegExp, seconds: number])[] = [
   [/^(s|secs?|seconds?)$/, 1],
   [/^(m|mins?|minutes?)$/, 60],
@@ -9,14 +9,18 @@ const units: readonly (readonly [words: RegExp, seconds: number])[] = [
   [/^(w|weeks?)$/, 604_800],
 ];
 
-/** `90s`, `10m`, `1h30m`, `1.5 hours`, `2 days`, `1w` as seconds. @throws CliError USAGE */
+/**
+ * Parses a duration such as `90s`, `10m`, `1h30m`, `1.5 hours`, `2 days` or `1w` into seconds.
+ *
+ * @throws CliError USAGE
+ */
 export function parsePeriod(option: string, text: string): number {
   const seconds = secondsIn(text);
   if (seconds !== undefined) return seconds;
   throw new CliError("USAGE", `${option}: "${text}" is not a duration such as 30s, 10m, 1h, 2d or 1w`);
 }
 
-/** Undefined where a part of the text is no number with its unit. */
+/** Returns undefined unless the whole string consists of numbers with units. */
 function secondsIn(text: string): number | undefined {
   const words = text.trim().toLowerCase();
   const parts = [...words.matchAll(/(\d+(?:[.,]\d+)?)\s*([a-z]+)(?:\s*(?:,|and)\s*|\s*)/g)];
@@ -31,8 +35,8 @@ function secondsIn(text: string): number | undefined {
 }
 
 /**
- * A moment of the past, in milliseconds since 1970: a length of time before now, `now`, `today`, `yesterday`, a date, a time of today,
- * or both, on this host's clock unless the text names another one. The words are journalctl's.
+ * Parses a past time into milliseconds since 1970. Like journalctl, it accepts a duration before now, `now`, `today`,
+ * `yesterday`, a date, a time of day, or both. The local time zone applies unless the string names one.
  *
  * @throws CliError USAGE
  */
@@ -48,7 +52,11 @@ export function parseMoment(option: string, text: string, nowMs: number): number
   );
 }
 
-/** A moment ahead, in milliseconds since 1970. A time of day that has passed is tomorrow's. @throws CliError USAGE */
+/**
+ * Parses a future time into milliseconds since 1970. A time of day that has already passed means tomorrow.
+ *
+ * @throws CliError USAGE
+ */
 export function parseEnd(option: string, text: string, nowMs: number): number {
   const tomorrow = new Date(nowMs);
   tomorrow.setDate(tomorrow.getDate() + 1);
@@ -65,7 +73,7 @@ function namedMoment(words: string, nowMs: number): number | undefined {
   return words === "today" || words === "yesterday" ? midnight.getTime() : undefined;
 }
 
-/** `2026-12-01`, `14:30`, `2026-12-01 14:30:05`, `2026-12-01T14:30Z`, `@1764547200`. */
+/** Parses `2026-12-01`, `14:30`, `2026-12-01 14:30:05`, `2026-12-01T14:30Z` or `@1764547200`. */
 function dateAndTime(text: string, nowMs: number): number | undefined {
   const epoch = /^@(\d{1,12})$/.exec(text)?.[1];
   if (epoch !== undefined) return Number(epoch) * 1_000;
@@ -80,7 +88,7 @@ function dateAndTime(text: string, nowMs: number): number | undefined {
     match === null ? [now.getFullYear(), now.getMonth() + 1, now.getDate()] : match.slice(1, 4).map(Number);
   const parts = [year ?? 0, (month ?? 0) - 1, day ?? 0, Number(hour), Number(minute), Number(second)] as const;
   const inGmt = Date.UTC(...parts);
-  // The 31st of February would quietly be a day in March.
+  // `Date` would silently turn February 31 into a day in March.
   const isOnCalendar = new Date(inGmt).getUTCMonth() === parts[1] && (month ?? 0) >= 1;
   if (!isOnCalendar || Number(hour) > 23 || Number(minute) > 59) return undefined;
   if (zone === undefined) return new Date(...parts).getTime();

@@ -9,9 +9,9 @@ export interface ThingName {
 }
 
 /**
- * `guest/web1` as typed and as `-o name` prints it; a bare name is a guest's.
+ * Parses `kind/name`, the format that `-o name` prints. A bare name refers to a guest.
  *
- * @throws CliError USAGE for a kind that does not exist
+ * @throws CliError USAGE for an unknown kind
  */
 export function parseResource(text: string): ThingName {
   const split = text.indexOf("/");
@@ -24,7 +24,11 @@ export function parseResource(text: string): ThingName {
   });
 }
 
-/** As {@link parseResource}, for what is asked of guests only. @throws CliError USAGE */
+/**
+ * Like {@link parseResource}, but accepts only guests.
+ *
+ * @throws CliError USAGE
+ */
 export function parseGuest(text: string): string {
   const { kind, name } = parseResource(text);
   if (kind === "guest") return name;

@@ -18,7 +18,7 @@ export interface SessionDependencies {
   readonly terminal: Terminal;
   /** Runs another command line in this process, on the same terminal. */
   readonly run: (argv: readonly string[]) => Promise<ExitCode>;
-  /** The program with all sub-commands loaded, for completion scripts. */
+  /** Builds the program with all subcommands loaded, for completion scripts. */
   readonly wholeProgram: () => Promise<Command>;
 }
 
@@ -45,18 +45,18 @@ export class Session {
     return painter(this.wantsColourOn(this.terminal.stdout));
   }
 
-  /** Columns that a table may take; undefined in a pipe. */
+  /** Maximum table width in characters; undefined if stdout is not a terminal. */
   get room(): number | undefined {
     const { isTerminal, columns } = this.terminal.stdout;
     return isTerminal ? columns || 100 : undefined;
   }
 
-  /** Writes what the user asked for. Texts that come from outside are made printable by their renderer. */
+  /** Writes to stdout. The caller's renderer must already have escaped untrusted strings. */
   data(text: string): void {
     if (text !== "") this.terminal.stdout.write(text);
   }
 
-  /** Writes what is not data: notes, warnings, errors. The text is made printable, then painted. */
+  /** Writes a note, warning or error to stderr. Control characters are escaped before color is applied. */
   note(text: string, colour?: Colour): void {
     this.terminal.stderr.write(`${painter(this.wantsColourOn(this.terminal.stderr))(colour, printableLines(text))}\n`);
   }
@@ -77,7 +77,7 @@ export class Session {
     });
   }
 
-  /** Writes rows that are a table and nothing else: what JSON says of them has another shape. */
+  /** Writes rows as a table only, for commands whose JSON output has a different shape. */
   table<T>(columns: readonly Column<T>[], rows: readonly T[], { output, headers }: OutputChoice): void {
     this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, room: this.room }));
   }

@@ -1,24 +1,26 @@
 import { fstatSync, statSync, writeSync } from "node:fs";
 import { isAskedByScript } from "./asked-by-script.ts";
 
-/** Where the command's texts go. Data to `stdout`, everything else to `stderr`; tests put strings here. */
+/** The command's I/O and environment, which tests replace. Data goes to `stdout`, and everything else to `stderr`. */
 export interface Terminal {
   readonly stdout: TextSink;
   readonly stderr: TextSink;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Milliseconds since 1970, for ages and times. */
+  /** Returns the current time in milliseconds since 1970. */
   readonly nowMs: () => number;
   /**
-   * A signal that SIGINT and SIGTERM abort, for work that shall end in order. Until it is asked for, they end the
-   * process at once, as is right for commands that change nothing.
+   * Returns a signal that aborts on SIGINT or SIGTERM, for a graceful shutdown. Until this method is called, both
+   * signals end the process immediately, which suits read-only commands.
    */
   interruptSignal(): AbortSignal;
-  /** A person who can be asked; absent in a script or a pipe. */
+  /** Prompts the operator; absent in a script or a pipe. */
   readonly person?: Person;
 }
 
 export interface Person {
-  /** One line; undefined when the person gives up (Ctrl-C, Ctrl-D). `hidden`: what is typed is not shown. */
+  /**
+   * Reads one line, without echo if `hidden` is set. Returns undefined if the operator cancels with Ctrl-C or Ctrl-D.
+   */
   ask(question: string, hidden?: boolean): Promise<string | undefined>;
   /** Shows a countdown. Returns true if a key stopped it, and false if it ran out. Ctrl-C ends the process. */
   countDown(seconds: number): Promise<boolean>;
@@ -30,7 +32,10 @@ export interface TextSink {
   write(text: string): void;
 }
 
-/** The process's own streams. A reader that goes away (`berth get guests | head -1`) ends the output, not the work. */
+/**
+ * Returns a terminal on the process's streams. If the reader closes the pipe (`berth get guests | head -1`), output
+ * stops but the command continues.
+ */
 export function processTerminal(): Terminal {
   return {
     stdout: streamSink(process.stdout),
@@ -38,14 +43,17 @@ export function processTerminal(): Terminal {
     environment: process.env,
     nowMs: Date.now,
     interruptSignal,
-    // Not `process.stdin`: once that is touched, a plain read of a pipe fails instead of waiting.
+    // Avoids `process.stdin`: once it has been accessed, a synchronous read from a pipe fails instead of blocking.
     ...(process.stderr.isTTY && process.getBuiltinModule("node:tty").isatty(0) && !isAskedByScript()
       ? { person: { ask: askOnTerminal, countDown: countDownOnTerminal } }
       : {}),
   };
 }
 
-/** For a short command that asks nothing: loading Node's streams would take a tenth of its time. */
+/**
+ * Returns an output-only terminal for short commands, in which loading Node's streams would take a tenth of the run
+ * time.
+ */
 export function outputTerminal(): Terminal {
   return {
     stdout: descriptorSink(1, () => process.stdout),
@@ -68,7 +76,7 @@ function descriptorSink(descriptor: number, stream: () => NodeJS.WriteStream): T
       try {
         while (slow === undefined && rest.length > 0) rest = rest.subarray(writeSync(descriptor, rest));
       } catch {
-        // The pipe is full or its reader has gone: the stream knows what to do.
+        // The pipe is full or closed. Fall back to the stream, which handles both cases.
         slow = streamSink(stream());
       }
       slow?.write(rest);
@@ -129,7 +137,7 @@ function streamSink(stream: NodeJS.WriteStream): TextSink & { write(bytes: Uint8
   };
 }
 
-/** The first SIGINT or SIGTERM asks for an orderly end, the second one ends the process as if it had no listener. */
+/** The first SIGINT or SIGTERM requests a graceful shutdown. A second one ends the process by the default action. */
 function interruptSignal(): AbortSignal {
   const controller = new AbortController();
   for (const name of ["SIGINT", "SIGTERM"] as const) {

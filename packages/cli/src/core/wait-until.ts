@@ -9,13 +9,20 @@ export type Progress = { readonly done: true } | { readonly done: false; readonl
 export interface Wait {
   readonly look: () => Promise<Progress>;
   readonly timeoutSeconds: number;
-  /** Such as `the drain`; what goes on when this command stops waiting for it. */
+  /** Names the operation for error messages, such as `the drain`. */
   readonly what: string;
-  /** `look` shows by itself how far it is. @default false */
+  /**
+   * Suppresses progress notes, because `poll` prints its own.
+   * @default false
+   */
   readonly quiet?: boolean;
 }
 
-/** @throws CliError NOT_DONE_YET when the time is over, or on SIGINT; what was asked for goes on */
+/**
+ * Polls until the operation is done.
+ *
+ * @throws CliError NOT_DONE_YET on timeout or SIGINT; the operation itself continues
+ */
 export async function waitUntil({ look, timeoutSeconds, what, quiet }: Wait, session: Session): Promise<void> {
   const signal = session.terminal.interruptSignal();
   const endMs = performance.now() + timeoutSeconds * 1000;

@@ -2,9 +2,9 @@ import type { Command } from "commander";
 import type { Session } from "./session.ts";
 
 export interface Screen {
-  /** Data, for stdout. */
+  /** Output for stdout. */
   readonly text: string;
-  /** Remarks, for stderr. */
+  /** Lines for stderr. */
   readonly notes: readonly string[];
 }
 
@@ -12,9 +12,9 @@ export interface WatchOptions {
   readonly watch?: true;
 }
 
-/** Between two looks: faster than a person reads, and slower than the agent notices. */
+/** Refresh interval in watch mode: fast enough for a reader, and no faster than the agent detects changes. */
 const periodMs = 2_000;
-/** Cursor to the upper left corner, and everything from there on erased. */
+/** Escape sequence that moves the cursor to the top left corner and clears the screen. */
 const clear = "\u001b[H\u001b[J";
 
 export function addWatchOption(command: Command): Command {
@@ -22,8 +22,9 @@ export function addWatchOption(command: Command): Command {
 }
 
 /**
- * Shows what `look` finds. With `-w` it looks again until SIGINT; an agent that goes away meanwhile is told and waited for. On a
- * terminal each screen replaces the one before, in a pipe it follows it after an empty line.
+ * Prints the screen that `render` returns. With `-w` it refreshes until SIGINT, and reports and retries if the agent
+ * becomes unreachable. On a terminal each screen replaces the previous one; in a pipe, screens are separated by an
+ * empty line.
  */
 export async function show(session: Session, { watch }: WatchOptions, look: () => Promise<Screen>): Promise<void> {
   if (watch !== true) {

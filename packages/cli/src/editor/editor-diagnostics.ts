@@ -7,7 +7,7 @@ const severities = {
   info: DiagnosticSeverity.Information,
 } as const;
 
-/** By the address of the file that they stand in. */
+/** Converts diagnostics to the Language Server Protocol's format, grouped by file URI. */
 export function editorDiagnostics(
   diagnostics: readonly Diagnostic[],
   uriOf: (file: string) => string,

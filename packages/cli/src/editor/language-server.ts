@@ -1,4 +1,4 @@
-/** Speaks the Language Server Protocol with an editor: what `berth check` finds and what policy may say, while it is written. */
+/** Language server for policy files: the diagnostics of `berth check`, completion, hover and go to definition. */
 import { fileURLToPath, pathToFileURL } from "node:url";
 import type { EditedPolicies } from "@berth/agent/policy/edited-policies";
 import type { Connection, InitializeResult, TextDocumentPositionParams } from "vscode-languageserver/node";
@@ -6,7 +6,7 @@ import { CompletionItemKind, TextDocumentSyncKind } from "vscode-languageserver/
 import { version } from "../version.ts";
 import { editorDiagnostics } from "./editor-diagnostics.ts";
 
-/** A person who types is not interrupted before a pause this long. */
+/** Delay between the last edit and the next check. */
 const pauseMs = 150;
 
 const capabilities: InitializeResult = {
@@ -114,7 +114,7 @@ function answerQuestions(connection: Connection, policies: EditedPolicies, texts
   });
 }
 
-/** What was never saved has no path, and is known by its address. */
+/** Converts a URI to a path. An unsaved document has no path and is identified by its URI. */
 function fileOf(uri: string): string {
   return uri.startsWith("file:") ? fileURLToPath(uri) : uri;
 }
@@ -123,13 +123,13 @@ function uriOf(file: string): string {
   return file.startsWith("/") ? pathToFileURL(file).href : file;
 }
 
-/** A place as the Language Server Protocol writes it. */
+/** A zero-based position, as in the Language Server Protocol. */
 interface EditorPosition {
   readonly line: number;
   readonly character: number;
 }
 
-/** The offset of a position; of the nearest one that the text has. */
+/** Returns the offset of a position, clamped to the end of the line or text. */
 function offsetAt(text: string, { line, character }: EditorPosition): number {
   let start = 0;
   for (let passed = 0; passed < line; passed++) {

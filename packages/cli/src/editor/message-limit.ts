@@ -2,11 +2,14 @@ import { Transform } from "node:stream";
 import { fileLimits, formatSize } from "@berth/runtime/state/read-file";
 import { CliError } from "../core/cli-error.ts";
 
-/** Room for the largest policy file with JSON's escapes. */
+/** Large enough for the largest policy file after JSON escaping. */
 export const maxMessageBytes = 4 * fileLimits.policy.bytes;
 const maxHeaderBytes = 8 * 1024;
 
-/** Passes Language Server Protocol messages on, and fails at the header of one that is too large: the library would buffer any size. */
+/**
+ * Passes Language Server Protocol messages through, and fails on a header that announces an oversized message, because
+ * the library would buffer any size.
+ */
 export function limitMessages(): Transform {
   let header = "";
   let bodyLeft = 0;

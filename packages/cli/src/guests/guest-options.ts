@@ -1,4 +1,4 @@
-/** Checks the options of `berth new`, and the files that they name. */
+/** Validates the options of `berth new` and the files that they name. */
 import { closeSync, openSync, readSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import type { NewGuest } from "@berth/agent/converge/new-guest-policy";
@@ -63,7 +63,7 @@ function reading<T>(option: string, path: string, read: () => T): T {
   }
 }
 
-/** The size that a guest sees. A qcow2 header has it at byte 24. */
+/** Returns the image's virtual disk size, which a qcow2 header stores at byte 24. */
 function imageBytes(path: string): number {
   const header = Buffer.alloc(32);
   const size = reading("--image", path, () => {
@@ -77,7 +77,7 @@ function imageBytes(path: string): number {
     }
     return status.size;
   });
-  // The agent takes the format from the name, and assumes qcow2 where that says nothing.
+  // The agent infers the format from the file extension, and defaults to qcow2.
   if (header.toString("latin1", 0, 4) === "QFI\xfb") {
     if (!/\.(?:raw|vmdk|vdi)$/.test(path)) return Number(header.readBigUInt64BE(24));
     throw usage(`--image ${path} is a qcow2 image with the name of another format`, "Rename it to end in .qcow2.");
@@ -89,7 +89,7 @@ function imageBytes(path: string): number {
   );
 }
 
-/** No message quotes the file: it may hold a secret. */
+/** Reads SSH public keys from a file. Error messages never quote the file, because it may contain a secret. */
 function publicKeys(path: string): readonly string[] {
   const text = reading("--ssh-key", path, () => readUtf8(path, "secret", { allowPipe: true }));
   if (/PRIVATE KEY-----|^PuTTY-User-Key-File/m.test(text))

@@ -1,4 +1,4 @@
-/** What `reboot`, `stop` and `start` share. */
+/** Shared code of `reboot`, `stop` and `start`. */
 
 import type { AgentClient } from "@berth/agent/api/client";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
@@ -32,7 +32,12 @@ interface GuestWait extends Pick<Wait, "timeoutSeconds" | "what"> {
   readonly isDone: (copies: readonly GuestItem[]) => boolean;
 }
 
-/** @returns the guest's copies at the end. @throws CliError NOT_DONE_YET */
+/**
+ * Waits until the guest's copies satisfy `isDone`.
+ *
+ * @returns the copies at that time
+ * @throws CliError NOT_DONE_YET
+ */
 export async function awaitGuest(
   { guest, isDone, ...wait }: GuestWait,
   client: AgentClient,

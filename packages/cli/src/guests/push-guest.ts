@@ -25,7 +25,10 @@ export function refuseConflicts(guest: NewGuest, load: PolicyLoad, config: Berth
   refuseWrittenImage(guest.image, guests, config);
 }
 
-/** The other guest's writes would corrupt the new disk, and the new guest's lock on the image would keep the other from starting. */
+/**
+ * Refuses an image that another guest writes to. Those writes would corrupt the new disk, and the new guest's lock on
+ * the image would keep the other guest from starting.
+ */
 function refuseWrittenImage(image: string, guests: readonly GuestPromise[], { volumeDir }: BerthConfig): void {
   const paths = [image, realpathSync(image)];
   const writer = guests.find(
@@ -49,7 +52,7 @@ function refusePromised(name: string, guests: readonly GuestPromise[]): void {
   });
 }
 
-/** @param announce runs once the name is known to be free, and may throw */
+/** @param announce called once the guest's name is known to be free; may throw */
 export async function pushGuest(
   guest: NewGuest,
   { config, options, announce }: { config: BerthConfig; options: SignOptions; announce: () => void },
@@ -77,7 +80,7 @@ export async function pushGuest(
   await refuseErrors(after.diagnostics, after.sources, session);
   requirePromised([...(before?.promises ?? []).map(({ name }) => name), guest.name], after);
   announce();
-  // Waiting lets the next operator, on any host, build on this policy.
+  // Wait for the rollout, so that the next push from any host extends this policy.
   const typed = { act: "policy push", options: { ...options, wait: true } } as const;
   await sign(typed, { ...content, extending: { signature: newest?.signature } }, session);
   if (options.dryRun === true) return;
@@ -91,7 +94,7 @@ export async function pushGuest(
   );
 }
 
-/** Debian installs the network `default` without starting it. */
+/** Warns if the guest's network is inactive. Debian installs the network `default` without starting it. */
 async function noteInactiveNetwork(guest: NewGuest, { promises }: PolicyLoad, options: SignOptions, session: Session) {
   const { name, network } = guest;
   if (promises.some((each) => each.kind === "network" && each.name === network)) return;
@@ -103,7 +106,7 @@ async function noteInactiveNetwork(guest: NewGuest, { promises }: PolicyLoad, op
     );
 }
 
-/** A policy made from an outdated one would drop what a peer has pushed since. */
+/** Waits until this host has the newest policy, because extending an outdated one would drop a peer's later push. */
 async function catchUp({ stateDir }: BerthConfig, options: SignOptions, session: Session): Promise<void> {
   const look = async (): Promise<Progress> => {
     const { rollout, peers, self } = await (await connect(options, session)).snapshot();

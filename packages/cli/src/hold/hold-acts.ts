@@ -1,4 +1,7 @@
-/** Each act returns on the word of the hosts that it concerns: only then may a cable be pulled. */
+/**
+ * Hold commands. Each returns only after the affected hosts have acknowledged it, because only then is it safe to
+ * disconnect them.
+ */
 
 import type { AgentClient } from "@berth/agent/api/client";
 import { endCommand, subjectText, timeOfDay } from "@berth/agent/membership/holds";
@@ -33,7 +36,7 @@ export async function beginHold(request: HoldRequest, scene: HoldScene): Promise
   return { act: "hold", target: subject, outcome: "done", details: { until, hosts, left_out, operator } };
 }
 
-/** Also without a majority, for `reset-quorum` needs that. */
+/** Ends a hold. This also works without quorum, as `reset-quorum` requires. */
 export async function endHold(request: HoldRequest, scene: HoldScene): Promise<CommandOutcome> {
   const { client, session } = scene;
   const { subject, operator } = request;
@@ -66,7 +69,11 @@ export async function endHold(request: HoldRequest, scene: HoldScene): Promise<C
   return { ...act, outcome: isCutOff ? "asked" : "done", details: { hosts, left_out, operator } };
 }
 
-/** For a host that goes down with guests which no other host may take. @throws AgentError NOT_FOUND where it has none such */
+/**
+ * Prepares this host for power-off, keeping its guests reserved so that no other host takes them.
+ *
+ * @throws AgentError NOT_FOUND if the host has no such guests
+ */
 export async function switchOff(operator: string, scene: HoldScene): Promise<CommandOutcome> {
   const { client, session, timeoutSeconds } = scene;
   const { plan, send } = await prepare(client, { command: { kind: "switching-off" }, operator });

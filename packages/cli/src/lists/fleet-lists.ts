@@ -29,15 +29,19 @@ const views: { readonly [Kind in keyof ListItems]: ListView<ListItems[Kind]> } =
 
 export interface FleetListRequest {
   readonly kind: Kinds;
-  /** Empty for all. */
+  /** Names to list; an empty array selects all items. */
   readonly names: readonly string[];
   readonly choice: OutputChoice;
 }
 
-/** One look at the fleet. @throws CliError NOT_FOUND for a name that no host speaks of */
+/**
+ * Fetches and renders one list from the agent.
+ *
+ * @throws CliError NOT_FOUND for a name that no host reports
+ */
 export async function lookAtFleet(request: FleetListRequest, client: AgentClient, session: Session): Promise<Screen> {
   const { kind } = request;
-  // Loaded on demand, so that the common lists start no slower.
+  // These views are loaded on demand, to keep the common lists fast to start.
   if (kind === "holds") {
     const { holdView } = await import("../hold/hold-view.ts");
     return screenOf(request, holdView, await client.holds(), session);
@@ -76,7 +80,7 @@ async function screenOf<Item extends object>(
   return { text, notes: [...empty, ...missingNotes(kind, asSeenBy, unreachable), ...duplicateNotes(kind, items)] };
 }
 
-/** What an answer lacks is said on stderr too: a table alone would look complete. */
+/** Returns notes for stderr about unreachable hosts, because the table alone would look complete. */
 function missingNotes(
   kind: Kinds,
   asSeenBy: string,

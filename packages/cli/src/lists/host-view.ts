@@ -1,6 +1,6 @@
 /**
- * What this host has beside what policy promises of it. Undeclared guests are listed as well, and promised ones that
- * are absent; what could not be asked is `unknown`, never "stopped".
+ * Joins this host's observed guests and networks with their promises. The view includes undeclared guests and promised
+ * guests that are absent. If a hypervisor is unreachable, its guests are `unknown`, never "stopped".
  */
 import { existsSync } from "node:fs";
 import type { HostObservation } from "@berth/agent/converge/converge";
@@ -20,16 +20,16 @@ import { readPolicy } from "../policy/policy-source.ts";
 export interface HostRow<Observed> {
   readonly name: string;
   readonly type: GuestType;
-  /** The connection that serves it; absent where the configuration names none. */
+  /** The hypervisor's connection URI; absent if none is configured. */
   readonly uri?: string;
-  /** Absent where nothing by this name was seen. */
+  /** Absent if the hypervisor reported nothing with this name. */
   readonly observed?: Observed;
-  /** Why nothing can be said, where the hypervisor does not answer. */
+  /** The error message if the hypervisor is unreachable. */
   readonly unknown?: string;
   readonly promise?: EnvironmentPromise;
-  /** When this was known, RFC 3339 in UTC. */
+  /** Time of the observation, RFC 3339 in UTC. */
   readonly seenAt: string;
-  /** How old the knowledge was when it was shown. */
+  /** Age of the observation when the row was built. */
   readonly ageSeconds: number;
 }
 
@@ -42,7 +42,7 @@ export interface HostView {
   readonly unreachable: readonly Unreachable[];
 }
 
-/** Asks every hypervisor that policy or the configuration names, that of `kvm` where neither names one. */
+/** Queries every hypervisor that policy or the configuration names, or the `kvm` hypervisor if neither names any. */
 export async function readHostView(
   files: readonly string[],
   options: HostOptions,
@@ -77,7 +77,10 @@ interface Answer {
   readonly observed: HostObservation;
 }
 
-/** Types with one URI share one set of guests, so the first answer stands for all of them. */
+/**
+ * Groups observations by URI. Types with the same URI share their guests, so the first observation represents the
+ * group.
+ */
 function byUri(observations: readonly HostObservation[]): Answer[] {
   const groups = Map.groupBy(observations, (observed) => observed.uri ?? observed.type);
   return [...groups.values()].flatMap((group) => {

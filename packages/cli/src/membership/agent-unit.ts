@@ -2,15 +2,15 @@ import { spawnSync } from "node:child_process";
 import { shellWord } from "@berth/model";
 import type { Session } from "../core/session.ts";
 
-/** As deploy/set-up.sh installs it; it works on this folder only. */
+/** The unit that deploy/set-up.sh installs. It works only with the state directory below. */
 const unit = "berth-agent.service";
 const unitStateDir = "/var/lib/berth";
 
 export type AgentUnit = "started" | "failed" | "absent";
 
 /**
- * A host that has just come into a fleet needs its agent: started where systemd has its unit, and otherwise said how. The start is
- * the last step and may fail without undoing the others.
+ * Starts the agent after a host has entered a fleet, or prints instructions if the systemd unit is not installed. This
+ * is the last step, and a failure does not undo the earlier ones.
  */
 export function startAgentUnit(stateDir: string, session: Session): AgentUnit {
   if (!hasAgentUnit(stateDir, session)) {

@@ -132,7 +132,11 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   await printOutcomes([act], options, session, home.self);
 }
 
-/** Brings this host into the token's fleet, and starts nothing. @throws as the agent's `joinFleet` */
+/**
+ * Joins this host to the token's fleet without starting the agent.
+ *
+ * @throws the errors of the agent's `joinFleet`
+ */
 export async function enterFleet(typed: string | undefined, options: JoinOptions, session: Session) {
   const token = await givenToken(typed, session);
   const stateDir = await stateDirOf(options, session);

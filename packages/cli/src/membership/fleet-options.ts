@@ -14,13 +14,15 @@ export function addFleetOptions(command: Command): Command {
   );
 }
 
-/** The folder of the fleet's files: option over `BERTH_STATE_DIR` over configuration over default. */
+/**
+ * Returns the state directory: from `--state-dir`, else `BERTH_STATE_DIR`, else the configuration, else the default.
+ */
 export async function stateDirOf({ config, stateDir }: FleetOptions, session: Session): Promise<string> {
   const options = { ...(config !== undefined && { config }), ...(stateDir !== undefined && { stateDir }) };
   return (await readHostConfig(options, session)).stateDir;
 }
 
-/** Options that may be repeated, or hold several values separated by commas. */
+/** Parser for options that may be repeated or take comma-separated values. */
 export function collect(text: string, before: readonly string[] = []): readonly string[] {
   return [...before, ...text.split(",").map((part) => part.trim())];
 }

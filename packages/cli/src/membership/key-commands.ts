@@ -1,4 +1,4 @@
-/** `berth fleet key export|import`: copies of the fleet key, so that the fleet outlives the disk that it was founded on. */
+/** `berth fleet key export|import` copy the fleet key, so that the fleet survives the loss of its first host's disk. */
 import { isAbsolute, join } from "node:path";
 import type { Command } from "commander";
 import type { Session } from "../core/session.ts";
@@ -18,7 +18,7 @@ export function defineKeyCommands(fleet: Command, session: Session): void {
   defineKeyCopies(key, session);
 }
 
-/** `export` and `import`, below `fleet key` and below `keys`. */
+/** Defines `export` and `import`, which exist under both `fleet key` and `keys`. */
 export function defineKeyCopies(key: Command, session: Session): void {
   addPassphraseOptions(
     addFleetOptions(addOutcomeOption(key.command("export").argument("<file>", "a file that does not exist yet"))),

@@ -22,7 +22,7 @@ interface Leaver {
   readonly isLast: boolean;
 }
 
-/** An agent ends within some seconds; a busy host may need longer. */
+/** Timeout for the agent to stop. It usually takes a few seconds, but longer on a busy host. */
 const leaveSeconds = 60;
 
 export function defineLeaveCommand(fleet: Command, session: Session): void {
@@ -60,7 +60,10 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   );
 }
 
-/** @returns where the files lie now. @throws AgentError STORE_LOCKED while the agent runs */
+/**
+ * @returns the directory that the fleet's files were moved to
+ * @throws AgentError STORE_LOCKED while the agent runs
+ */
 async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Session): Promise<string> {
   const { stateDir, self, fleet, isListed, isLast } = leaver;
   const { leaveFleet, readDiskView } = await import("@berth/agent/membership/leave-fleet");
@@ -93,7 +96,10 @@ async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Sess
   return await leaveFleet(stateDir, session.terminal.nowMs());
 }
 
-/** The last host's agent puts the files away itself, as its last act: so no lease runs out in between. */
+/**
+ * On the last host, the agent moves the files aside itself just before it exits, so that the lease cannot expire in
+ * between.
+ */
 async function leaveWithGuests(leaver: Leaver, options: LeaveOptions, session: Session): Promise<string> {
   const { stateDir, self, fleet } = leaver;
   if (options.force === true) await recordInsistence(`leave ${fleet}`, options, options, session);
@@ -104,7 +110,7 @@ async function leaveWithGuests(leaver: Leaver, options: LeaveOptions, session: S
       ? ({ done: true } as const)
       : ({ done: false, left: "the agent is stopping" } as const);
   await waitUntil({ look, timeoutSeconds: leaveSeconds, what: "leaving the fleet" }, session);
-  // The agent holds it until the last of them is there.
+  // The agent holds this lock until it has moved the last file.
   const { lockFleetFiles } = await import("@berth/agent/membership/fleet-files");
   (await lockFleetFiles(stateDir)).release();
   const left = readdirSync(stateDir).filter((name) => name.startsWith(`left-${fleet}-`));

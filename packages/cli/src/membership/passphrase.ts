@@ -1,4 +1,6 @@
-/** Passphrases for files with keys in them: from a person or from a file, and never from the command line, which every user can read. */
+/**
+ * Passphrases for key files. They come from a prompt or a file, never from the command line, which every user can read.
+ */
 
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes, readFailure } from "@berth/runtime/state/read-file";
@@ -17,7 +19,11 @@ export function addPassphraseOptions(command: Command): Command {
     .option("--passphrase-file <file>", "encrypt it with the passphrase in the first line of this file");
 }
 
-/** For a file that is written; undefined where its mode alone shall protect it. @throws CliError USAGE */
+/**
+ * Returns the passphrase for a new file, or undefined if only its permissions are to protect it.
+ *
+ * @throws CliError USAGE
+ */
 export async function newPassphrase(options: PassphraseOptions, session: Session): Promise<string | undefined> {
   const given = fromFile(options)?.[0];
   if (given === "") throw emptyFile(options);
@@ -28,14 +34,21 @@ export async function newPassphrase(options: PassphraseOptions, session: Session
   throw new CliError("USAGE", "the two passphrases differ: nothing was written");
 }
 
-/** For a file that is read. @throws CliError USAGE */
+/**
+ * Returns the candidate passphrases for decrypting an existing file.
+ *
+ * @throws CliError USAGE
+ */
 export async function oldPassphrase(options: PassphraseOptions, session: Session): Promise<readonly string[]> {
   const readings = fromFile(options)?.filter((reading) => reading !== "");
   if (readings?.length === 0) throw emptyFile(options);
   return readings ?? [await asked("Passphrase: ", session)];
 }
 
-/** The first line, and the same as releases up to 0.2.0 read it: as UTF-8, with any byte order mark. Their files must still open. */
+/**
+ * Returns the file's first line in two decodings: the current one, and plain UTF-8 including any byte order mark.
+ * Releases up to 0.2.0 used the latter, and their encrypted files must still open.
+ */
 function fromFile({ passphraseFile: file }: PassphraseOptions): readonly string[] | undefined {
   if (file === undefined) return undefined;
   let bytes: Buffer;

@@ -1,6 +1,6 @@
 /**
- * What a command on membership must know beside the signed list: who votes now and who owns guests. The running agent knows it best;
- * where none runs, the store of this host says what it last knew.
+ * Precondition checks for membership commands, which need the current voters and guest owners in addition to the signed
+ * member list. The data comes from the running agent, or else from this host's store.
  */
 
 import type { DiskView } from "@berth/agent/membership/leave-fleet";
@@ -12,9 +12,9 @@ import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
 export interface VotersKnown {
   readonly config: DiskView["config"];
-  /** The store's word may be old: no process has listened since the agent ended. */
+  /** Data from the store may be stale, because nothing has updated it since the agent stopped. */
   readonly from: "agent" | "store";
-  /** Whether a host has the fleet key; undefined where it has not said. */
+  /** Whether a host has the fleet key; undefined if the host has not reported it. */
   readonly signs: (host: string) => boolean | undefined;
 }
 
@@ -33,7 +33,11 @@ export async function votersKnown(options: FleetOptions, session: Session): Prom
   }
 }
 
-/** Why a host must not simply go: one clause for each reason, none when it may. @throws AgentError AGENT_UNREACHABLE */
+/**
+ * Returns one clause for each reason not to remove the host; empty if removal is safe.
+ *
+ * @throws AgentError AGENT_UNREACHABLE
+ */
 export async function removalBlockers(
   host: string,
   options: FleetOptions,
@@ -49,7 +53,11 @@ export async function removalBlockers(
   ];
 }
 
-/** Members and voters stay as they are in a hold. Where no agent runs, none is known. @throws AgentError REFUSED */
+/**
+ * Refuses changes to members and voters during a hold. Without a running agent, no hold is known and the check passes.
+ *
+ * @throws AgentError REFUSED
+ */
 export async function refuseInHold(options: FleetOptions, session: Session): Promise<void> {
   try {
     await prepare(await connect(options, session), {
@@ -68,7 +76,9 @@ export interface ForceOptions {
 }
 
 /**
- * Refuses what would hurt, unless the operator insists and says why. @throws CliError REFUSED, USAGE; AgentError AGENT_UNREACHABLE
+ * Refuses the action while the host owns guests or votes, unless the operator gives `--force` with a reason.
+ *
+ * @throws CliError REFUSED, USAGE; AgentError AGENT_UNREACHABLE
  */
 export async function refuseWhileTied(
   what: { readonly host: string; readonly act: string; readonly remedy: string },
@@ -83,7 +93,11 @@ export async function refuseWhileTied(
   throw new CliError("REFUSED", `${act}: refused, because ${ties.join(" and ")}`, { remedy });
 }
 
-/** Writes down who insists, and why. @throws CliError USAGE without a reason */
+/**
+ * Records a forced action in the audit trail, with its operator and reason.
+ *
+ * @throws CliError USAGE without a reason
+ */
 export async function recordInsistence(
   act: string,
   { reason, operator }: ForceOptions,

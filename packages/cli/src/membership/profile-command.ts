@@ -97,7 +97,10 @@ async function change(profile: ProfileName, options: Options, session: Session):
   );
 }
 
-/** A host adopts a configuration only when it can no longer be withdrawn. */
+/**
+ * Checks whether the profile change is done. The local profile suffices, because a host adopts a configuration only
+ * once it is irrevocable.
+ */
 async function progress(client: AgentClient, profile: string, sinceId: number): Promise<Progress> {
   if ((await currentProfile(client)).name === profile) return { done: true };
   const { items } = await client.events({ sinceId });

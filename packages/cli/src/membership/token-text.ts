@@ -13,7 +13,7 @@ export function tokenDetails({ text, record }: MadeToken): object {
   return { id, token: text, role, for: forHost ?? null, expires: new Date(expiresMs).toISOString() };
 }
 
-/** Prints tokens, one for each line, unless `-o` asks for data, and says on stderr what they are good for. */
+/** Prints one token per line unless `-o` selects structured output, and describes their validity on stderr. */
 export function noteTokens(tokens: readonly MadeToken[], options: OutcomeOptions, session: Session): void {
   if (!wantsData(options)) for (const { text } of tokens) session.data(`${text}\n`);
   const [first] = tokens;

@@ -10,7 +10,11 @@ import { MoveProgress } from "./move-progress.ts";
 
 const remedy = "`berth get guests` shows where each guest runs.";
 
-/** Shows the moves until each guest runs at its destination. @throws CliError MOVE_FAILED once all have ended, NOT_DONE_YET */
+/**
+ * Shows progress until each guest runs at its destination.
+ *
+ * @throws CliError MOVE_FAILED (only after all moves have ended), NOT_DONE_YET
+ */
 export async function followMoves(
   client: AgentClient,
   plans: readonly MovePlan[],
@@ -41,7 +45,7 @@ export async function followMoves(
   });
 }
 
-/** One that moved live may have been paused before. */
+/** Whether the guest has arrived. `paused` counts too, because a paused guest stays paused after a live migration. */
 function isThere({ guest, from, how }: MovePlan, { name, host, owner, state, promised }: GuestItem): boolean {
   const mayRest = how === "live" || promised === "suspended";
   return name === guest && host !== from && host === owner && (state === "running" || (state === "paused" && mayRest));

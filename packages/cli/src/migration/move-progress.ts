@@ -7,10 +7,10 @@ import type { MoveOptions } from "./move-options.ts";
 import { isFlowing, moveDetails } from "./move-views.ts";
 import { unlessOlder } from "./plan-moves.ts";
 
-/** A log gets a line for each moving guest this often. */
+/** Interval between progress lines when stderr is not a terminal. */
 const logMs = 5_000;
 
-/** Shows how moves stand: on a terminal in lines that are redrawn, in a log now and then, for a script at each change. */
+/** Displays migration progress: redrawn lines on a terminal, periodic lines in a log, or one JSON line per change. */
 export class MoveProgress {
   readonly #client: AgentClient;
   readonly #session: Session;
@@ -25,7 +25,7 @@ export class MoveProgress {
     this.#format = format;
   }
 
-  /** Asks the owners, and shows what is new. */
+  /** Fetches the migrations from their source hosts and displays any changes. */
   async look(plans: readonly MovePlan[]): Promise<readonly MoveItem[]> {
     const owners = [...new Set(plans.map(({ from }) => from))];
     const lists = await Promise.all(owners.map((from) => unlessOlder(this.#client.move(from, "list", {}))));
@@ -38,7 +38,10 @@ export class MoveProgress {
     return items;
   }
 
-  /** Looks, for a drain: that outlives an owner's silence, and a restart of its agent. */
+  /**
+   * Polls for a drain and returns whether any migration is still active. An unreachable source host is not an error,
+   * because a drain survives an agent restart.
+   */
   async isSending(plans: readonly MovePlan[]): Promise<boolean> {
     try {
       return (await this.look(plans)).some((item) => isFlowing(item) || item.phase === "preparing");

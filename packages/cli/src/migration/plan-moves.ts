@@ -9,17 +9,17 @@ import { renderTable } from "../output/table.ts";
 import type { MoveOptions } from "./move-options.ts";
 import { planView } from "./move-views.ts";
 
-/** Without `to` the owner chooses. */
+/** A requested move. If `to` is absent, the guest's owner chooses the destination. */
 export interface WantedMove {
   readonly guest: string;
   readonly from: string;
   readonly to?: string | undefined;
 }
 
-/** Each plan asks two libvirtds. */
+/** Limits concurrent planning requests, because each one queries libvirtd on two hosts. */
 const plansAtOnce = 4;
 
-/** Undefined where this host's agent, or the one that is asked, is of a release without live moves. */
+/** Returns undefined if the local or the remote agent runs a release without live migration. */
 export async function unlessOlder<Result>(call: Promise<Result>): Promise<Result | undefined> {
   try {
     return await call;
@@ -29,7 +29,7 @@ export async function unlessOlder<Result>(call: Promise<Result>): Promise<Result
   }
 }
 
-/** Each reachable host reports the migrations that it sends or has sent. */
+/** Collects current and past outgoing migrations from every reachable host. */
 export async function listMoves(client: AgentClient) {
   const { items: hosts, asSeenBy, unreachable } = await client.list("hosts");
   const asked = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
@@ -37,7 +37,7 @@ export async function listMoves(client: AgentClient) {
   return { items: lists.flatMap((answer) => answer?.items ?? []), asSeenBy, unreachable };
 }
 
-/** Changes nothing. */
+/** Asks each guest's owner how the guest would move, without changing anything. */
 export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
   const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
   const turn = new Semaphore(plansAtOnce);
@@ -47,12 +47,12 @@ export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): P
   return Promise.all(wanted.map((move) => turn.run(() => plan(move))));
 }
 
-/** For a guest whose owner need not be asked. */
+/** Builds a plan that restarts the guest on another host, without asking its owner. */
 export function bootPlan({ guest, from, to }: WantedMove, reason: string, remedy: string | null): MovePlan {
   return { guest, from, to: to ?? null, how: "boot", reason, remedy, memory_bytes: 0, disk_bytes: 0 };
 }
 
-/** Of a dry run it is the answer, on stdout; else it is said beside. */
+/** Prints the plans: on stdout for a dry run, where they are the result, and otherwise on stderr. */
 export async function showPlans(
   plans: readonly MovePlan[],
   { dryRun, output }: OutcomeOptions & Pick<MoveOptions, "dryRun">,
@@ -64,7 +64,10 @@ export async function showPlans(
   session.note(table.trimEnd());
 }
 
-/** Returns once the owners have taken them. A guest that was planned to go live does not boot instead. */
+/**
+ * Requests the moves and returns once the owners have accepted them. A guest planned for live migration is never
+ * restarted instead.
+ */
 export async function startMoves(
   client: AgentClient,
   plans: readonly MovePlan[],

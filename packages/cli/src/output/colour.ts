@@ -1,6 +1,6 @@
 /**
- * Colour is decoration: every word that is coloured also says what the colour says. It is on where a person looks at
- * a terminal, off in a pipe, off with `NO_COLOR`, and as `--color` says where that is given.
+ * Terminal colors. Color never carries information that the text lacks. It is enabled on a terminal and disabled in a
+ * pipe or with `NO_COLOR`, unless `--color` overrides that.
  */
 
 export const colourModes = ["auto", "always", "never"] as const;
@@ -8,14 +8,14 @@ export type ColourMode = (typeof colourModes)[number];
 
 export interface ColourConditions {
   readonly mode: ColourMode;
-  /** The variable `NO_COLOR`; any text but the empty one switches colour off (no-color.org). */
+  /** Value of `NO_COLOR`; any non-empty string disables color (no-color.org). */
   readonly noColor: string | undefined;
-  /** The variable `TERM`; `dumb` switches colour off. */
+  /** Value of `TERM`; `dumb` disables color. */
   readonly term: string | undefined;
   readonly isTerminal: boolean;
 }
 
-/** Whether one stream gets colour. `--color` is an explicit wish and goes before `NO_COLOR`. */
+/** Whether to color a stream. An explicit `--color` takes precedence over `NO_COLOR`. */
 export function wantsColour(conditions: ColourConditions): boolean {
   if (conditions.mode !== "auto") return conditions.mode === "always";
   if (conditions.noColor !== undefined && conditions.noColor !== "") return false;
@@ -66,7 +66,9 @@ const colourOfWord: Readonly<Record<string, Colour>> = {
   losing: "yellow",
 };
 
-/** The colour that a state, an outcome or a severity has everywhere; a reason in brackets after it changes nothing. */
+/**
+ * Returns the color of a state, outcome or severity. Only the first word counts, so a reason in parentheses is ignored.
+ */
 export function colourOf(word: string): Colour | undefined {
   return colourOfWord[word.split(" ", 1)[0] ?? ""];
 }

@@ -1,2 +1,2 @@
-/** The frame of every answer in JSON and YAML: the agent's, used by answers that need no agent as well. */
+/** The agent's envelope for JSON and YAML output, also used by commands that need no agent. */
 export { apiVersion, type Envelope, envelope, type Unreachable } from "@berth/agent/status/items/envelope";

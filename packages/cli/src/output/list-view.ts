@@ -11,11 +11,13 @@ export interface ListView<T> {
   /** The envelope's kind, such as `GuestList`. */
   readonly kind: string;
   readonly columns: readonly Column<T>[];
-  /** What `-o name` prints, in the form that other commands take: `guest/web1`. */
+  /** Returns what `-o name` prints, in the form that other commands accept: `guest/web1`. */
   readonly name: (item: T) => string;
-  /** The item in JSON and YAML: units in the names (`memory_bytes`), times in RFC 3339 UTC. */
+  /**
+   * Returns the item for JSON and YAML. Field names include their unit (`memory_bytes`), and times are RFC 3339 in UTC.
+   */
   readonly json: (item: T) => object;
-  /** Handing out a secret is the command's purpose, so its JSON and YAML are not redacted. */
+  /** Disables redaction of JSON and YAML, for commands whose purpose is to output a secret. */
   readonly revealsSecrets?: true;
 }
 
@@ -24,10 +26,10 @@ export interface ListOptions {
   readonly headers: boolean;
   readonly paint: Painter;
   readonly room?: number | undefined;
-  /** The host that answers. */
+  /** The host whose view of the fleet is shown. */
   readonly asSeenBy: string;
   readonly unreachable?: readonly Unreachable[];
-  /** Fields that stand beside the items in JSON and YAML, such as the counts of a pass. */
+  /** Additional top-level fields in JSON and YAML, such as the counts of a convergence run. */
   readonly extra?: object;
 }
 

@@ -1,6 +1,6 @@
 /**
- * What a command did, or asked for, as data. A person reads it as sentences on stderr; a script that says `-o json` gets the same on
- * stdout, in the frame of every other answer.
+ * Structured results of operator commands. With `-o json`, the result that is printed as prose on stderr is also
+ * printed on stdout, in the standard envelope.
  */
 import type { Command } from "commander";
 import { choiceOption } from "../core/options.ts";
@@ -11,13 +11,21 @@ export interface OutcomeOptions {
   readonly output: OutputFormat;
 }
 
-/** One thing that was done. What else is said of it follows from `act`: docs/api.md has the list. */
+/**
+ * One action that a command performed, printed as JSON with these field names. `details` depends on `act`; see
+ * docs/api.md.
+ */
 export interface CommandOutcome {
-  /** As it is typed after `berth`: `drain`, `fleet role`. */
+  /** The command as typed after `berth`, such as `drain` or `fleet role`. */
   readonly act: string;
-  /** What it was done to, as other commands take it: `host/h2`, `guest/web1`, `fleet/shop`, the id of a token. */
+  /**
+   * The affected resource in the form that other commands accept: `host/h2`, `guest/web1`, `fleet/shop` or a token id.
+   */
   readonly target: string;
-  /** `asked`: an agent has taken it and goes on with it. `done`: it is so now. `unchanged`: it was so before. */
+  /**
+   * `asked`: an agent accepted the request and is carrying it out. `done`: it is complete. `unchanged`: there was
+   * nothing to do.
+   */
   readonly outcome: "asked" | "done" | "unchanged";
   readonly details?: Readonly<Record<string, unknown>>;
 }
@@ -36,12 +44,15 @@ export function addOutcomeOption(command: Command): Command {
   );
 }
 
-/** Whether `-o` asks for data: what a person reads on stdout, such as a new token, is among it then. */
+/**
+ * Whether `-o` selects structured output. That output then includes anything otherwise printed on stdout, such as a new
+ * token.
+ */
 export function wantsData({ output }: OutcomeOptions): boolean {
   return output !== "table" && output !== "wide";
 }
 
-/** Prints what was done where `-o` asks for it. `asSeenBy` is this machine where it is left out. */
+/** Prints the outcomes if `-o` selects structured output. `asSeenBy` defaults to this machine. */
 export async function printOutcomes(
   acts: readonly CommandOutcome[],
   options: OutcomeOptions,

@@ -1,6 +1,6 @@
 /**
- * Names and reasons come from policies, from libvirt and from the person who named a domain. A terminal obeys control
- * characters, so none of them reaches it: they are shown instead. Secrets are hidden.
+ * Makes untrusted strings, such as names and reasons from policy or libvirt, safe to print. Control characters are
+ * escaped so that the terminal does not interpret them, and secrets are redacted.
  */
 
 import { redact } from "@berth/model";
@@ -8,12 +8,12 @@ import { redact } from "@berth/model";
 // biome-ignore lint/suspicious/noControlCharactersInRegex: finding them is the purpose
 const controls = /[\u0000-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g;
 
-/** One line of text with every control character shown as `\xNN` or `\uNNNN`. */
+/** Returns a single line, with every control character escaped as `\xNN` or `\uNNNN`. */
 export function printable(text: string): string {
   return redact(text).replace(controls, (character) => escapeOf(character));
 }
 
-/** As {@link printable}, keeping line feeds and tabs. */
+/** Like {@link printable}, but keeps line feeds and tabs. */
 export function printableLines(text: string): string {
   return redact(text).replace(controls, (character) =>
     character === "\n" || character === "\t" ? character : escapeOf(character),

@@ -1,17 +1,23 @@
 /**
- * Tables without borders: columns stand two blanks apart, the last one is not padded, so that lines end where their
- * text ends and `awk` finds the first column by its number.
+ * Borderless tables. Columns are separated by two spaces and the last is not padded, so that lines have no trailing
+ * spaces and `awk` can select the first column.
  */
 import { colourOf, type Painter } from "./colour.ts";
 import { printable } from "./printable.ts";
 
 export interface Column<T> {
-  /** Upper case, as shown. */
+  /** Column header, in upper case. */
   readonly title: string;
   readonly cell: (item: T) => string;
-  /** Shown by `-o wide` only. @default false */
+  /**
+   * Shown only with `-o wide`.
+   * @default false
+   */
   readonly wide?: boolean;
-  /** Cells are states, outcomes or severities and get their colour. @default false */
+  /**
+   * Whether the cells are states, outcomes or severities, which are colored.
+   * @default false
+   */
   readonly coloured?: boolean;
 }
 
@@ -19,11 +25,14 @@ export interface TableOptions {
   readonly wide: boolean;
   readonly headers: boolean;
   readonly paint: Painter;
-  /** Of the terminal: long cells go on in the next line. @default a row is one line, as `grep` needs it */
+  /**
+   * Terminal width at which long cells wrap.
+   * @default no wrapping, so that `grep` sees one line per row
+   */
   readonly room?: number | undefined;
 }
 
-/** @returns the lines of the table, each ended by a line feed; empty for no items */
+/** @returns the table with a line feed after each line, or an empty string if there are no items */
 export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[], options: TableOptions): string {
   if (items.length === 0) return "";
   const shown = columns.filter((column) => options.wide || column.wide !== true);
@@ -48,7 +57,7 @@ export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[
   return lines.map((text) => `${text}\n`).join("");
 }
 
-/** Takes from the widest column until all fit, but breaks no word: a name must stay as it is typed. */
+/** Narrows the widest columns until the table fits. Words are never split, so that names stay intact. */
 function narrowed(
   whole: readonly number[],
   titles: readonly string[],
@@ -63,7 +72,7 @@ function narrowed(
   });
   for (; over > 0; over -= 1) {
     const [widest] = columns.filter(({ now, least }) => now > least).sort((a, b) => b.now - a.now);
-    // It fits in no way: the terminal's own line breaks are then the lesser harm.
+    // The table cannot fit, so leave the wrapping to the terminal.
     if (widest === undefined) return whole;
     widest.now -= 1;
   }
@@ -78,7 +87,7 @@ function folded(row: readonly string[], widths: readonly number[]): string[][] {
   return Array.from({ length }, (_, line) => cells.map((parts) => parts[line] ?? ""));
 }
 
-/** Columns that a text takes, counted in code points: names are ASCII nearly always, and never wider than that. */
+/** Approximates display width by counting code points, which suffices because names are almost always ASCII. */
 function width(text: string): number {
   let count = 0;
   for (const _ of text) count += 1;

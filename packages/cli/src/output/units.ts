@@ -1,15 +1,15 @@
 /**
- * Numbers for people. Tables round to what an eye can use; JSON carries the exact integers under names that end in
- * `_bytes` or `_seconds`.
+ * Human-readable numbers. Tables show rounded values; JSON has the exact integers in fields that end in `_bytes` or
+ * `_seconds`.
  */
 
 const binaryUnits = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"] as const;
 
-/** IEC size with at most one decimal and no blank, so that a cell stays one word: `64MiB`, `1.5GiB`. */
+/** Formats an IEC size with at most one decimal and no space, so that it stays one word: `64MiB`, `1.5GiB`. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = 0;
-  // 1023.95 would be shown as 1024.0: the next unit says it better.
+  // From 1023.95 the value would round to 1024.0, so use the next unit.
   while (Math.abs(value) >= 1023.95 && unit < binaryUnits.length - 1) {
     value /= 1024;
     unit += 1;
@@ -18,7 +18,7 @@ export function formatBytes(bytes: number): string {
   return `${digits}${binaryUnits[unit]}`;
 }
 
-/** Age or duration with at most two units: `0s`, `42s`, `3m10s`, `2h5m`, `3d4h`; under a second `0s`. */
+/** Formats a duration with at most two units: `42s`, `3m10s`, `2h5m`, `3d4h`. Less than a second is `0s`. */
 export function formatDuration(seconds: number): string {
   const whole = Math.max(0, Math.floor(seconds));
   const parts: readonly (readonly [number, string])[] = [
@@ -36,7 +36,7 @@ export function formatDuration(seconds: number): string {
     .join("");
 }
 
-/** `1 guest`, `2 guests`: a count with its noun. */
+/** Formats a count with its noun: `1 guest`, `2 guests`. */
 export function formatCount(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -20,7 +20,10 @@ export async function renderFindings(
     .join("");
 }
 
-/** The files that findings point to, where they can still be read: a finding without its line says enough. */
+/**
+ * Reads the source files that the diagnostics refer to. Unreadable files are skipped; their diagnostics are printed
+ * without the source line.
+ */
 function readSources(diagnostics: readonly Diagnostic[]): ReadonlyMap<string, string> {
   const files = new Set(diagnostics.map(({ position }) => position.file));
   const texts = new Map<string, string>();
@@ -29,17 +32,17 @@ function readSources(diagnostics: readonly Diagnostic[]): ReadonlyMap<string, st
       const decoded = decodeText(readBytes(file, "policy"));
       if (decoded.ok) texts.set(file, decoded.text);
     } catch {
-      // Left out: the finding itself says that the file cannot be read.
+      // Ignored: the diagnostic itself reports that the file is unreadable.
     }
   }
   return texts;
 }
 
 /**
- * Tells the findings of a policy that is about to be used, as a side remark.
+ * Prints the diagnostics of a policy on stderr before the policy is used.
  *
- * @param least the mildest severity that is told
- * @throws CliError POLICY_INVALID when one of them is an error: a broken policy is never acted on
+ * @param minSeverity the lowest severity to print
+ * @throws CliError POLICY_INVALID if there is an error, because an invalid policy is never applied
  */
 export async function refuseErrors(
   diagnostics: readonly Diagnostic[],
@@ -49,7 +52,7 @@ export async function refuseErrors(
 ): Promise<void> {
   const told = diagnostics.filter(({ severity }) => severity !== "info" || least === "info");
   if (told.length > 0) session.note((await renderFindings(told, sources)).trimEnd());
-  // What is wrong with one promise alone fails that one.
+  // An error that is confined to one promise (`harms`) fails only that promise.
   const errors = countOf(
     diagnostics.filter(({ harms }) => harms === undefined),
     "error",

@@ -8,9 +8,9 @@ import type { Session } from "../core/session.ts";
 import { refuseErrors } from "./findings.ts";
 
 /**
- * The files that a command line names, or the one of the configuration.
+ * Returns the policy files named on the command line, or else the configured file.
  *
- * @throws CliError NO_POLICY where neither exists
+ * @throws CliError NO_POLICY if neither exists
  */
 export function policyFiles(named: readonly string[], config: BerthConfig): readonly string[] {
   if (named.length > 0) return named;
@@ -21,7 +21,7 @@ export function policyFiles(named: readonly string[], config: BerthConfig): read
 }
 
 /**
- * Reads and evaluates policy, telling its findings on stderr.
+ * Reads and evaluates policy, and prints its diagnostics on stderr.
  *
  * @throws CliError POLICY_INVALID, NO_POLICY
  */

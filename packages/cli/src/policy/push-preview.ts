@@ -30,7 +30,7 @@ const effectView: ListView<PushEffect> = {
 
 const ownFilesCaveat = "Other hosts' own files are not known here: they are assumed to equal this host's.";
 
-/** `--dry-run`. */
+/** Implements `--dry-run`: prints the effects that a policy push would have. */
 export async function showPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
   const { effects, self } = await preview(candidate, options, session);
   if (effects.length > 0 || options.output !== "table") {
@@ -40,10 +40,14 @@ export async function showPush(candidate: Candidate, options: PreviewOptions, se
   if (candidate.entry === null) session.note(ownFilesCaveat);
 }
 
-/** Asks an operator where the policy has an effect, or its effect is unknown. @throws CliError REFUSED */
+/**
+ * Asks the operator to confirm a push if it affects guests or its effect is unknown.
+ *
+ * @throws CliError REFUSED
+ */
 export async function confirmPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
   if (session.terminal.person === undefined) return;
-  // A push must stay possible while the agent is down: it may be the repair.
+  // A push must remain possible while the agent is down, because the new policy may be the fix.
   const lines = await preview(candidate, options, session).then(
     ({ effects }) =>
       effects.map(

@@ -1,4 +1,4 @@
-/** Asks one agent again and again what it knows. An agent that does not answer is what the simulation is about: no error. */
+/** Polls one agent for its state and events. An unresponsive agent is expected in a simulation and is not an error. */
 
 import type { AgentClient } from "@berth/agent/api/client";
 import { monotonicMs } from "@berth/drivers/embedded/index";
@@ -13,7 +13,7 @@ export interface AgentTold {
   readonly guest?: string;
 }
 
-/** States of a promise in which a guest runs where its host's class holds. */
+/** Promised states in which a guest runs on a host that has the required class. */
 const runs: ReadonlySet<string> = new Set(["create", "running"]);
 
 export class AgentWatch {
@@ -28,7 +28,7 @@ export class AgentWatch {
     this.#onEvent = components.onEvent;
   }
 
-  /** Begins to ask, unless an earlier question waits for its answer still. */
+  /** Starts a poll, unless the previous one is still in progress. */
   ask(): void {
     if (this.#asking) return;
     this.#asking = true;
@@ -37,7 +37,7 @@ export class AgentWatch {
     });
   }
 
-  /** What it said last; a lease goes on running down while the agent is silent. */
+  /** The agent's last report. Its remaining lease time keeps counting down while the agent is unresponsive. */
   get word(): AgentWord | undefined {
     if (this.#word === undefined) return undefined;
     const { atMs, ...word } = this.#word;
@@ -45,7 +45,7 @@ export class AgentWatch {
     return { ...word, ageMs, leaseRemainingMs: Math.max(0, word.leaseRemainingMs - ageMs) };
   }
 
-  /** Without power nothing that was said holds. */
+  /** Discards the last report, which is invalid after a power cut. */
   forget(): void {
     this.#word = undefined;
   }
@@ -70,7 +70,7 @@ export class AgentWatch {
     }
   }
 
-  /** Numbers go on over lives of the agent. */
+  /** Fetches new events. Event ids keep increasing across agent restarts. */
   async #askEvents(): Promise<void> {
     const { items } = await this.#client.events({ sinceId: this.#lastId });
     for (const event of items) {

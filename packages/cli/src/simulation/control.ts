@@ -1,6 +1,6 @@
 /**
- * How other terminals reach a running simulation: one request and one answer, a line of JSON each, over a unix socket in a
- * folder that only its user can open.
+ * Control protocol of a running simulation: one request and one response, each a line of JSON, over a Unix socket in a
+ * private directory. In a `done` response, `did` describes the action and `look` what to watch for.
  */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -47,7 +47,7 @@ export class ControlServer {
     await once(this.#server, "listening");
   }
 
-  /** Lets answers that are on their way arrive; who has not asked by now gets none. */
+  /** Stops listening. Responses that are already being sent complete; all other connections are dropped. */
   async close(): Promise<void> {
     if (!this.#server.listening) return;
     const closed = once(this.#server, "close");

@@ -1,4 +1,4 @@
-/** What can be done to a simulated fleet: cuts of its network, losses of hosts and processes, and their ends. */
+/** Injects faults into a simulated fleet and undoes them: network cuts, power cuts, and killed or frozen processes. */
 import { CliError } from "../core/cli-error.ts";
 import type { AgentWatch } from "./agent-watch.ts";
 import type { ControlAnswer, ControlRequest } from "./control.ts";
@@ -24,7 +24,7 @@ export class FaultInjector {
     this.#deps = deps;
   }
 
-  /** Carries out one request; refuses what names a stranger or makes no sense now. */
+  /** Executes one request. Refuses it if it names an unknown host or does not apply in the current state. */
   async carryOut(request: ActRequest): Promise<ControlAnswer> {
     const known = this.#deps.plan.hosts;
     const stranger = hostsIn(request).find((name) => !known.includes(name));
@@ -54,7 +54,7 @@ export class FaultInjector {
     return found;
   }
 
-  /** The network goes dark first: a host without power says no farewell. */
+  /** Cuts a host's power. Its network is cut first, because a host without power cannot close its connections. */
   async loseEverything(host: SimulatedHost): Promise<void> {
     this.#deps.network.power(host.name, false);
     await host.powerCut();

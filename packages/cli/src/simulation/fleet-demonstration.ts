@@ -1,4 +1,4 @@
-/** The main job, shown: a fleet loses a host, is partitioned twice, and has each guest run once all the time. */
+/** The fleet part of the demo: one power loss and two partitions, during which no guest ever runs on two hosts. */
 import { setTimeout as delay } from "node:timers/promises";
 import { CliError } from "../core/cli-error.ts";
 import type { Session } from "../core/session.ts";
@@ -10,14 +10,14 @@ import { guestsPolicy, hostNames } from "./simulation-plan.ts";
 import { executingOn, executingOnce, type SimulationStatus, type StoryLine } from "./simulation-status.ts";
 import { renderSimulation, storyText } from "./simulation-view.ts";
 
-/** Three hosts have three voters: one may be lost. */
+/** Three voters tolerate the loss of one host. */
 const hostCount = 3;
 const guestCount = 3;
-/** What a small real guest takes to start. */
+/** Simulated start delay, matching a small real guest. */
 const startMs = 300;
-/** How long no host hears another, after every guest is paused. */
+/** How long the total partition lasts after every guest is paused. */
 const darkMs = 3_000;
-/** A slow machine may take this long for what takes seconds. */
+/** Timeout for each step. Steps normally take seconds, but much longer on a slow machine. */
 const patienceMs = 60_000;
 
 export function startDemonstrationFleet(directory: string, session: Session): Promise<Simulation> {
@@ -35,9 +35,9 @@ export function startDemonstrationFleet(directory: string, session: Session): Pr
 }
 
 /**
- * Shows what the fleet does about each fault, and waits for it.
+ * Injects each fault, waits for the fleet's reaction and shows it.
  *
- * @throws CliError SIMULATION_FAILED where it does not do it, DEMO_FAILED where a guest ran on two hosts at once
+ * @throws CliError SIMULATION_FAILED if the fleet does not react as expected, DEMO_FAILED if a guest ran on two hosts
  */
 export async function demonstrateFleet(simulation: Simulation, session: Session): Promise<void> {
   const show = (status: SimulationStatus) =>
@@ -85,7 +85,7 @@ async function partitionAll(simulation: Simulation, session: Session, show: Show
   await order(simulation, { kind: "partition", groups: before.hosts.map(({ name }) => [name]) });
   const paused = (status: SimulationStatus) => copiesPaused(status) === status.guests.length;
   show(await simulation.until("every guest is paused", paused, patienceMs));
-  // Long enough to see that it stays so.
+  // Wait long enough to show that the guests stay paused.
   await delay(darkMs);
   const still = simulation.status();
   if (!paused(still)) throw new CliError("DEMO_FAILED", "a guest was started without quorum");

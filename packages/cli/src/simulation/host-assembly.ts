@@ -7,7 +7,7 @@ import { type Role, SimulatedHost } from "./simulated-host.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
 
-/** How long an agent may take to answer one question before it counts as silent. */
+/** Request timeout after which an agent counts as unresponsive. */
 const answerMs = 1_000;
 
 export interface HostDependencies {
@@ -16,7 +16,7 @@ export interface HostDependencies {
   readonly onWatchdog: (host: string) => void;
 }
 
-/** A host by the plan, without power yet. */
+/** Creates a simulated host, initially powered off. */
 export function simulatedHost(plan: SimulationPlan, name: string, around: HostDependencies): SimulatedHost {
   const { guardian, story } = around;
   const places = placesOf(plan, name);

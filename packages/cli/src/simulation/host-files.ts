@@ -1,4 +1,4 @@
-/** The files that each simulated host has before its first boot: those that a real host would get from its set-up. */
+/** Writes the files that a simulated host needs before its first boot, which a real host gets from the setup script. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
@@ -7,7 +7,11 @@ import { CliError } from "../core/cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
 
-/** Founds the fleet and writes configuration and policy of every host. @throws CliError USAGE, and what makeFleet throws */
+/**
+ * Creates the fleet and writes each host's configuration and policy.
+ *
+ * @throws CliError USAGE, and the errors of `makeFleet`
+ */
 export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNetwork): Promise<void> {
   const profile = profileOf(plan);
   for (const host of plan.hosts) {
@@ -27,7 +31,11 @@ export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNet
   );
 }
 
-/** The fleet's profile: with a watchdog device the one of the same name that waits for it. @throws CliError USAGE */
+/**
+ * Returns the fleet's timing profile, or its `-watchdog` variant if the hosts have a watchdog device.
+ *
+ * @throws CliError USAGE
+ */
 export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "profile" | "watchdog">) {
   const name = watchdog ? `${profile}-watchdog` : profile;
   const found = Object.values(profiles).find((candidate) => candidate.name === name);
@@ -35,21 +43,22 @@ export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "p
   throw new CliError("USAGE", `there is no profile ${name}`, { remedy: "A watchdog device requires --profile lan." });
 }
 
-/** JSON is YAML, and needs no care with quoting. */
+/** Returns a host's configuration as JSON, which is valid YAML and avoids quoting problems. */
 function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwork): string {
   const places = placesOf(plan, host);
   const others = plan.hosts.filter((other) => other !== host);
   const config = {
-    // Its agents stop only when the whole simulation does.
+    // Agents stop only when the whole simulation does, so no grace period is needed.
     restart_grace: 0,
     embedded: true,
     state_dir: places.stateDir,
     run_dir: places.runDir,
     policy: places.policyFile,
-    // So that a policy can name a host of the simulation: the machine's own name is the same on all of them.
+    // Lets policy name a simulated host, since all of them share the machine's host name.
     classes: [host],
     peer_addresses: Object.fromEntries(others.map((to) => [to, [network.dialAddress({ from: host, to })]])),
-    // The simulated cables carry the port of peers alone. A cut ends a move all the same: its hosts no longer hear each other.
+    // Simulated links carry only peer traffic. A cut still aborts a migration, because its hosts become unreachable to
+    // each other.
     moves: { address: network.listenAddress(host).split("/")[2] },
     http_listen: "",
     ...(plan.watchdog === true ? { watchdog: places.watchdog } : {}),

@@ -1,4 +1,4 @@
-/** What each thing that was done to the fleet led to, and after what time: from the hypervisors' journals. */
+/** Reports the effects of each injected fault and their delays, from the hypervisors' execution logs. */
 import type { Painter } from "../output/colour.ts";
 import { type Column, renderTable } from "../output/table.ts";
 import type { OverlapStatus, StoryLine } from "./simulation-status.ts";
@@ -10,7 +10,7 @@ export interface IncidentRow {
   readonly afterMs: number;
 }
 
-/** Every effect with the last cause before it; what came before the first cause is left out. */
+/** Pairs each effect with the latest preceding cause. Effects before the first cause are omitted. */
 export function incidentRows(story: readonly StoryLine[]): readonly IncidentRow[] {
   const rows: IncidentRow[] = [];
   let cause: StoryLine | undefined;

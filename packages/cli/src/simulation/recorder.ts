@@ -1,6 +1,6 @@
 /**
- * What the hypervisors did, from their journals: one clock for all hosts, so that "at most one executes" is measured and not
- * asked for. The agents have no part in it.
+ * Reads the hypervisors' execution logs, which share one clock. Split brain is thus measured at the hypervisors,
+ * independently of what the agents report.
  */
 import {
   type ExecutionEntry,
@@ -35,7 +35,7 @@ export class Recorder {
     }));
   }
 
-  /** Reads what is new, oldest first. */
+  /** Returns the new entries, oldest first. */
   take(): readonly Recorded[] {
     const fresh = this.#tracks.flatMap((track) => {
       const { entries, nextByte } = readExecutions(track.stateFile, track.nextByte);
@@ -46,7 +46,7 @@ export class Recorder {
     return fresh.toSorted((left, right) => left.ms - right.ms);
   }
 
-  /** Every stretch in which a guest executed, as far as {@link take} has read. */
+  /** Returns every interval in which a guest executed, from the entries that {@link take} has read. */
   intervals(): readonly ExecutionInterval[] {
     return this.#tracks.flatMap(({ host, entries }) => executionIntervals(host, entries));
   }

@@ -16,10 +16,13 @@ import { executingOn, type SimulationStatus } from "./simulation-status.ts";
 import { overlapText, renderSimulation } from "./simulation-view.ts";
 
 const footer = "berth sim partition 'h1|h2,h3'  heal  kill h1  start h1  freeze h1  thaw h1  down   (Ctrl-C ends it)";
-/** How long a fleet may take to come up on a busy machine. */
+/** Startup timeout of the fleet, long enough for a busy machine. */
 const comeUpMs = 90_000;
 
-/** Runs it here, with a view, until Ctrl-C or `berth sim down`. Ends with exit code 1 where guests ran twice. */
+/**
+ * Runs a simulation in this process with a live view, until Ctrl-C or `berth sim down`. Sets exit code 1 if a guest ran
+ * on two hosts.
+ */
 export async function runSimulation(init: SimulationInit, session: Session): Promise<void> {
   const interrupted = session.terminal.interruptSignal();
   const screen = openScreen(session, footer);
@@ -36,7 +39,7 @@ export async function runSimulation(init: SimulationInit, session: Session): Pro
   }
 }
 
-/** Shows a simulation that runs already until it ends, by whomever. */
+/** Shows a live view of an already running simulation until it ends. */
 export async function followSimulation(simulation: Simulation, session: Session): Promise<void> {
   const screen = openScreen(session, footer);
   try {
@@ -59,9 +62,9 @@ function tellOverlap(simulation: Simulation, session: Session): void {
   if (overlap.totalMs > 0) session.exitCode = exitCodes.error;
 }
 
-/** Starts it in a process of its own, and returns once every guest runs. */
+/** Starts a simulation in a background process, and returns once every guest runs. */
 export async function detachSimulation(directory: string, args: readonly string[], session: Session): Promise<void> {
-  // A folder of its own: under /tmp a name that can be guessed may be a link that another user put there.
+  // Use a private directory: a predictable name under /tmp could be a symbolic link planted by another user.
   const log = join(mkdtempSync(join(tmpdir(), "berth-sim-")), "log");
   const output = openSync(log, "wx", 0o600);
   const child = spawn(launcher, ["sim", "up", "--dir", directory, ...args], {
@@ -80,7 +83,7 @@ export async function detachSimulation(directory: string, args: readonly string[
   );
 }
 
-/** Whether every guest that shall run executes on one host, and every host has a lease. */
+/** Whether every guest that should run executes on exactly one host, and every powered host has a lease. */
 export function isUp({ hosts, guests }: SimulationStatus): boolean {
   const leased = hosts.every(({ said, powered }) => !powered || (said?.leaseRemainingMs ?? 0) > 0);
   return leased && guests.every((guest) => !guest.wanted || executingOn(guest).length === 1);
@@ -99,7 +102,11 @@ async function comeUp(directory: string, check: () => void): Promise<SimulationS
   });
 }
 
-/** The status of the simulation that runs in a folder. @throws CliError SIMULATION_ABSENT */
+/**
+ * Returns the status of the simulation running in `directory`.
+ *
+ * @throws CliError SIMULATION_ABSENT
+ */
 export async function statusOf(directory: string): Promise<SimulationStatus> {
   const answer = await askSimulation(runningSimulation(directory).controlSocket, { kind: "status" });
   if (answer.kind === "status") return answer.status;

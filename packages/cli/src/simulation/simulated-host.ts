@@ -1,4 +1,4 @@
-/** One simulated host: a folder that outlives a power cut, and an agent and a dead-man as processes of their own. */
+/** A simulated host consists of a directory that survives power cuts, an agent process and a dead-man process. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, rmSync } from "node:fs";
@@ -11,19 +11,22 @@ import type { HostPlaces } from "./simulation-plan.ts";
 
 export type Role = "agent" | "dead-man";
 
-/** What a process does: `off` without power, `ended` where it ended by itself and is about to be started again. */
+/**
+ * State of a host's process. `off` means that the host has no power; `ended` that the process exited and will be
+ * restarted.
+ */
 export type ProcessState = "running" | "frozen" | "ended" | "off";
 
 export interface HostDependencies {
   readonly guardian: Guardian;
   readonly onUnexpectedEnd: (role: Role, how: string) => void;
-  /** Told when the watchdog device was not fed in time: the host must be reset. */
+  /** Called when the watchdog device expires, so that the host is reset. */
   readonly onWatchdog: () => void;
 }
 
-/** A process that ended by itself is started again after this long. @default 1 s, as the systemd units do */
+/** Delay before an exited process is restarted, as in the systemd units. */
 const restartMs = 1_000;
-/** An orderly end that takes longer is not waited for. */
+/** Time allowed for a graceful shutdown before the process is killed. */
 const patienceMs = 3_000;
 
 export class SimulatedHost {
@@ -38,7 +41,7 @@ export class SimulatedHost {
   #watchdog: SimulatedWatchdog | undefined;
   #powered = false;
 
-  /** @param init `watchdogMs`: how long its watchdog device waits; 0: it has none */
+  /** @param init `watchdogMs` is the watchdog device's timeout, or 0 if the host has none */
   constructor(
     deps: HostDependencies,
     init: { readonly name: string; readonly places: HostPlaces; readonly watchdogMs: number },
@@ -60,12 +63,12 @@ export class SimulatedHost {
     return this.#frozen.has(role) ? "frozen" : "running";
   }
 
-  /** The embedded hypervisor's state, read from its file: what really is, whatever the agent says. */
+  /** The embedded hypervisor's actual state, read from its file rather than reported by the agent. */
   get hypervisor(): Pick<StateStore, "read"> {
     return this.#hypervisor;
   }
 
-  /** Boots: networks that start with the host, then the dead-man, then the agent. */
+  /** Boots the host: starts the autostart networks, then the dead-man, then the agent. */
   async powerOn(): Promise<void> {
     mkdirSync(this.places.runDir, { recursive: true, mode: 0o700 });
     await bootNetworks(this.#hypervisor);
@@ -78,7 +81,7 @@ export class SimulatedHost {
     this.#start("agent");
   }
 
-  /** What a pulled plug does: both processes, every guest, and everything in memory are gone at once. */
+  /** Simulates a power cut: both processes, all guests and the run directory are lost immediately. */
   async powerCut(): Promise<void> {
     this.#powered = false;
     this.#watchdog?.close();
@@ -87,7 +90,7 @@ export class SimulatedHost {
     rmSync(this.places.runDir, { recursive: true, force: true });
   }
 
-  /** Stops a process where it stands, as a debugger or a starved machine would. Returns whether it was running. */
+  /** Suspends a process with SIGSTOP, like a debugger or CPU starvation. Returns whether the process existed. */
   freeze(role: Role): boolean {
     const frozen = this.#signal(role, "SIGSTOP");
     if (frozen) this.#frozen.add(role);
@@ -99,7 +102,7 @@ export class SimulatedHost {
     return this.#signal(role, "SIGCONT");
   }
 
-  /** kill -9 of one process; it is started again as its unit would do it. */
+  /** Kills a process with SIGKILL. It is then restarted, as its systemd unit would do. */
   async crash(role: Role): Promise<void> {
     this.#signal(role, "SIGKILL");
   }
@@ -121,7 +124,7 @@ export class SimulatedHost {
   #start(role: Role): void {
     const log = openSync(role === "agent" ? this.places.agentLog : this.places.deadManLog, "a", 0o600);
     const child = spawn(launcher, [role, "--config", this.places.configFile], {
-      // A session of its own: Ctrl-C in the terminal is for the simulation, which ends its hosts in order.
+      // Use a separate session, so that Ctrl-C reaches only the simulation, which then stops its hosts gracefully.
       detached: true,
       stdio: ["ignore", log, log],
       env: { ...process.env, NODE_NO_WARNINGS: "1" },

@@ -1,8 +1,7 @@
 /**
- * One host's way to another, as a TCP proxy that can go dark. Bytes that may not pass are held, not lost, as TCP repeats them
- * once the network is back; connections stay open, and neither side learns that the other has closed one. That is what a
- * pulled cable looks like, where a closed port would be an answer. Datagrams that may not pass are lost.
- * Network namespaces would need root.
+ * A link from one host to another, implemented as a TCP proxy because network namespaces would need root. A cut link
+ * behaves like an unplugged cable rather than a closed port: connections stay open, and neither side sees the other
+ * close. Blocked bytes are held, since TCP would retransmit them after the cut. Blocked datagrams are dropped.
  */
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
@@ -14,21 +13,21 @@ export interface LinkEnd {
 }
 
 export interface LinkInit {
-  /** What the dialling host dials. */
+  /** The address that the dialing host connects to. */
   readonly near: LinkEnd;
-  /** Where the other host listens. */
+  /** The address on which the target host listens. */
   readonly far: LinkEnd;
-  /** The address that connections are seen to come from: the dialling host's. */
+  /** The dialing host's address, used as the source of proxied connections. */
   readonly sourceAddress: string;
 }
 
-/** Which way bytes pass: `out` from the dialling host to the other, `back` the other way. */
+/** Directions in which traffic passes: `out` from the dialing host to the target, and `back` in reverse. */
 export interface LinkDirections {
   readonly out: boolean;
   readonly back: boolean;
 }
 
-/** One connection: its two sockets, and which of them is gone without the other having been told. */
+/** The two sockets of one proxied connection. `far` is undefined until the target has been dialed. */
 interface Pair {
   readonly near: Socket;
   far: Socket | undefined;
@@ -49,7 +48,7 @@ export class SimulatedLink {
     });
   }
 
-  /** Rejects with what the system says, such as EADDRINUSE. */
+  /** Starts listening. Rejects with the system error, such as EADDRINUSE. */
   async open(): Promise<void> {
     const { address, port } = this.#init.near;
     this.#server.listen(port, address);
@@ -57,13 +56,13 @@ export class SimulatedLink {
     await Promise.all([once(this.#server, "listening"), once(this.#datagrams, "listening")]);
   }
 
-  /** Lets bytes pass or holds them, on connections that are open and on those to come. */
+  /** Sets the directions in which traffic passes, for existing and future connections. */
   pass(directions: LinkDirections): void {
     this.#passes = directions;
     for (const pair of this.#pairs) this.#apply(pair);
   }
 
-  /** Forgets every connection at once, as the memory of a host that lost its power does. */
+  /** Resets all connections, as a host does that lost its TCP state in a power cut. */
   reset(): void {
     for (const pair of this.#pairs) this.#drop(pair);
   }
@@ -92,7 +91,7 @@ export class SimulatedLink {
     this.#apply(pair);
   }
 
-  /** Where one direction is dark no connection comes about: its greeting needs both. */
+  /** Connects to the target. Called only when both directions are open, because the TCP handshake needs both. */
   #dial(pair: Pair): void {
     const { far: target, sourceAddress } = this.#init;
     const far = connect({ host: target.address, port: target.port, localAddress: sourceAddress, allowHalfOpen: true });
@@ -120,7 +119,7 @@ export class SimulatedLink {
     this.#settle(pair);
   }
 
-  /** Tells each side that the other is gone, as soon as word of it can pass. */
+  /** Propagates the close of one socket to the other, once that direction is open. */
   #settle(pair: Pair): void {
     const { near, far } = pair;
     if (near.destroyed && (far === undefined || this.#passes.out)) far?.destroy();
@@ -135,11 +134,11 @@ export class SimulatedLink {
   }
 }
 
-/** Sockets that must wait for a slow reader, so that the end of a cut does not undo it. */
+/** Sockets paused by backpressure, which must not be resumed when a cut heals. */
 const waiting = new WeakSet<Socket>();
-/** Sockets whose bytes may not pass now. */
+/** Sockets paused because their direction is cut. */
 const held = new WeakSet<Socket>();
-/** Sockets whose sender has said its last word. */
+/** Sockets that have received a FIN. */
 const ended = new WeakSet<Socket>();
 
 function forward(from: Socket, to: Socket): void {
@@ -158,7 +157,7 @@ function forward(from: Socket, to: Socket): void {
   });
 }
 
-/** The last word of a socket goes the same way as its bytes. */
+/** Forwards a FIN, unless its direction is cut. */
 function passEnd(from: Socket, to: Socket): void {
   if (ended.has(from) && !held.has(from)) to.end();
 }

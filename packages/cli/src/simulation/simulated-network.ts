@@ -1,4 +1,4 @@
-/** The network between the simulated hosts: each has an address of its own on loopback, and a link to each other one. */
+/** The network between simulated hosts. Each host has its own loopback address and a link to every other host. */
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
@@ -10,11 +10,14 @@ export interface Way {
   readonly to: string;
 }
 
-/** Where every host listens for its peers; the addresses differ. */
+/** Peer port of every host; only the addresses differ. */
 const peerPort = 7946;
-/** The link to the n-th host listens here plus n, on the dialling host's address. Both are below the ephemeral ports. */
+/**
+ * The link to host n listens on this port plus n, on the dialing host's address. All these ports are below the
+ * ephemeral range.
+ */
 const linkPort = 8000;
-/** Another simulation may have the same addresses. */
+/** Number of random subnets to try, because another simulation may be using one. */
 const attempts = 20;
 
 interface Link extends Way {
@@ -34,10 +37,10 @@ export class SimulatedNetwork {
     this.#links = init.links;
   }
 
-  /** Opens a link for every ordered pair of hosts, on addresses that are free. */
+  /** Opens a link for every ordered pair of hosts, on unused addresses. */
   static async open(hosts: readonly string[]): Promise<SimulatedNetwork> {
     for (let attempt = 1; ; attempt += 1) {
-      // Loopback is a whole /8 on Linux: any address of it can be listened on without being set up.
+      // On Linux, any address in 127.0.0.0/8 can be bound without configuration.
       const subnet = `127.${randomInt(16, 250)}.${randomInt(0, 256)}`;
       const links = planLinks(hosts, subnet);
       try {
@@ -69,7 +72,7 @@ export class SimulatedNetwork {
     this.#apply();
   }
 
-  /** Replaces all cuts: hosts hear each other only within their group; one that is in no group is alone. */
+  /** Replaces all cuts, so that hosts reach only their own group. A host that is in no group is isolated. */
   partition(groups: readonly (readonly string[])[]): void {
     const groupOf = new Map(groups.flatMap((group, index) => group.map((host) => [host, index] as const)));
     this.#cut.clear();
@@ -85,7 +88,7 @@ export class SimulatedNetwork {
     this.#apply();
   }
 
-  /** A host without power neither sends nor answers; what was open is forgotten when it is back. */
+  /** Blocks all traffic of a host while it is powered off, and resets its connections when it is powered on. */
   power(host: string, on: boolean): void {
     if (on) {
       for (const { from, to, link } of this.#links) if (from === host || to === host) link.reset();

@@ -1,6 +1,6 @@
 /**
- * A watchdog device for a simulated host: a named pipe in the device's place. The dead-man opens it and writes to it as to
- * /dev/watchdog; the reader of the other end resets the host when nothing has come for too long.
+ * A simulated watchdog device, implemented as a named pipe. The dead-man writes to it as it would to /dev/watchdog, and
+ * the reader resets the host when the writes stop.
  */
 import { spawnSync } from "node:child_process";
 import { constants, openSync } from "node:fs";
@@ -9,23 +9,29 @@ import { CliError } from "../core/cli-error.ts";
 
 export interface WatchdogInit {
   readonly path: string;
-  /** W of the profile: how long it waits for the next write. */
+  /** Maximum time between writes (W in the timing profile). */
   readonly timeoutMs: number;
-  /** The host must be reset. Called once. */
+  /** Called once on expiry, to reset the host. */
   readonly onExpired: () => void;
 }
 
-/** How often the time of the last write is looked at. */
+/** Interval at which expiry is checked. */
 const lookMs = 50;
 
-/** The reading end. Armed by the first write, disarmed by the letter V, as the kernel's devices are. */
+/**
+ * Reading end of the watchdog pipe. Like a kernel device, it is armed by the first write and disarmed by the letter V.
+ */
 export class SimulatedWatchdog {
   readonly #pipe: Socket;
   readonly #timer: NodeJS.Timeout;
   readonly #init: WatchdogInit;
   #fedMs: number | undefined;
 
-  /** Makes the pipe. @throws CliError SIMULATION_FAILED */
+  /**
+   * Creates the named pipe.
+   *
+   * @throws CliError SIMULATION_FAILED
+   */
   constructor(init: WatchdogInit) {
     this.#init = init;
     const made = spawnSync("mkfifo", ["-m", "600", init.path], { encoding: "utf8" });
@@ -33,7 +39,7 @@ export class SimulatedWatchdog {
       const why = made.error?.message ?? made.stderr.trim();
       throw new CliError("SIMULATION_FAILED", `cannot create a watchdog device: ${why}`, { cause: made.error });
     }
-    // Opened for writing as well, or the pipe would end with the first dead-man that goes away.
+    // Open for writing too, or the pipe would report end of file when the first dead-man exits.
     const fd = openSync(init.path, constants.O_RDWR | constants.O_NONBLOCK);
     this.#pipe = new Socket({ fd, readable: true, writable: false });
     this.#pipe.on("data", (bytes) => {

@@ -2,13 +2,16 @@ export interface SimulationPlan {
   readonly hosts: readonly string[];
   readonly profile: string;
   readonly policy: string;
-  /** Holds everything that outlives a power cut, and the logs. */
+  /** Directory for the logs and for everything that survives a power cut. */
   readonly folder: string;
-  /** tmpfs folder of the sockets and of the dead-men's files. */
+  /** tmpfs directory for the sockets and the dead-man's files. */
   readonly runFolder: string;
-  /** How long an embedded guest takes to start, ms. */
+  /** Time that an embedded guest takes to start. */
   readonly startMs: number;
-  /** Whether each host has a watchdog device; the profile then is one with time for it. @default false */
+  /**
+   * Whether each host has a watchdog device, in which case the profile's watchdog variant is used.
+   * @default false
+   */
   readonly watchdog?: boolean;
   /** Whether each host has the network `default`, which `berth new` uses. @default false */
   readonly defaultNetwork?: boolean;
@@ -24,7 +27,7 @@ export interface HostPlaces {
   readonly deadManLog: string;
   readonly runDir: string;
   readonly socketPath: string;
-  /** The watchdog device, where the simulation has such. */
+  /** Path of the watchdog device, if the simulation uses one. */
   readonly watchdog: string;
 }
 
@@ -49,7 +52,7 @@ export function hostNames(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => `h${index + 1}`);
 }
 
-/** The policy that a simulation has where none is given: guests that may run on any host, on one at a time. */
+/** Returns the default policy of a simulation: `count` guests that may run on any host. */
 export function guestsPolicy(count: number): string {
   const names = Array.from({ length: count }, (_, index) => `"web${index + 1}"`).join(", ");
   return `# The guests of this simulation. Each may run on any host, and Berth has it run on one and only one.

@@ -1,4 +1,4 @@
-/** How a simulation is followed: a view that renews itself on a terminal, one line per happening anywhere else. */
+/** Display of a running simulation: a live view on a terminal, and otherwise one line per event. */
 import type { Session } from "../core/session.ts";
 import type { SimulationStatus, StoryLine } from "./simulation-status.ts";
 import { overlapText, renderSimulation, storyText } from "./simulation-view.ts";
@@ -16,7 +16,7 @@ export function openScreen(session: Session, footer: string): SimulationScreen {
 }
 
 const control = "\u001b[";
-/** The alternate screen and a hidden cursor; what was on the terminal before is back afterwards. */
+/** Switches to the alternate screen and hides the cursor, so that the terminal's content can be restored afterwards. */
 const enter = `${control}?1049h${control}?25l`;
 const leave = `${control}?25h${control}?1049l`;
 
@@ -32,7 +32,7 @@ class LiveScreen implements SimulationScreen {
   }
 
   tell(): void {
-    // The view has the story in it.
+    // The live view already includes the timeline.
   }
 
   show(status: SimulationStatus): void {
@@ -63,13 +63,13 @@ class PlainScreen implements SimulationScreen {
     if (line.weight !== "detail") this.#session.data(`${storyText(line, this.#session.paint)}\n`);
   }
 
-  /** Says nothing, unless what must not be has happened. */
+  /** Prints only when the measured overlap grows, which means split brain. */
   show({ overlap }: SimulationStatus): void {
     if (overlap.totalMs > this.#overlapMs) this.#session.data(`${overlapText(overlap, this.#session.paint)}\n`);
     this.#overlapMs = Math.max(this.#overlapMs, overlap.totalMs);
   }
 
   close(): void {
-    // Nothing was changed.
+    // There is no terminal state to restore.
   }
 }

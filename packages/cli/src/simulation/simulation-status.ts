@@ -1,7 +1,7 @@
 import type { ProcessState } from "./simulated-host.ts";
 import type { Way } from "./simulated-network.ts";
 
-/** A guest on one host, as the host's hypervisor has it. `undefined-there`: it knows no such guest. */
+/** A guest's state on one host's hypervisor. `undefined-there` means that the guest is not defined on that host. */
 export type GuestState = "running" | "paused" | "off" | "undefined-there";
 
 export interface HostStatus {
@@ -9,46 +9,46 @@ export interface HostStatus {
   readonly powered: boolean;
   readonly agent: ProcessState;
   readonly deadMan: ProcessState;
-  /** What the agent said last; absent before it ever answered, and without power. */
+  /** The agent's last report; absent before its first response and while the host is powered off. */
   readonly said?: AgentWord;
 }
 
-/** The agent's own view, and how old it is. */
+/** An agent's own view of its state, and the age of that view. Sent over the control socket. */
 export interface AgentWord {
   readonly ageMs: number;
-  /** What was left of the lease when it said so, less what has passed since; 0 when there is none. */
+  /** Remaining lease time as reported, minus the report's age; 0 if there is no lease. */
   readonly leaseRemainingMs: number;
   readonly voter: boolean;
   readonly config?: { readonly number: number; readonly profile: string };
   readonly hears: readonly string[];
   readonly degraded: readonly string[];
-  /** Guests that its policy promises, whether or not any hypervisor knows them yet. */
+  /** Guests that the agent's policy promises, whether or not any hypervisor has them yet. */
   readonly promised: readonly string[];
-  /** Those of them that shall run, and that this host may run. */
+  /** Promised guests that should run and that this host may run. */
   readonly wanted: readonly string[];
 }
 
 export interface GuestStatus {
   readonly name: string;
-  /** It shall run, and some host may run it. */
+  /** Whether the guest should run and some host may run it. */
   readonly wanted: boolean;
-  /** By host. */
+  /** The guest's state, by host name. */
   readonly states: Readonly<Record<string, GuestState>>;
 }
 
 export interface StoryLine {
-  /** Since the simulation began, ms. */
+  /** Time since the simulation started. */
   readonly atMs: number;
-  /** Who did it: `you`, the name of a host, or `guest`. */
+  /** Source of the event: `you`, a host name, or `guest`. */
   readonly who: string;
   readonly text: string;
   readonly weight: "cause" | "effect" | "detail" | "alarm";
 }
 
-/** How long guests executed on two hosts at once, from the hypervisors' journals. */
+/** How long guests executed on two hosts at once, according to the hypervisors' execution logs. */
 export interface OverlapStatus {
   readonly totalMs: number;
-  /** Stretches in which some guest executed somewhere: what was compared. */
+  /** Number of execution intervals that were compared. */
   readonly intervals: number;
   readonly worst?: { readonly guest: string; readonly hosts: readonly [string, string]; readonly durationMs: number };
 }
@@ -60,7 +60,7 @@ export interface SimulationStatus {
   readonly hosts: readonly HostStatus[];
   readonly guests: readonly GuestStatus[];
   readonly cuts: readonly Way[];
-  /** The newest last. */
+  /** The timeline, oldest event first. */
   readonly story: readonly StoryLine[];
   readonly overlap: OverlapStatus;
 }

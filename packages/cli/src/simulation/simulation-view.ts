@@ -1,4 +1,4 @@
-/** The live view as text: hosts by guests, who has a lease and hears whom, what happened, and what was measured. */
+/** Renders the live view: a grid of hosts and guests, leases, reachability, the timeline and the measured overlap. */
 import type { Painter } from "../output/colour.ts";
 import { printable } from "../output/printable.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
@@ -8,7 +8,7 @@ import type { GuestState, HostStatus, OverlapStatus, SimulationStatus, StoryLine
 export interface ViewOptions {
   readonly paint: Painter;
   readonly storyLines: number;
-  /** Whether it is shown why "never twice" is weaker than it should be. */
+  /** Whether to show the reasons why split-brain protection is degraded. */
   readonly degraded: boolean;
   readonly columns: number;
 }
@@ -66,7 +66,7 @@ export function overlapText({ totalMs, worst, intervals }: OverlapStatus, paint:
   return paint("red", `OVERLAP ${Math.ceil(totalMs)} ms${where}`);
 }
 
-/** One column for each guest, or, where that is too wide, one for all of them. */
+/** Renders the grid with one column per guest, or with a single column for all guests if that would be too wide. */
 function grid(status: SimulationStatus, { paint, columns }: ViewOptions): string[] {
   const wide = [hostColumns(status), guestColumns(status)];
   const fits = wide.reduce((sum, part) => sum + widthOf(part), 0) <= columns;
@@ -82,7 +82,7 @@ function grid(status: SimulationStatus, { paint, columns }: ViewOptions): string
   return [line(titles.map((text) => ({ text, colour: "bold" }))), ...rows.map(line)];
 }
 
-/** Some columns of the grid: their titles, and a row of cells for each host. */
+/** A group of grid columns, with one row of cells per host. */
 interface Columns {
   readonly titles: readonly string[];
   readonly rows: readonly (readonly Cell[])[];
@@ -114,7 +114,7 @@ function guestColumns({ hosts, guests }: SimulationStatus): Columns {
   return { titles: guests.map(({ name }) => printable(name)), rows };
 }
 
-/** The guests that execute on each host, and those that are paused there. */
+/** Builds a single column that lists each host's running and paused guests. */
 function guestList({ hosts, guests }: SimulationStatus, width: number): Columns {
   const rows = hosts.map(({ name: host }) => {
     const names = (state: GuestState) => guests.filter(({ states }) => states[host] === state).map(({ name }) => name);
@@ -140,7 +140,7 @@ function leaseCell({ said, powered }: HostStatus): Cell {
   return { text: `${(said.leaseRemainingMs / 1000).toFixed(1)}s`, colour: "green" };
 }
 
-/** An agent that has not answered for this long has its silence shown, in place of what it once heard. */
+/** An agent whose last report is older than this is shown as silent, instead of with its reachable peers. */
 const silentMs = 2_000;
 
 function hearsText({ said, powered }: HostStatus, count: number): string {
@@ -164,7 +164,7 @@ function cutsText({ cuts }: SimulationStatus, paint: Painter): string {
   return paint("yellow", `cut: ${shown.join(", ")}`);
 }
 
-/** Each reason once, with the hosts that give it. */
+/** Lists each degradation reason once, with the hosts that report it. */
 function degradedTexts({ hosts }: SimulationStatus, paint: Painter): string[] {
   const reasons = hosts.flatMap(({ name, said }) => (said?.degraded ?? []).map((reason) => ({ name, reason })));
   return [...Map.groupBy(reasons, ({ reason }) => reason)].map(([reason, of]) => {
@@ -173,7 +173,7 @@ function degradedTexts({ hosts }: SimulationStatus, paint: Painter): string[] {
   });
 }
 
-/** `+12.345s  h3    claims web1`. */
+/** Formats a timeline entry: `+12.345s  h3    claims web1`. */
 export function storyText({ atMs, who, text, weight }: StoryLine, paint: Painter, columns = 200): string {
   const colours = { cause: "bold", effect: undefined, detail: "dim", alarm: "red" } as const;
   const time = `+${(atMs / 1000).toFixed(3)}s`.padStart(10);

@@ -1,4 +1,7 @@
-/** A fleet of real agents on this machine: founds it, starts it, does to it what it is told, and shows what comes of it. */
+/**
+ * Runs a fleet of real agents on this machine: creates and starts it, injects the requested faults, and reports the
+ * results.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
@@ -20,9 +23,9 @@ export interface SimulationInit extends Omit<SimulationPlan, "runFolder"> {
 }
 
 const lookMs = 200;
-/** A host that was reset is back after this long. */
+/** Time that a host takes to boot after a watchdog reset. */
 const bootMs = 2_000;
-/** How often each agent is asked: a lease counts down by itself in between. */
+/** Interval at which each agent is polled. The displayed lease time is extrapolated between polls. */
 const askMs = 500;
 
 interface Dependencies extends ActDependencies {
@@ -30,7 +33,7 @@ interface Dependencies extends ActDependencies {
   readonly recorder: Recorder;
 }
 
-/** One running simulation; {@link Simulation.up} makes it, {@link Simulation.down} ends it. */
+/** A running simulation, created by {@link Simulation.up} and stopped by {@link Simulation.down}. */
 export class Simulation {
   readonly #deps: Dependencies;
   readonly #acts: FaultInjector;
@@ -47,7 +50,7 @@ export class Simulation {
     this.#timer = setInterval(() => this.#look(), lookMs);
   }
 
-  /** Starts everything. Resolves as soon as all processes are started; that they answer is another matter. */
+  /** Starts the simulation. Resolves once all processes are spawned, without waiting for them to respond. */
   static async up(init: SimulationInit): Promise<Simulation> {
     const { onLine = () => {}, ...rest } = init;
     const { runFolder, controlSocket } = takeDirectory(init.folder);
@@ -105,7 +108,7 @@ export class Simulation {
     };
   }
 
-  /** What a watchdog device does that was not fed in time: everything on the host is gone, and it boots. */
+  /** Simulates an expired watchdog device: the host loses all volatile state and reboots. */
   async resetByWatchdog(name: string): Promise<void> {
     const host = this.#acts.host(name);
     this.#deps.story.notice(name, "the watchdog device resets the host", "cause");
@@ -115,7 +118,11 @@ export class Simulation {
     await this.#acts.powerOn(host);
   }
 
-  /** Waits until the status is as wanted; looks every 50 ms. @throws CliError SIMULATION_FAILED with `what` after the time */
+  /**
+   * Polls the status every 50 ms until `wanted` accepts it.
+   *
+   * @throws CliError SIMULATION_FAILED on timeout, naming `what`
+   */
   async until(
     what: string,
     wanted: (status: SimulationStatus) => boolean,
@@ -135,7 +142,7 @@ export class Simulation {
     }
   }
 
-  /** Carries out one request. Never rejects: what goes wrong is an answer too. */
+  /** Executes one control request. Never rejects: errors become `refused` responses. */
   async answer(request: ControlRequest): Promise<ControlAnswer> {
     try {
       return await this.#carryOut(request);
@@ -144,7 +151,7 @@ export class Simulation {
     }
   }
 
-  /** Ends every process and removes what lives in memory. */
+  /** Stops every process and removes the run directory. */
   down(): Promise<void> {
     this.#ending ??= this.#end();
     return this.#ending;
@@ -174,7 +181,7 @@ export class Simulation {
       case "status":
         return { kind: "status", status: this.status() };
       case "down":
-        // After the answer: its way back is one of the things that end.
+        // Shut down only after responding, because the shutdown closes the control socket.
         setImmediate(() => void this.down());
         return { kind: "done", did: "the simulation ends", look: "its processes are stopped and cleaned up" };
       default:
@@ -183,7 +190,7 @@ export class Simulation {
   }
 }
 
-/** Every guest that a hypervisor has or a policy promises, in the order of their names. */
+/** Returns every guest that a hypervisor has or a policy promises, sorted by name. */
 function guestsOf(hosts: readonly SimulatedHost[], words: readonly AgentWord[]): readonly GuestStatus[] {
   const states = hosts.map((host) => ({ host: host.name, domains: host.hypervisor.read().domains }));
   const names = [

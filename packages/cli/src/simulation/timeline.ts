@@ -1,4 +1,4 @@
-/** What happened, in words, on one time axis: commands, what the hypervisors did, and what the agents said. */
+/** Merges commands, hypervisor state changes and agent events into one timeline. */
 import { monotonicMs } from "@berth/drivers/embedded/index";
 import type { AgentTold } from "./agent-watch.ts";
 import type { Recorded } from "./recorder.ts";
@@ -6,7 +6,7 @@ import type { StoryLine } from "./simulation-status.ts";
 
 const linesMax = 2_000;
 
-/** What the hypervisors' journals, or the command itself, tell more exactly. */
+/** Agent events that are omitted, because the execution logs or the command itself record them more precisely. */
 const toldBetter: ReadonlySet<string> = new Set(["GUEST_STARTED", "GUEST_RESUMED", "OPERATOR"]);
 
 export class Timeline {
@@ -24,7 +24,7 @@ export class Timeline {
     return monotonicMs() - this.#beganMs;
   }
 
-  /** In the order in which they happened. */
+  /** The entries in chronological order. */
   get lines(): readonly StoryLine[] {
     return this.#lines.toSorted((left, right) => left.atMs - right.atMs);
   }

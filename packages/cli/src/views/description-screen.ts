@@ -1,6 +1,6 @@
 /**
- * A description is the agent's JSON, laid out for reading: a heading for each part, a line for each fact. What a newer agent adds is
- * shown too.
+ * Renders the agent's JSON description with a heading per object and a line per field. It is generic, so fields that a
+ * newer agent adds are shown too.
  */
 import { printable } from "../output/printable.ts";
 import { formatBytes, formatDuration } from "../output/units.ts";
@@ -25,7 +25,7 @@ function field(name: string, value: unknown, depth: number, width: number): stri
     return [`${head}:`, ...lines(value as Readonly<Record<string, unknown>>, depth + 1)];
   }
   if (Array.isArray(value) && value.some((one) => /[ ,]/.test(String(one)))) {
-    // Sentences, which may have commas of their own.
+    // Print sentences one per line, because they may contain commas.
     return [`${head}:`, ...value.map((one) => `${indent}  ${printable(String(one))}`)];
   }
   return [`${head}:`.padEnd(indent.length + width) + scalar(name, value)];

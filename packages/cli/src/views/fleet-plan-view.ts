@@ -2,7 +2,7 @@ import type { FleetPlan, PlannedGuest } from "@berth/agent/status/views/fleet-pl
 import type { ListView } from "../output/list-view.ts";
 import { formatCount } from "../output/units.ts";
 
-/** @param without hosts that are lost; none: each guest's own */
+/** @param without the hosts assumed lost; if empty, each row assumes the loss of that guest's own host */
 export function fleetPlanView({ voters }: FleetPlan, without: readonly string[]): ListView<PlannedGuest> {
   const hostText = (next: string) => (voters.left < voters.needed ? `${next} (needs quorum)` : next);
   return {

@@ -1,4 +1,4 @@
-/** How what the agent says of the fleet is shown in tables. In JSON its items stand as they came. */
+/** Table layouts for the agent's fleet lists. JSON output passes the items through unchanged. */
 
 import { stoppedText } from "@berth/agent/membership/stops";
 import type {
@@ -47,7 +47,7 @@ function observedState({ state, state_reason, duplicate, place, condition, held_
   return `${condition ?? state}${held_until === undefined ? "" : " (held)"}`;
 }
 
-/** What the policy of the answering host says; a guest that only other hosts' policies name is protected by those. */
+/** Returns the state that this host's policy promises, or `elsewhere` if only other hosts' policies name the guest. */
 function promisedCell({ promised, protected: isProtected }: GuestItem): string {
   return promised ?? (isProtected ? "elsewhere" : "-");
 }
@@ -197,7 +197,7 @@ function word(value: boolean | null, yes: string, no: string): string {
   return value ? yes : no;
 }
 
-/** How far a clock is from ours; a second is as good as a word that was under way can be. */
+/** Formats a peer's clock offset. Up to one second counts as equal, because message latency limits the precision. */
 function offset(seconds: number | null): string {
   if (seconds === null) return "-";
   if (Math.abs(seconds) <= 1) return "same";

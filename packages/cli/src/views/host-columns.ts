@@ -2,18 +2,19 @@ import type { HostRow } from "../lists/host-view.ts";
 import type { Column } from "../output/table.ts";
 import { formatDuration } from "../output/units.ts";
 
-/** `active` or `running` where it was seen; `absent` where it was not; `unknown` where the host could not be looked at. */
+/**
+ * Returns the observed state, `absent` if the resource was not found, or `unknown` if the hypervisor was unreachable.
+ */
 export function stateOf<Observed>(row: HostRow<Observed>, seen: (observed: Observed) => string): string {
   if (row.observed !== undefined) return seen(row.observed);
   return row.unknown === undefined ? "absent" : "unknown";
 }
 
-/** The state that policy promises, `-` for what is not declared. */
+/** Returns the promised state, or `-` if there is no promise. */
 export function promisedCell(row: HostRow<unknown>): string {
   return row.promise?.state ?? "-";
 }
 
-/** `yes`, `no`, or `-` for what was not seen. */
 export function yesNo(value: boolean | undefined): string {
   if (value === undefined) return "-";
   return value ? "yes" : "no";

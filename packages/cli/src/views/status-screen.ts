@@ -1,6 +1,6 @@
 /**
- * The one screen. Its first line says whether a person must do anything; what must be looked at comes right below, and the rest is
- * there to be trusted or doubted.
+ * The screen of `berth status`. The first line says whether anything needs attention, followed by the findings and then
+ * the details.
  */
 
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
@@ -16,7 +16,7 @@ export interface JudgedScreen {
   readonly findings: readonly FindingItem[];
 }
 
-/** @returns the screen; what comes from outside is made printable */
+/** @returns the rendered screen, with untrusted strings escaped */
 export function statusScreen({ status, findings }: JudgedScreen, paint: Painter, room?: number): string {
   const wide = { wide: false, headers: true, paint, room };
   const [pressing, quiet] = [true, false].map((needed) => findings.filter(({ needs_look }) => needs_look === needed));

@@ -28,14 +28,14 @@ describe("imports of built-in modules in the bundle", () => {
     ['import process$1 from "node:process";', "const process$1 = process;"],
     ['import { Command } from "./options.mjs";', 'import { Command } from "./options.mjs";'],
     ['const text = `import fs from "node:fs";`;', 'const text = `import fs from "node:fs";`;'],
-  ])("turns %s into %s", (code, rewritten) => {
+  ])("rewrites %s to %s", (code, rewritten) => {
     expect(fetchBuiltinsDirectly(code)).toBe(rewritten);
   });
 
   it.each([
     ['import { spawnSync } from "node:child_process";', 'spawnSync("echo", ["hello"])'],
     ['import processes from "node:child_process";', 'processes.spawnSync("echo", ["hello"])'],
-  ])("lets what %s brings work on its first use", (code, use) => {
+  ])("loads the module of %s on first use", (code, use) => {
     const rewritten = fetchBuiltinsDirectly(code);
     expect(new Function(`${rewritten}\nreturn ${use}.stdout.toString();`)()).toBe("hello\n");
   });

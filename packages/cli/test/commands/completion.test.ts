@@ -33,17 +33,17 @@ it.each([
   ["release web1 --to h", "h1 h2 h3"],
   ["get hosts h1 w", "w"],
   ["describe host/w", "host/w"],
-])("`berth %s` is completed by: %s", async (line, words) => {
+])("completes `berth %s` with: %s", async (line, words) => {
   const { agent } = await showFleet();
   expect(await offered(line, agent.socketPath)).toBe(words);
 });
 
-it("no names are offered where no agent answers, and nothing is said", async () => {
+it("offers no names and prints no error if the agent is unreachable", async () => {
   const { folder } = await showFleet();
   expect(await offered("explain we", `${folder}/gone.sock`)).toBe("");
 });
 
-it("bash shows what is offered, and files where a file is wanted", async () => {
+it("the bash script completes subcommands and file names", async () => {
   const { stdout: script } = await run(["completion", "bash"]);
   const berth = `berth() { "${fileURLToPath(new URL("../../bin/berth.js", import.meta.url))}" "$@"; }`;
   const ask = (words: string) => `COMP_WORDS=(berth ${words}); COMP_CWORD=2; _berth; echo "\${COMPREPLY[@]}"`;

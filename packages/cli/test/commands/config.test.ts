@@ -15,7 +15,7 @@ function files(mainText: string, extraText = "") {
   return { main, extra };
 }
 
-it("shows each value as a file would have it, with the source that won", async () => {
+it("shows each value in file syntax, with its effective source", async () => {
   const { main, extra } = files(
     "weight: 2\nlog_level: warn\nclasses: [a]\nshutdown_timeout: 5\nstate_dir: /a\nmoves: { port: 1, max_pause: 50 }\n",
     "weight: 3\nclasses: [b]\nmoves: { port: 2 }\nguests: { webOne: { on_isolated: 'pause_then_down:60' } }\n",
@@ -39,7 +39,7 @@ it("shows each value as a file would have it, with the source that won", async (
   );
 });
 
-it("shows every key of the file, and no other", async () => {
+it("shows exactly the keys of the configuration schema", async () => {
   const { stdout } = await run(["config", "show", "--config", files("").main, "-o", "name"]);
   expect(new Set(stdout.match(/^\w+/gm))).toEqual(new Set(Object.keys(fileSchema.shape)));
 });
@@ -51,7 +51,7 @@ it.each(["table", "json", "yaml"])("hides secrets (%s)", async (format) => {
   expect(stdout).not.toContain("hunter2");
 });
 
-it("checks all files, and names the line of each error", async () => {
+it("checks all files and reports the line of each error", async () => {
   expect(await run(["config", "check", "--config", files("weight: 2\n").main])).toMatchObject({ exitCode: 0 });
   const { main, extra } = files("weight: 2\nwieght: 3\n", "\n\nmdns: often\n");
   const { exitCode, stdout, stderr } = await run(["config", "check", "--config", main, "-o", "json"]);
@@ -62,7 +62,7 @@ it("checks all files, and names the line of each error", async () => {
   ]);
 });
 
-it("checks variables too", async () => {
+it("checks environment variables too", async () => {
   const checked = await run(["config", "check", "--config", files("").main], { environment: { BERTH_WEIGHT: "x" } });
   expect(checked).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("BERTH_WEIGHT") });
 });

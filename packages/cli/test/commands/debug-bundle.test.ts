@@ -1,4 +1,3 @@
-/** `berth debug bundle`: everything that helps, and nothing that opens a door. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +13,7 @@ useFleetFiles((shown) => {
 });
 
 describe("berth debug bundle", () => {
-  it("has status, checks, events and files of the host, and neither its keys nor an open token", async () => {
+  it("includes status, checks, events and the file listing, but no keys or tokens", async () => {
     const at = ["--state-dir", join(directory, "h1"), "--socket", agent.socketPath];
     const { stdout: token } = await run(["token", "create", ...at], { environment: { USER: "ada" } });
     const life = { level: "info", text: `berth fleet join ${token.trim()}` };

@@ -1,4 +1,4 @@
-/** `berth plan` in a fleet: who takes which guest, and which guests no host could. */
+/** `berth plan` in a fleet: each guest's failover destination, and the guests that have none. */
 
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { beforeEach, describe, expect, it } from "vitest";
@@ -12,7 +12,7 @@ beforeEach(async () => {
   agent.show(fleetSnapshot({ books: books(1_000_000) }));
 });
 
-/** h1 and h2 have 8 GB free; only h2 may run batch1. */
+/** Builds a placement snapshot in which h1 and h2 have 8 GB free and only h2 may run batch1. */
 function books(memoryKib: number): NonNullable<AgentSnapshot["books"]> {
   const open = {
     weight: 1,
@@ -39,8 +39,8 @@ const plan = (line: string) => run(["plan", ...line.split(" "), "--socket", agen
 const rows = (stdout: string) =>
   Object.fromEntries(JSON.parse(stdout).items.map((item: { name: string; next: string }) => [item.name, item.next]));
 
-describe("the fleet's plan", () => {
-  it("says without a host who takes its guests, and which of them no other host could run", async () => {
+describe("the failover plan", () => {
+  it("shows where a lost host's guests would go, and which have no destination", async () => {
     const { gossip } = fleetSnapshot();
     const batch = structuredClone(gossip.find(({ what }) => what.key === "guest/web2")) as (typeof gossip)[number];
     const copy = { ...batch.what, key: "guest/batch1", body: { ...batch.what.body, guest: "batch1", uuid: "u" } };
@@ -56,21 +56,21 @@ describe("the fleet's plan", () => {
     expect(stderr).toContain("1 guest that no other host could run: batch1.");
   });
 
-  it("warns where the loss would cost the majority of the voters", async () => {
+  it("warns if the loss would break quorum", async () => {
     const { stdout, stderr } = await plan("--without h2,w -o json");
     expect(JSON.parse(stdout).voters).toEqual({ left: 1, needed: 2, total: 3 });
     expect(stderr).toContain("every guest would be paused");
     expect((await plan("--without h2,w")).stdout).toMatch(/^web2 +running on h2 +h1 \(needs quorum\)/m);
   });
 
-  it("shows each guest with who takes it when its own host is lost", async () => {
+  it("shows each guest's destination for the loss of its own host", async () => {
     const { stdout } = await plan("--fleet");
     expect(stdout).toMatch(/^GUEST +NOW +IF THAT IS LOST +WHY/);
     expect(stdout).toMatch(/^web1 +running on h1 +h2/m);
     expect(stdout).toMatch(/^web2 +running on h2 +h1/m);
   });
 
-  it("counts what the guests before took: two that need all of the room do not both fit", async () => {
+  it("accounts for capacity used by guests placed earlier in the plan", async () => {
     agent.show(fleetSnapshot({ books: books(6_000_000) }));
     const { stdout } = await plan("--without h1 -o json");
     const next = Object.values(rows(stdout));
@@ -78,7 +78,7 @@ describe("the fleet's plan", () => {
     expect(next.filter((host) => host === null).length).toBeGreaterThan(0);
   });
 
-  it("refuses a host that is none, and a policy file beside it", async () => {
+  it("rejects an unknown host, and a policy file with --fleet", async () => {
     expect((await plan("--without h9")).exitCode).toBe(4);
     expect((await plan("site.cf --fleet")).exitCode).toBe(64);
   });

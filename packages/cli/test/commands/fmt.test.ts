@@ -1,4 +1,3 @@
-/** `berth fmt` on files: what changes, what is left alone, and what a script sees. */
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +14,7 @@ const untidy = 'bundle agent main\n{ vars: "a" string=>"b"; }\n';
 const tidy = 'bundle agent main\n{\nvars:\n  "a" string => "b";\n}\n';
 
 describe("berth fmt", () => {
-  it("formats the files of a folder, names those that it changed, and keeps their mode", async () => {
+  it("formats the files in a directory, lists the changed ones and keeps their mode", async () => {
     mkdirSync(join(directory, "lib"));
     const [first, second] = [join(directory, "promises.cf"), join(directory, "lib", "more.cf")];
     writeFileSync(first, tidy);
@@ -30,7 +29,7 @@ describe("berth fmt", () => {
     expect(await run(["fmt", "--check", directory])).toMatchObject({ exitCode: 0, stdout: "" });
   });
 
-  it("leaves a file with errors alone, with the place, and one of another encoding", async () => {
+  it("skips and reports files with errors or in an encoding other than UTF-8", async () => {
     const [broken, foreign] = [join(directory, "broken.cf"), join(directory, "foreign.cf")];
     writeFileSync(broken, "bundle agent main {");
     writeFileSync(foreign, Buffer.from(`# caf\u00e9\n${untidy}`, "latin1"));

@@ -22,7 +22,7 @@ function berth(host: PrivateLibvirtd, ...args: string[]) {
   return run([...args, "--uri", `kvm=${host.qemuUri()}`, "--state-dir", stateDir]);
 }
 
-/** The outcome of the network's promise on the second host, if that host has the promise. */
+/** Converges the policy on the second host and returns the outcome of the network's promise, if it applies there. */
 async function converge(policy: string): Promise<string | undefined> {
   const file = join(directory, "site.cf");
   writeFileSync(file, policy);
@@ -38,7 +38,7 @@ beforeAll(async () => {
   await first.virsh("net-start", "office");
   const devices = "<interface type='network'><source network='office'/><model type='virtio'/></interface>";
   await define(first, "define", tinyGuestXml({ name: "web", devices }));
-  // It takes the bridge name that `office` has on the first host.
+  // This network occupies the bridge name that `office` has on the first host.
   await define(second, "net-define", "<network><name>lab</name></network>");
 }, 180_000);
 
@@ -61,13 +61,13 @@ it("creates the network on a host that lacks it", async () => {
 it.each([
   ["this release", () => imported("any")],
   [
-    "an earlier release, which wrote the first host's definition as it was",
+    "an earlier release, which copied the first host's definition verbatim",
     async () => {
       const verbatim = await first.virsh("net-dumpxml", "--inactive", "office");
       return (await imported("any")).replace(/<network>.*<\/network>/s, verbatim.trim());
     },
   ],
-])("starts a host's own network unchanged, from the import of %s", async (_, policyOf) => {
+])("starts a host's existing network unchanged, with policy imported by %s", async (_, policyOf) => {
   await define(second, "net-define", office);
   const before = await second.virsh("net-dumpxml", "--inactive", "office");
   const policy = await policyOf();
@@ -77,7 +77,7 @@ it.each([
   expect(await converge(await imported("any"))).toBe("kept");
 });
 
-it("leaves the network of a host alone that may not run the guests", async () => {
+it("does not touch the network on a host that may not run the guests", async () => {
   await define(second, "net-define", office);
   await second.virsh("net-start", "office");
   await second.virsh("net-autostart", "office");
@@ -85,7 +85,7 @@ it("leaves the network of a host alone that may not run the guests", async () =>
   expect(await second.virsh("net-list", "--name", "--autostart")).toContain("office");
 });
 
-it("says that a network without autostart is left out, and how to include it", async () => {
+it("reports that a network without autostart is skipped, and how to include it", async () => {
   await first.virsh("net-autostart", "--disable", "office");
   const { stdout, stderr } = await berth(first, "import", "web", "--host", "any");
   expect(stdout).not.toContain("kvm_net");

@@ -1,4 +1,4 @@
-/** Guests that people made by hand on a real libvirtd, written down as policy. */
+/** Imports manually created guests from a real libvirtd. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -42,7 +42,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it("writes policy after which a pass changes nothing, and the guests never notice", async () => {
+it("generates policy that converges without changing or disturbing the guests", async () => {
   const before = await host.virsh("list", "--all");
   const written = await run(["import", "--all", ...there]);
   expect(written).toMatchObject({ exitCode: 0 });
@@ -68,7 +68,7 @@ it("writes policy after which a pass changes nothing, and the guests never notic
   expect(await host.virsh("list", "--all")).toBe(before);
 });
 
-it("writes a guest that is off as one that stays off, where it is named", async () => {
+it("promises a guest that is off as down if it is named explicitly", async () => {
   const { stdout, exitCode } = await run(["import", "spare", "--host", "rack_a", ...there]);
   expect(exitCode).toBe(0);
   expect(stdout).toMatch(/"spare"\n.*"kvm",\n.*"rack_a",\n.*"down",\n/);
@@ -79,7 +79,7 @@ it("writes a guest that is off as one that stays off, where it is named", async 
   ]);
 });
 
-it("says what there is where no guest is named, or one that is not there", async () => {
+it("lists the guests if none is named, and exits with 4 for an unknown name", async () => {
   expect(await run(["import", ...there])).toMatchObject({
     exitCode: 64,
     stdout: "",

@@ -7,7 +7,7 @@ import { run } from "../support/terminal-double.ts";
 
 const below = (command: Command): Command[] => command.commands.flatMap((child) => [child, ...below(child)]);
 
-it("has a section for every command, with all its options, and no text that roff would take for a request", async () => {
+it("documents every command and option, and escapes text that roff would interpret", async () => {
   const wholeProgram = (): Promise<Command> => buildProgram(session, () => true);
   const session = new Session({ terminal: processTerminal(), run: async () => 0, wholeProgram });
   const { stdout } = await run(["man-page"]);

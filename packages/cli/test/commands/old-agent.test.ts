@@ -1,4 +1,7 @@
-/** During an upgrade the new CLI talks to a running agent of 0.2.0, which executes whatever is well-formed. */
+/**
+ * During an upgrade, the new CLI talks to a running 0.2.0 agent, which executes any well-formed command without safety
+ * checks.
+ */
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -7,7 +10,7 @@ import { run } from "../support/terminal-double.ts";
 
 const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover)"/;
 
-/** Handles operator commands as that release does, and passes every other request on. */
+/** Runs a command through a proxy that handles operator commands as 0.2.0 does and forwards all other requests. */
 async function withOldAgent(line: string) {
   const { agent, folder } = await showFleet();
   const executed: unknown[] = [];
@@ -40,7 +43,7 @@ it.each([
   "reset-quorum --dead h3 --i-have-fenced h3 --reason fire --confirm shop",
   "release web1 --to h3",
   "move web1 --to w",
-])("still refuses %s", async (line) => {
+])("refuses the unsafe command %s although the old agent would not", async (line) => {
   expect(await withOldAgent(line)).toEqual({ exitCode: 6, executed: [] });
 });
 
@@ -54,12 +57,12 @@ it.each<[string, object[]]>([
       { kind: "claim", guest: "web3" },
     ],
   ],
-])("sends %s in the released form", async (line, executed) => {
+])("sends %s in the format of 0.2.0", async (line, executed) => {
   expect(await withOldAgent(line)).toEqual({ exitCode: 0, executed });
 });
 
 it.each(["reboot web1", "stop web1", "start web1", "console web1", "cordon --anyway", "uncordon"])(
-  "fails for %s, which that agent does not know",
+  "fails for %s, which the old agent does not support",
   async (line) => {
     expect(await withOldAgent(line)).toEqual({ exitCode: 1, executed: [] });
   },

@@ -1,4 +1,6 @@
-/** What an operator may ask for, what is refused for safety, and that nothing reaches the agent in that case. */
+/**
+ * Tests which operator commands are accepted and which are refused for safety. A refused command must not be executed.
+ */
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
 import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
@@ -13,13 +15,13 @@ function berth(line: string, environment: Readonly<Record<string, string>> = {})
   return run([...line.split(" "), "--socket", agent.socketPath], { environment });
 }
 
-/** h3 answers after all. */
+/** Makes all hosts reachable, including h3. */
 function allAnswer(): void {
   const { peers } = fleetSnapshot();
   agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })) }));
 }
 
-/** No majority answers, and h2 is silent as well. */
+/** Simulates loss of quorum: only the witness remains reachable. */
 function majorityLost(votersOn: readonly string[] = ["h1", "h2", "h3"]): void {
   const { peers, claims } = fleetSnapshot();
   const voters = votersOn.map((host) => ({ voter: `disk-${host}`, host }));
@@ -47,7 +49,7 @@ it.each(["move web3", "move web3 --cancel", "drain h3 --dry-run"])("%s exits wit
   expect([exitCode, stderr]).toEqual([3, expect.stringContaining("h3 cannot be reached from h1")]);
 });
 
-it("shows the agent's release beside the command's, or why it is unknown", async () => {
+it("shows the agent's release next to the command's, or the reason why it is unknown", async () => {
   const items = async (socket: string) =>
     JSON.parse((await run(["version", "-o", "json", "--socket", socket])).stdout).items;
   expect(await items(agent.socketPath)).toMatchObject([{ name: "command" }, { release: fleetSnapshot().release }]);
@@ -67,7 +69,7 @@ it("does not suggest running a new command on a host that is too old for it", as
   expect(await berth("cordon h2 --anyway")).toMatchObject({ exitCode: 1, stderr });
 });
 
-it("lists the moves of reachable hosts, and names the others", async () => {
+it("lists the migrations of reachable hosts, and names the unreachable ones", async () => {
   expect(await berth("get moves")).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("No moves") });
   agent.answerMoves((from) => ({ items: [{ guest: `of-${from}`, from, to: "h9", phase: "waiting" }] }));
   expect(await berth("get moves -o name")).toEqual({
@@ -77,7 +79,7 @@ it("lists the moves of reachable hosts, and names the others", async () => {
   });
 });
 
-describe("what is asked for in order", () => {
+describe("valid operator commands", () => {
   it.each<[string, object[]]>([
     ["drain", [{ kind: "drain" }]],
     ["drain h1", [{ kind: "drain" }]],
@@ -105,18 +107,18 @@ describe("what is asked for in order", () => {
     ["undrain h2 --operator ann", ["h2", { kind: "undrain" }, "ann"]],
     ["release web2 --operator ann", ["h2", { kind: "release", guest: "web2" }, "ann"]],
     ["release guest/web2 --to h1 --operator ann", ["h2", { kind: "release", guest: "web2", to: "h1" }, "ann"]],
-  ])("%s is handed to the host that it is for", async (line, order) => {
+  ])("%s is forwarded to the target host", async (line, order) => {
     expect(await berth(line)).toMatchObject({ exitCode: 0, stdout: "" });
     expect(agent).toMatchObject({ operated: [], ordered: [order] });
   });
 
-  it("tells another host who is signed in, and a number where the user has no name", async () => {
+  it("sends the login name as the operator, or the uid if there is none", async () => {
     await berth("drain h2", { USER: "root", SUDO_USER: "ann" });
     await berth("undrain h2");
     expect(agent.ordered.map(([, , operator]) => operator)).toEqual(["ann", `uid ${process.getuid?.()}`]);
   });
 
-  it("drain --wait waits until the other host owns nothing, by the fleet's word", async () => {
+  it("drain --wait for another host waits until gossip shows that it owns no guest", async () => {
     const { claims, gossip } = fleetSnapshot();
     const { exitCode, stderr } = await run(["drain", "h2", "--wait", "--socket", agent.socketPath], {
       onOutput: (text) => {
@@ -131,17 +133,17 @@ describe("what is asked for in order", () => {
     expect(stderr).toContain("h2 no longer owns any guest.\n");
   });
 
-  it("takes the user who is signed in as the operator who vouches", async () => {
+  it("confirm-dead defaults to the logged-in user as the operator", async () => {
     await berth("confirm-dead h3 --i-have-fenced h3", { USER: "ann" });
     expect(agent.operated).toEqual([{ kind: "confirm-dead", host: "h3", operator: "ann" }]);
   });
 
-  it("takes the user who is signed in as the operator of a takeover", async () => {
+  it("takeover defaults to the user who ran sudo as the operator", async () => {
     await berth("takeover web3 --from h3 --i-have-fenced h3", { USER: "root", SUDO_USER: "ann" });
     expect(agent.operated[0]).toMatchObject({ operator: "ann" });
   });
 
-  it("reset-quorum founds the voters from this host's own", async () => {
+  it("reset-quorum makes this host the only voter", async () => {
     majorityLost();
     const dead = "--dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3";
     expect((await berth(`reset-quorum ${dead} --operator ann --reason fire --confirm shop`)).exitCode).toBe(0);
@@ -156,14 +158,14 @@ describe("what is asked for in order", () => {
     ]);
   });
 
-  it("reset-quorum founds the voters from any host once those of all voters are dead", async () => {
+  it("reset-quorum works on a non-voter once all voters are declared dead", async () => {
     majorityLost(["h2", "h3"]);
     const dead = "--dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3";
     expect((await berth(`reset-quorum ${dead} --operator ann --reason fire --confirm shop`)).exitCode).toBe(0);
     expect(agent.operated).toMatchObject([{ voters: [{ voter: "disk-h1", host: "h1" }], deadHosts: ["h2", "h3"] }]);
   });
 
-  it("drain --wait returns once this host owns nothing, and says what is left until then", async () => {
+  it("drain --wait reports the remaining guests until this host owns none", async () => {
     const { claims } = fleetSnapshot();
     const { exitCode, stderr } = await run(["drain", "--wait", "--socket", agent.socketPath], {
       onOutput: (text) => {
@@ -175,14 +177,14 @@ describe("what is asked for in order", () => {
     expect(stderr).toContain("h1 no longer owns any guest.\n");
   });
 
-  it("drain --wait gives up waiting after its time, and says that the drain goes on", async () => {
+  it("drain --wait times out and reports that the drain continues", async () => {
     const { exitCode, stderr } = await berth("drain --wait --timeout 0s");
     expect(exitCode).toBe(1);
     expect(stderr).toContain("not done within 0s: h1 still owns 2 guests: db1, web1; the drain continues");
   });
 });
 
-describe("what is refused for safety, with exit code 6", () => {
+describe("commands refused for safety with exit code 6", () => {
   it.each<[string, () => void, RegExp]>([
     ["confirm-dead h2 --i-have-fenced h2 --operator ann", () => {}, /h2 is reachable: it is not dead/],
     ["confirm-dead h1 --i-have-fenced h1 --operator ann", () => {}, /h1 is this host/],
@@ -236,7 +238,7 @@ describe("what is refused for safety, with exit code 6", () => {
     expect(exitCode).toBe(6);
   });
 
-  it("is a drain of another host that would strand a guest", async () => {
+  it("a drain of another host that would strand a guest", async () => {
     const { peers, policy } = fleetSnapshot();
     const gone = peers.map((peer) => (peer.member.hostId === "w" ? { ...peer, state: "down" as const } : peer));
     const promises = policy.promises.map((one) => (one.name === "web2" ? { ...one, hostHolds: false } : one));
@@ -251,7 +253,7 @@ describe("what is refused for safety, with exit code 6", () => {
     expect(agent.ordered).toEqual([]);
   });
 
-  it("is a drain that would strand a guest, unless it is meant", async () => {
+  it("a drain that would strand a guest, unless --anyway is given", async () => {
     const { peers } = fleetSnapshot();
     agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
     expect(await berth("drain")).toMatchObject({
@@ -263,7 +265,7 @@ describe("what is refused for safety, with exit code 6", () => {
   });
 });
 
-describe("what is not typed in full, with exit code 64", () => {
+describe("commands that lack a required confirmation exit with 64", () => {
   it.each([
     "confirm-dead h3 --operator ann",
     "confirm-dead h3 --i-have-fenced h2 --operator ann",
@@ -278,7 +280,7 @@ describe("what is not typed in full, with exit code 64", () => {
 });
 
 describe("a witness", () => {
-  it("takes nothing over, and says who can", async () => {
+  it("refuses a takeover and says where to run it", async () => {
     agent.show(witnessSnapshot());
     const { exitCode, stderr } = await berth("takeover web3 --from h3 --i-have-fenced h3 --operator ann");
     expect(exitCode).toBe(1);
@@ -288,7 +290,7 @@ describe("a witness", () => {
 });
 
 describe("reload", () => {
-  it("gives the policy in force as data too", async () => {
+  it("reports the policy in force as JSON", async () => {
     const { exitCode, stdout } = await berth("reload -o json");
     expect(exitCode).toBe(0);
     expect(JSON.parse(stdout)).toMatchObject({
@@ -298,7 +300,7 @@ describe("reload", () => {
     });
   });
 
-  it("says what is in force, and exits with 1 when the new policy has errors", async () => {
+  it("prints the policy in force, and exits with 1 if the new policy has errors", async () => {
     expect(await berth("reload")).toMatchObject({
       exitCode: 0,
       stderr: "In force: 6 promises, digest 4f1cd2aa, generation 2.\n",
@@ -317,7 +319,7 @@ describe("reload", () => {
   });
 });
 
-describe("what another host does not do", () => {
+describe("a failed remote command", () => {
   type Outcome = Parameters<ShownAgent["answerOrders"]>[0];
   it.each<[Outcome, number, RegExp]>([
     [{ kind: "refused", reason: "it does not own web2" }, 1, /h2 refused: it does not own web2/],
@@ -331,14 +333,14 @@ describe("what another host does not do", () => {
     [{ kind: "too-old" }, 1, /too old for this remote command[\s\S]*ssh h2 berth/],
     [{ kind: "not-recorded", reason: "ENOSPC" }, 1, /nothing was sent to h2: ENOSPC/],
     [{ kind: "unanswered", afterMs: 3_000 }, 3, /did not reply within 3 s: it may or may not have accepted/],
-  ])("is told with what to do: %j", async (outcome, exitCode, told) => {
+  ])("is reported with its reason and exit code: %j", async (outcome, exitCode, told) => {
     agent.answerOrders(outcome);
     const result = await berth("release web2");
     expect(result.stderr).toMatch(told);
     expect(result).toMatchObject({ exitCode, stdout: "" });
   });
 
-  it("is not even asked when the fleet has no such host, and the right name is proposed", async () => {
+  it("is not sent to an unknown host, and the closest name is suggested", async () => {
     expect(await berth("drain h9")).toMatchObject({ exitCode: 4, stderr: expect.stringContaining("Did you mean") });
     expect(agent.ordered).toEqual([]);
   });

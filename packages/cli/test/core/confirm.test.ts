@@ -1,4 +1,4 @@
-/** What stops guests says so first, and asks a person; a script goes on as it is typed. */
+/** Commands that stop guests print the consequences and ask for confirmation, except in scripts. */
 import { execFileSync } from "node:child_process";
 import { beforeEach, describe, expect, it } from "vitest";
 import { includesScript } from "../../src/core/asked-by-script.ts";
@@ -25,7 +25,7 @@ describe("a command that stops guests", () => {
       "takeover web3 --from h3 --i-have-fenced h3",
       /^web3 of h3 starts on h1\. If h3 is still running, it runs on two hosts\./,
     ],
-  ])("%s says what follows, and does nothing unless a person says yes", async (line, told) => {
+  ])("%s prints the consequences and does nothing unless the operator confirms", async (line, told) => {
     const refused = await berth(line, ["n"]);
     expect(refused.exitCode).toBe(6);
     expect(refused.stderr).toMatch(told);
@@ -36,14 +36,14 @@ describe("a command that stops guests", () => {
     expect(agent.operated.length).toBeGreaterThan(0);
   });
 
-  it("asks nothing of a script, nor with --yes", async () => {
+  it("does not prompt in a script or with --yes", async () => {
     expect((await berth("drain --anyway")).stderr).not.toContain("Go on?");
     expect(await berth("drain --anyway --yes", [])).toMatchObject({ exitCode: 0 });
     expect(agent.operated).toEqual([{ kind: "drain" }, { kind: "drain" }]);
   });
 });
 
-describe("a command with a terminal", () => {
+describe("script detection", () => {
   const isScript = (...lines: string[]) =>
     includesScript(lines.map((line) => (line.startsWith("npm ") ? [line] : line.split(" "))));
 
@@ -54,7 +54,7 @@ describe("a command with a terminal", () => {
     [["/usr/bin/node maintenance.js", "-bash"]],
     [["python3.11 maintenance.py"]],
     [["sh -c berth", "npm exec berth", "make drain", "zsh"]],
-  ])("is run by a script below %j", (ancestors) => {
+  ])("detects a script from the ancestors %j", (ancestors) => {
     expect(isScript(...ancestors)).toBe(true);
   });
 
@@ -63,11 +63,11 @@ describe("a command with a terminal", () => {
     [["sudo berth drain", "bash --norc -i", "bash wrapper.sh"]],
     [["node /usr/local/bin/berth drain", "sh -c berth", "npm exec berth", "zsh"]],
     [[]],
-  ])("is typed by a person below %j", (ancestors) => {
+  ])("detects interactive use from the ancestors %j", (ancestors) => {
     expect(isScript(...ancestors)).toBe(false);
   });
 
-  it("is told apart on a real terminal", () => {
+  it("distinguishes scripts from interactive use on a real terminal", () => {
     const module = new URL("../../src/core/asked-by-script.ts", import.meta.url);
     const probe = `${process.execPath} -p 'require("${module.pathname}").isAskedByScript()'`;
     const onTerminal = (line: string) =>

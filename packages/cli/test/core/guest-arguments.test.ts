@@ -31,7 +31,7 @@ it.each([
   expect(await berth(typed)).toMatchObject({ exitCode: exact.exitCode, stdout: exact.stdout, stderr: exact.stderr });
 });
 
-it("every argument that takes a guest of the fleet has a name that gets it resolved", async () => {
+it("every guest argument has a name that enables Unicode resolution", async () => {
   const unused = () => Promise.reject(new TypeError("not used"));
   const program = await buildProgram(
     new Session({ terminal: outputTerminal(), run: unused, wholeProgram: unused }),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseEnd, parseMoment, parsePeriod } from "../../src/core/period.ts";
 
-test("an end is the next time that the clock shows it, and never a date gone by", () => {
+test("parseEnd picks the next occurrence of a time of day, and rejects a past date", () => {
   const at = (day: number, hour: number) => new Date(2026, 4, day, hour).getTime();
   expect(["23:00", "04:00"].map((text) => parseEnd("--until", text, at(31, 22)))).toEqual([at(31, 23), at(32, 4)]);
   expect(() => parseEnd("--until", "2026-05-31 04:00", at(31, 22))).toThrow("not a future time");
@@ -16,11 +16,11 @@ test.each([
   ["1,5 Hours", 5_400],
   ["1 hour and 5 min", 3_900],
   ["0s", 0],
-])("%s is a length of time", (text, seconds) => {
+])("parses %s as a duration", (text, seconds) => {
   expect(parsePeriod("--ttl", text)).toBe(seconds);
 });
 
-test.each(["", "90", "soon", "1x", "-5m", "1h-", "h", "1 month"])("%j is none, and that is told", (text) => {
+test.each(["", "90", "soon", "1x", "-5m", "1h-", "h", "1 month"])("rejects %j as a duration", (text) => {
   expect(() => parsePeriod("--ttl", text)).toThrow(/^--ttl: .*1w$/);
 });
 
@@ -39,12 +39,12 @@ test.each([
   ["2026-12-01T14:30:05Z", new Date(Date.UTC(2026, 11, 1, 14, 30, 5))],
   ["2026-12-01T14:30+02:00", new Date(Date.UTC(2026, 11, 1, 12, 30))],
   ["@1000", new Date(1_000_000)],
-])("%s is a moment", (text, moment) => {
+])("parses %s as a time", (text, moment) => {
   expect(new Date(parseMoment("--since", text, now.getTime()))).toEqual(moment);
 });
 
 test.each(["", "2026-02-31", "2026-13-01", "25:00", "last week", "01/12/2026"])(
-  "%j is none, and that is told",
+  "rejects %j as a time",
   (text) => {
     expect(() => parseMoment("--since", text, now.getTime())).toThrow(/--since: .*yesterday/);
   },

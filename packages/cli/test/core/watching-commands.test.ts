@@ -1,4 +1,4 @@
-/** Commands that go on: events that are followed, screens that are shown again. */
+/** Tests the long-running commands: `events --follow` and `--watch`. */
 import { beforeEach, describe, expect, it } from "vitest";
 import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
@@ -13,7 +13,7 @@ function berth(line: string): Promise<Run> {
 }
 
 describe("events", () => {
-  it("are those of one guest, and those since a while ago", async () => {
+  it("can be filtered by guest and by time", async () => {
     expect((await berth("events web1 -o name")).stdout).toBe("event/1\n");
     expect((await berth("events --since 1h -o name")).stdout).toBe("event/1\nevent/2\n");
   });
@@ -38,7 +38,7 @@ describe("events", () => {
     ).toEqual([1, 2, 3]);
   });
 
-  it("end with exit code 3 when the agent goes away", async () => {
+  it("exit with 3 if the connection to the agent is lost", async () => {
     const { exitCode } = await run(["events", "-F", "--socket", agent.socketPath], {
       onOutput: () => void agent.close(),
     });
@@ -46,8 +46,8 @@ describe("events", () => {
   });
 });
 
-describe("watching", () => {
-  it("waits for an agent that goes away", async () => {
+describe("--watch", () => {
+  it("keeps retrying while the agent is unreachable", async () => {
     const interrupt = new AbortController();
     const { exitCode, stderr } = await run(["get", "hosts", "-w", "--socket", agent.socketPath], {
       signal: interrupt.signal,
@@ -59,7 +59,7 @@ describe("watching", () => {
     expect({ exitCode, told: stderr.includes("no agent answers") }).toEqual({ exitCode: 0, told: true });
   });
 
-  it("shows the screen again until SIGINT", async () => {
+  it("refreshes the screen until SIGINT", async () => {
     const interrupt = new AbortController();
     let screens = 0;
     const { exitCode } = await run(["get", "hosts", "-w", "--socket", agent.socketPath], {

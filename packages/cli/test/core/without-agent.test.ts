@@ -1,4 +1,3 @@
-/** What commands say where no agent answers. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
@@ -16,7 +15,7 @@ function berth(line: string): Promise<Run> {
 }
 
 describe("without an agent", () => {
-  it("is exit code 3, with what to do, for every command that needs one", async () => {
+  it("every command that needs one exits with 3 and prints a remedy", async () => {
     const socket = join(directory, "nobody.sock");
     for (const line of [
       "status",
@@ -36,13 +35,13 @@ describe("without an agent", () => {
     }
   });
 
-  it("is exit code 3 where the socket was left behind", async () => {
+  it("a stale socket file also gives exit code 3", async () => {
     await agent.close();
     const { exitCode, stderr } = await berth("status");
     expect({ exitCode, stderr: stderr.includes("no agent answers") }).toEqual({ exitCode: 3, stderr: true });
   });
 
-  it("lists this host alone where there is no fleet either, and says what needs one", async () => {
+  it("a standalone host lists only itself, and fleet commands explain that they need a fleet", async () => {
     const config = join(directory, "config.yaml");
     writeFileSync(
       config,
@@ -64,7 +63,7 @@ describe("without an agent", () => {
     expect((await run(["get", "guests", "--local", "--config", config])).exitCode).toBe(0);
   });
 
-  it("finds the socket by the configuration", async () => {
+  it("the socket path is read from the configuration", async () => {
     const config = join(directory, "config.yaml");
     writeFileSync(config, `socket: ${agent.socketPath}\n`);
     const { exitCode, stdout } = await run(["get", "hosts", "-o", "name", "--config", config]);

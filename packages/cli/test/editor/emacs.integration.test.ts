@@ -1,4 +1,4 @@
-/** The set-up for Emacs that the manual shows, in a real Emacs. */
+/** Tests the manual's Emacs configuration in a real Emacs. */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +19,7 @@ guest_environments:
 }
 `;
 
-/** Opens the policy as a person would, waits for findings, and asks what the word at the cursor means. */
+/** Emacs Lisp that opens the policy, waits for diagnostics and requests hover text. */
 const visit = `(package-initialize)
 (require 'eglot)
 ${setUp}
@@ -55,7 +55,7 @@ function emacs(...args: readonly string[]) {
   return spawnSync("emacs", ["--batch", ...args], { cwd: directory, env, encoding: "utf8", timeout: 200_000 });
 }
 
-test("Emacs shows findings and explanations with the set-up of the manual", { timeout: 240_000 }, () => {
+test("Emacs shows diagnostics and hover text with the manual's configuration", { timeout: 240_000 }, () => {
   const { stderr } = emacs("-l", "visit.el");
   expect(stderr).toMatch(/^line 6: .*no attribute environment_typ/m);
   expect(stderr).toContain("Class that is defined on the host that should run the guest");

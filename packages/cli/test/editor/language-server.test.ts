@@ -1,4 +1,4 @@
-/** The language server as an editor meets it: a process of its own, spoken to by the client library that VS Code uses. */
+/** Tests the language server as a separate process, through the client library that VS Code uses. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -66,7 +66,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
-/** The place of the mark `|` that is put into a line of the policy. */
+/** Returns the position of the `|` in `marked`, which is an excerpt of the policy. */
 function at(marked: string) {
   const offset = policy.indexOf(marked.replace("|", "")) + marked.indexOf("|");
   const before = policy.slice(0, offset).split("\n");
@@ -79,7 +79,7 @@ async function labelsAt(marked: string): Promise<readonly string[]> {
   return items.map(({ label }) => label);
 }
 
-test("a mistake is shown where it stands, and goes when it is mended, saved or not", async () => {
+test("reports an error at its position, and clears it after an unsaved fix", async () => {
   await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toHaveLength(1), patience);
   expect(told.get(uriOf("site.cf"))).toMatchObject([
     { severity: 1, code: "GUEST_UNKNOWN_OPTION", range: { start: { line: 7, character: 27 } } },
@@ -94,7 +94,7 @@ test("a mistake is shown where it stands, and goes when it is mended, saved or n
   await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toHaveLength(1), patience);
 });
 
-test("what may stand at a place is offered", async () => {
+test("offers completions that fit the position", async () => {
   expect(await labelsAt('environment_state => "|runing"')).toEqual([
     "create",
     "delete",
@@ -110,14 +110,14 @@ test("what may stand at a place is offered", async () => {
   expect(attributes).not.toContain("environment_host");
 });
 
-test("a word is explained", async () => {
+test("shows hover text for attributes and variables", async () => {
   const hover: Hover = await client.sendRequest("textDocument/hover", at("environment_|host"));
   expect(hover.contents).toMatchObject({ value: expect.stringContaining("the host that should run the guest") });
   const value: Hover = await client.sendRequest("textDocument/hover", at("$(si|ze)"));
   expect(value.contents).toMatchObject({ value: expect.stringContaining("262144") });
 });
 
-test("the way leads from a name to its body in another file", async () => {
+test("finds a body's definition in another file", async () => {
   const found: Location[] = await client.sendRequest("textDocument/definition", at("=> sm|all"));
   expect(found).toMatchObject([{ uri: uriOf("library.cf"), range: { start: { line: 0, character: 27 } } }]);
 });

@@ -32,7 +32,7 @@ async function guestOn(host: string): Promise<GuestItem> {
   return (await itemsOf(host, "get guests"))[0];
 }
 
-/** The guest once all hosts see it run, with the two hosts that do not have it. */
+/** Waits until all hosts see the guest running, and returns it with its owner and the two other hosts. */
 async function running() {
   const hosts = ["h1", "h2", "h3"];
   for (const host of hosts) await expect.poll(async () => (await guestOn(host)).state, patience).toBe("running");

@@ -55,7 +55,7 @@ function imported(name: string): string {
 }
 
 describe("berth new", () => {
-  it("prints formatted policy without findings, and says that a local disk cannot fail over", async () => {
+  it("prints valid, formatted policy and warns that a local disk cannot fail over", async () => {
     const { stdout, stderr } = await create("web1", "--memory", "1.5G");
     expect(stdout).toContain('"1572864"');
     expect(stderr).toContain("web1 cannot fail over");
@@ -64,7 +64,7 @@ describe("berth new", () => {
     expect(Object.values(await run(["check", path])).join()).toContain("no findings");
   });
 
-  it("builds a guest whose definition has the seed, and follows a changed key", async () => {
+  it("defines a guest with a cloud-init seed, and updates it when the SSH key changes", async () => {
     const { stdout } = await create("web1", "--network", "lan");
     const path = file("site.cf", imported("db1") + stdout);
     const definition = async () => {
@@ -96,7 +96,7 @@ describe("berth new", () => {
     });
   });
 
-  it("refuses a name that is promised, or whose disk exists", async () => {
+  it("refuses a name that is already promised or whose disk exists", async () => {
     file("promises.cf", imported("db1"));
     file("old.qcow2", "data");
     expect(await create("db1")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("already promised") });
@@ -115,7 +115,7 @@ describe("berth new", () => {
     expect(await create("web2")).toMatchObject(refused);
   });
 
-  it("makes a damaged key in policy an error", async () => {
+  it("generates policy in which a corrupted SSH key is an error", async () => {
     const path = file("web1.cf", (await create("web1")).stdout.replace("AAAA", ""));
     expect(await run(["check", path])).toMatchObject({ exitCode: 1 });
   });
@@ -124,7 +124,7 @@ describe("berth new", () => {
 describe("generated policy", () => {
   const joined = async () => imported("db-1") + imported("db.1") + (await create("web1")).stdout;
 
-  it("can be concatenated, although two imports have one network", async () => {
+  it("can be concatenated even if two imports promise the same network", async () => {
     expect(await promised(file("site.cf", await joined()))).toEqual(["db-1", "db.1", "lan", "web1"]);
   });
 
@@ -138,7 +138,7 @@ describe("generated policy", () => {
     expect(await promised(file("site.cf", main + imported("db1")))).toEqual(["db1", "lan", "old"]);
   });
 
-  it("combines as files beside promises.cf, and leaves other files out", async () => {
+  it("is combined from files next to promises.cf, ignoring other files", async () => {
     file("web1.cf", (await create("web1")).stdout);
     file("second.cf", imported("db2"));
     file("draft.cf", "not policy");

@@ -5,7 +5,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { Session } from "../../src/core/session.ts";
 import { type AgentUnit, startAgentUnit } from "../../src/membership/agent-unit.ts";
 
-/** What is said, and what systemctl was asked, when it answers these words so. */
+/**
+ * Runs `startAgentUnit` against a fake systemctl that exits with the given status for each verb. Returns the output and
+ * the calls.
+ */
 function start(
   stateDir: string,
   answers: Readonly<Record<string, number>> | undefined,
@@ -38,16 +41,16 @@ function start(
 
 it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, string, AgentUnit]>([
   [
-    "is started where systemd has it",
+    "is started if it is installed",
     "/var/lib/berth",
     { cat: 0, start: 0 },
     /The agent is running/,
     "start",
     "started",
   ],
-  ["that does not start is named", "/var/lib/berth", { cat: 0, start: 1 }, /systemctl status/, "start", "failed"],
-  ["that is not installed is not started", "/var/lib/berth", { cat: 1 }, /Now start the agent/, "cat", "absent"],
-  ["is not started for another folder", "/srv/berth", { cat: 0, start: 0 }, /--state-dir \/srv\/berth/, "", "absent"],
+  ["is reported if it fails to start", "/var/lib/berth", { cat: 0, start: 1 }, /systemctl status/, "start", "failed"],
+  ["is not started if it is not installed", "/var/lib/berth", { cat: 1 }, /Now start the agent/, "cat", "absent"],
+  ["is not started for a custom state directory", "/srv/berth", { cat: 0, start: 0 }, /--state-dir \/srv\/berth/, "", "absent"],
 ])("the agent's unit %s", (_title, stateDir, answers, said, lastAsked, outcome) => {
   const { said: found, asked, unit } = start(stateDir, answers);
   expect(found).toMatch(said);
@@ -55,6 +58,6 @@ it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, s
   expect(unit).toBe(outcome);
 });
 
-it("without systemd the way to start an agent is said", () => {
+it("explains how to start the agent if systemd is missing", () => {
   expect(start("/var/lib/berth", { cat: 127 }).said).toMatch(/Now start the agent with/);
 });

@@ -1,4 +1,7 @@
-/** `berth fleet backup|restore`: a host whose disk was lost comes back as itself, and remembers nothing that was true only then. */
+/**
+ * `berth fleet backup|restore`: a host that lost its disk regains its identity, but none of its outdated protocol
+ * state.
+ */
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
@@ -29,7 +32,7 @@ async function storeOf(host: string) {
 }
 
 describe("berth fleet backup and restore", () => {
-  it("bring a host back with its keys and an empty store, so that nothing it once promised counts again", async () => {
+  it("restore a host's keys with an empty store, so that its earlier votes no longer count", async () => {
     const copy = join(directory, "h1.backup");
     const before = {
       home: openFleetHome(join(directory, "h1")),
@@ -49,7 +52,7 @@ describe("berth fleet backup and restore", () => {
     expect((await berth("audit")).stdout).toContain("fleet restore");
   });
 
-  it("open a sealed backup with its passphrase only", async () => {
+  it("require the passphrase for an encrypted backup", async () => {
     const copy = join(directory, "sealed");
     writeFileSync(join(directory, "word"), "correct horse\n");
     await berth(`fleet backup ${copy} --passphrase-file ${join(directory, "word")}`, "h2");
@@ -61,7 +64,7 @@ describe("berth fleet backup and restore", () => {
     expect(await berth(`fleet restore ${copy}`, "h2", { answers: ["correct horse"] })).toMatchObject({ exitCode: 0 });
   }, 90_000);
 
-  it("refuse a store of its own, a file that others may read, and one that is no backup", async () => {
+  it("refuse an existing store, a backup readable by others, and a file that is not a backup", async () => {
     const copy = join(directory, "copy");
     await berth(`fleet backup ${copy}`);
     mkdirSync(join(directory, "h9", "store"), { recursive: true });

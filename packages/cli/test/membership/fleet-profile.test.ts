@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 const berth = (line: string) => run([...line.split(" "), "--socket", agent.socketPath]);
 
-/** The voters h1, h2 and w are reachable; h3 is not. */
+/** Builds a snapshot of a fleet that supports profile changes. The voters h1, h2 and w are reachable; h3 is not. */
 function upgraded(change: Partial<AgentSnapshot> = {}, profile: Profile = profiles.lan): AgentSnapshot {
   return fleetSnapshot({
     peers: base.peers.map((peer) => ({ ...peer, features: ["profiles"] })),
@@ -47,12 +47,12 @@ it("waits for the change, and names the hosts that missed it", async () => {
   ]);
 });
 
-it("asks for nothing when the profile is in force", async () => {
+it("sends no command if the profile is already in force", async () => {
   expect(JSON.parse((await berth("fleet profile lan -o json")).stdout).items).toMatchObject([{ outcome: "unchanged" }]);
   expect(agent.operated).toEqual([]);
 });
 
-it("fails when another change comes first", async () => {
+it("fails if a concurrent change wins", async () => {
   const result = berth("fleet profile fast");
   await expect.poll(() => agent.operated).toHaveLength(1);
   agent.say({ ...(fleetEvents[0] as (typeof fleetEvents)[0]), id: 999, code: "CHANGE_REFUSED", text: "came first" });
@@ -83,7 +83,7 @@ it.each<[string, AgentSnapshot, number, string]>([
 it.each<[string, AgentSnapshot]>([
   ["standard", withDevices({ h1: fed, h2: fed, h3: fed })],
   ["standard --ignore-watchdog", upgraded()],
-])("asks for profile %s, and reports a change that is not done in time", async (words, snapshot) => {
+])("requests profile %s and reports a timeout", async (words, snapshot) => {
   agent.show(snapshot);
   const result = await berth(`fleet profile ${words} --timeout 0s`);
   expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("the change continues") });

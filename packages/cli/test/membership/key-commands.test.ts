@@ -1,4 +1,4 @@
-/** `berth fleet key`: the fleet outlives the disk that it was founded on. */
+/** `berth fleet key`: the fleet survives the loss of its first host's disk. */
 import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
@@ -19,14 +19,14 @@ function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {
   return run(argv, { environment: { USER: "ada" }, ...init });
 }
 
-/** What status of this host says about the key. */
+/** Returns the host's health condition about the fleet key, as `berth status` would report it. */
 function trouble(host: string): string | undefined {
   const stateDir = join(directory, host);
   return fleetKeyTrouble({ ...openFleetHome(stateDir), isHere: true, copies: readKeyCopies(stateDir) });
 }
 
 describe("berth fleet key", () => {
-  it("lets another host mend the fleet when the founding one is lost", async () => {
+  it("lets another host manage the membership after the first host is lost", async () => {
     const copy = join(directory, "copy");
     expect((await berth(`fleet key export ${copy}`)).exitCode).toBe(0);
     expect(statSync(copy).mode & 0o777).toBe(0o600);
@@ -40,18 +40,18 @@ describe("berth fleet key", () => {
     expect(openFleetHome(join(directory, "h2")).members.members.map(({ hostId }) => hostId)).not.toContain("h1");
   });
 
-  it("is also below `berth keys`", async () => {
+  it("is also available under `berth keys`", async () => {
     expect((await berth(`keys export ${join(directory, "copy")}`)).exitCode).toBe(0);
     expect((await berth(`keys import ${join(directory, "copy")}`, "h2")).exitCode).toBe(0);
     expect((await berth("fleet remove h1 --force --reason lost", "h2")).exitCode).toBe(0);
   });
 
-  it("takes a plain copy of fleet.key too", async () => {
+  it("imports a plain copy of fleet.key", async () => {
     copyFileSync(join(directory, "h1", "fleet.key"), join(directory, "plain"));
     expect((await berth(`fleet key import ${join(directory, "plain")}`, "h2")).exitCode).toBe(0);
   });
 
-  it("seals the copy with a passphrase, which it asks a person for twice and opens it with", async () => {
+  it("encrypts the copy with a passphrase that is entered twice, and requires it for import", async () => {
     const copy = join(directory, "sealed");
     const export_ = `fleet key export ${copy} --passphrase`;
     expect(await berth(export_, "h1", { answers: ["one", "other"] })).toMatchObject({
@@ -73,7 +73,7 @@ describe("berth fleet key", () => {
     expect((await berth("fleet role h3 member", "h2")).exitCode).toBe(0);
   });
 
-  it("writes over no file, and takes none that others may have read, that is old, or that is no key", async () => {
+  it("never overwrites a file, and rejects copies that are readable by others, obsolete or invalid", async () => {
     const copy = join(directory, "copy");
     await berth(`fleet key export ${copy}`);
     expect(await berth(`fleet key export ${copy}`)).toMatchObject({ exitCode: 1 });
@@ -92,7 +92,7 @@ describe("berth fleet key", () => {
 });
 
 describe("the warning about the fleet key", () => {
-  it("stands until a copy of the present key is made, and is back after a rotation", async () => {
+  it("persists until the current key is exported, and returns after a rotation", async () => {
     rmSync(join(directory, "h1", "fleet-key-copies.json"));
     expect(trouble("h1")).toContain("`berth fleet key export FILE`");
     await berth(`fleet key export ${join(directory, "copy")}`);

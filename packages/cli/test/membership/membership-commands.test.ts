@@ -1,4 +1,4 @@
-/** `berth fleet`, `token` and `keys` on the files of a fleet, beside an agent that shows one moment. */
+/** Tests `berth fleet`, `token` and `keys` on real fleet files, with a fake agent that serves a fixed snapshot. */
 import { chmodSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
@@ -16,7 +16,7 @@ useFleetFiles((shown) => {
 
 const environment = { USER: "ada" };
 
-/** One command line on a host, at this test's agent. */
+/** Runs a command line on a host's state directory, against this test's agent. */
 function berth(line: string, host = "h1", rest: readonly string[] = []): Promise<Run> {
   const argv = [...line.split(" "), ...rest, "--state-dir", join(directory, host), "--socket", agent.socketPath];
   return run(argv, { environment });
@@ -25,7 +25,7 @@ function berth(line: string, host = "h1", rest: readonly string[] = []): Promise
 const namesOn = (host: string) => openFleetHome(join(directory, host)).members.members.map(({ hostId }) => hostId);
 
 describe("berth fleet members", () => {
-  it("lists who belongs to the fleet, and who votes now", async () => {
+  it("lists the members with their roles", async () => {
     const { exitCode, stdout } = await berth("fleet members -o json");
     const { items, fleet, configuration } = JSON.parse(stdout);
     expect({ exitCode, fleet, configuration }).toEqual({ exitCode: 0, fleet: "shop", configuration: 1 });
@@ -40,7 +40,7 @@ describe("berth fleet members", () => {
     expect(names.split("\n")[3]).toBe("host/h3");
   });
 
-  it("says so when it can ask no agent, and shows what this host last knew", async () => {
+  it("falls back to the store and warns if the agent is unreachable", async () => {
     const { stdout, stderr } = await run(
       ["fleet", "members", "--state-dir", join(directory, "h1"), "--socket", join(directory, "none.sock")],
       { environment },
@@ -57,7 +57,7 @@ describe("berth fleet remove", () => {
     ["h3", /it owns guest web3/],
     ["w", /it is one of the voters/],
     ["h1", /is this host, which signs/],
-  ])("refuses %s with exit code 6, with the reason and the way out", async (host, why) => {
+  ])("refuses to remove %s with exit code 6, a reason and a remedy", async (host, why) => {
     const { exitCode, stderr } = await berth(`fleet remove ${host}`);
     expect(exitCode).toBe(6);
     expect(stderr).toMatch(why);
@@ -65,13 +65,13 @@ describe("berth fleet remove", () => {
     expect(namesOn("h1")).toContain(host);
   });
 
-  it("takes a host off the list that neither votes nor owns a guest", async () => {
+  it("removes a host that neither votes nor owns a guest", async () => {
     expect((await berth("fleet remove h4")).exitCode).toBe(0);
     expect(namesOn("h1")).toEqual(["h1", "h2", "w", "h3"]);
     expect((await berth("audit -o json")).stdout).toMatch(/"operator": "ada",\s+"act": "remove h4"/);
   });
 
-  it("is also `berth forget`, which says what follows and refuses the same", async () => {
+  it("is also available as `berth forget`, with the same checks", async () => {
     expect(await berth("forget h3")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("owns guest web3") });
     expect(await berth("forget h4")).toMatchObject({
       exitCode: 0,
@@ -80,7 +80,7 @@ describe("berth fleet remove", () => {
     expect(namesOn("h1")).toEqual(["h1", "h2", "w", "h3"]);
   });
 
-  it("removes the host on which the operator insists, and writes down who and why", async () => {
+  it("removes a host with --force, and audits the operator and the reason", async () => {
     const { exitCode, stderr } = await berth("fleet remove h2 --force");
     expect(exitCode).toBe(64);
     expect(stderr).toContain("--force requires --reason TEXT");
@@ -90,20 +90,20 @@ describe("berth fleet remove", () => {
     expect(line).toEqual({ at: "1970-01-01T00:00:00.000Z", operator: "ada", act: "remove h2", reason: "burnt" });
   });
 
-  it("needs an agent to ask, or an operator who insists", async () => {
+  it("requires a running agent unless --force is given", async () => {
     const at = ["--state-dir", join(directory, "h1"), "--socket", join(directory, "none.sock")];
     expect((await run(["fleet", "remove", "h4", ...at], { environment })).exitCode).toBe(3);
     const forced = ["fleet", "remove", "h4", "--force", "--reason", "gone", ...at];
     expect((await run(forced, { environment })).exitCode).toBe(0);
   });
 
-  it("works only where the fleet key is", async () => {
+  it("requires the fleet key", async () => {
     const { exitCode, stderr } = await berth("fleet remove h4", "h2");
     expect(exitCode).toBe(5);
     expect(stderr).toContain("does not have the fleet key");
   });
 
-  it("knows whom it does not know", async () => {
+  it("exits with 4 and a suggestion for an unknown host", async () => {
     expect(await berth("fleet remove h5")).toMatchObject({
       exitCode: 4,
       stderr: expect.stringMatching(/Did you mean h/),
@@ -112,7 +112,7 @@ describe("berth fleet remove", () => {
 });
 
 describe("berth fleet address", () => {
-  it("writes down where the host is reached, and refuses what is no address", async () => {
+  it("saves the advertised address and rejects an invalid one", async () => {
     expect((await berth("fleet address /ip4/192.0.2.8/tcp/7000", "h2")).exitCode).toBe(0);
     expect(openFleetHome(join(directory, "h2"))).toMatchObject({
       advertise: ["/ip4/192.0.2.8/tcp/7000"],
@@ -126,13 +126,13 @@ describe("berth fleet address", () => {
 });
 
 describe("berth fleet role and voters", () => {
-  it("change what a host may be, once", async () => {
+  it("change a host's role idempotently", async () => {
     expect((await berth("fleet role h3 member")).stderr).toBe("h3 is now member.\n");
     expect((await berth("fleet role h3 member")).stderr).toBe("h3 is already member.\n");
     expect(openFleetHome(join(directory, "h1")).members).toMatchObject({ number: 2 });
   });
 
-  it("make no observer of a host that votes or owns guests", async () => {
+  it("refuse to make a host an observer while it votes or owns guests", async () => {
     expect((await berth("fleet role h2 observer")).exitCode).toBe(6);
     expect((await berth("fleet role h4 observer")).exitCode).toBe(0);
   });
@@ -156,7 +156,7 @@ describe("berth fleet role and voters", () => {
 });
 
 describe("berth token", () => {
-  it("makes tokens that are shown once, lists them without their secrets, and revokes them", async () => {
+  it("prints a new token once, lists tokens without their secrets, and revokes them", async () => {
     const { stdout: token, stderr } = await berth("token create --ttl 2h --role member");
     expect(token).toMatch(/^berth1-\S+\n$/);
     expect(stderr).toMatch(/valid for 2h. Not shown again/);
@@ -173,13 +173,13 @@ describe("berth token", () => {
     ["token create", "h2", 5],
     ["token revoke", "h1", 64],
     ["token revoke nothing", "h1", 4],
-  ])("%s on %s ends with %i", async (line, host, exitCode) => {
+  ])("%s on %s exits with %i", async (line, host, exitCode) => {
     expect((await berth(line, host)).exitCode).toBe(exitCode);
   });
 });
 
 describe("berth keys", () => {
-  it("show fingerprints and where the secret part is, and never a secret", async () => {
+  it("show prints fingerprints and whether the private key is here, but no secret", async () => {
     const { stdout } = await berth("keys show");
     expect(stdout).toMatch(/^host h1 +yes +12D3Koo/m);
     expect(stdout).toMatch(/^fleet shop +yes +sha256:[0-9a-f]{64}$/m);
@@ -188,7 +188,7 @@ describe("berth keys", () => {
     expect(stdout).not.toContain(secret);
   });
 
-  it("rotate lets a new key follow, and makes open tokens worthless", async () => {
+  it("rotate replaces the fleet key and revokes open tokens", async () => {
     await berth("token create");
     const before = openFleetHome(join(directory, "h1")).members.fleetKey;
     expect((await berth("keys rotate")).exitCode).toBe(0);
@@ -199,7 +199,7 @@ describe("berth keys", () => {
     expect(readdirSync(join(directory, "h1")).filter((name) => name.includes("key.next"))).toEqual([]);
   });
 
-  it("revoke takes a host off the list whatever it owns, with a reason", async () => {
+  it("revoke requires a reason and removes a host even if it owns guests", async () => {
     expect((await berth("keys revoke h2")).exitCode).toBe(64);
     expect((await berth("keys revoke h2 --reason stolen")).exitCode).toBe(0);
     expect(namesOn("h1")).not.toContain("h2");
@@ -208,7 +208,7 @@ describe("berth keys", () => {
 });
 
 describe("berth fleet init, join and leave", () => {
-  it("found a fleet, with its tokens as the only data", async () => {
+  it("init creates a fleet and prints only its tokens on stdout", async () => {
     const at = ["--state-dir", join(directory, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
     const { exitCode, stdout, stderr } = await run([
       "fleet",
@@ -231,11 +231,11 @@ describe("berth fleet init, join and leave", () => {
     ["fleet join berth1-nonsense", /truncated or corrupted/],
     ["fleet join hello", /not a join token/],
     ["fleet init --host h9", /already a member of fleet shop, as h1/],
-  ])("%s is refused with a clear sentence", async (line, why) => {
+  ])("%s fails with a clear message", async (line, why) => {
     expect(await berth(line)).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(why) });
   });
 
-  it("leave is refused while the host is on the list, and moves everything aside when the operator insists", async () => {
+  it("leave is refused for a listed member, and moves the fleet's files aside with --force", async () => {
     expect(await berth("fleet leave", "h3")).toMatchObject({
       exitCode: 6,
       stderr: expect.stringMatching(/still on the member list/),
@@ -246,7 +246,7 @@ describe("berth fleet init, join and leave", () => {
     expect(readdirSync(join(directory, "h3", left ?? "")).sort()).toEqual(["fleet.json", "members.json", "store"]);
   });
 
-  it("leave does not ask a removed host to drain, which it cannot do", async () => {
+  it("leave suggests --force instead of a drain on a host that was already removed", async () => {
     await berth("fleet remove h3 --force --reason fire");
     copyFileSync(join(directory, "h1", "members.json"), join(directory, "h3", "members.json"));
     const store = await openRecordStore(join(directory, "h3", "store"), { waitMs: 0 });
@@ -258,7 +258,7 @@ describe("berth fleet init, join and leave", () => {
     });
   });
 
-  it("tell a user without access to the state directory to run them as root", async () => {
+  it("suggest running as root if the state directory is inaccessible", async () => {
     const token = (await berth("token create")).stdout.trim();
     const lines = ["fleet members", "fleet init", `fleet join ${token}`];
     // Loads the commands' modules, which the other user may be unable to read.

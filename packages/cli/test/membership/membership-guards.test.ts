@@ -1,4 +1,4 @@
-/** What a restore, a revocation or a rotation leaves behind, and who is on record for each change. */
+/** Tests the security effects of restores, revocations and key rotations, and the audit trail of membership changes. */
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
 import { readAudit } from "@berth/agent/membership/audit-trail";
@@ -32,7 +32,7 @@ it("a token that was open at the backup is refused after the restore", async () 
   expect(judge("restored").kind).toBe("refused");
 });
 
-it("removing a host with the fleet key, or revoking any host, names the rotation", async () => {
+it("recommends a key rotation after removing a host that has the fleet key, or revoking any host", async () => {
   const troubles = new Map([["h4", { kind: "troubles" as const, host: [], guests: [], signs: true }]]);
   agent.show({ ...fleetSnapshot(), troubles });
   expect((await berth("fleet remove h4")).stderr).toMatch(/h4 has the fleet key.*berth keys rotate/);
@@ -40,7 +40,7 @@ it("removing a host with the fleet key, or revoking any host, names the rotation
   expect((await berth("fleet remove w --force --reason lost")).stderr).not.toContain("rotate");
 });
 
-it("a fleet key that was rotated elsewhere does not count as held", async () => {
+it("a copy of the fleet key no longer counts after a rotation on another host", async () => {
   const [h1, h2] = [join(directory, "h1"), join(directory, "h2")];
   copyFileSync(join(h1, "fleet.key"), join(h2, "fleet.key"));
   const watch = new KeyCopyWatch(h2);
@@ -61,7 +61,7 @@ it.each([
   ["fleet role h4 member", "h1", /^make h4 member/],
   ["fleet voters --set h1", "h1", /vote/],
   ["keys rotate", "h1", /^keys rotate/],
-])("the audit trail says who ran %s", async (line, host, act) => {
+])("the audit trail records who ran %s", async (line, host, act) => {
   await berth("token create");
   expect(await berth(line, host)).toMatchObject({ exitCode: 0 });
   expect(readAudit(join(directory, host)).at(-1)).toMatchObject({ operator: "ada", act: expect.stringMatching(act) });

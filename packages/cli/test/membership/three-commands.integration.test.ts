@@ -1,4 +1,4 @@
-/** A fleet of two hosts with a witness, by three commands and the agents beside them: all real processes. */
+/** Creates a fleet of two hosts and a witness with three commands, using real processes. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +11,7 @@ import { ownLoopback } from "../../../../test/support/loopback.ts";
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const patiently = { timeout: 40_000, interval: 200 };
 
-/** A folder, and every process that the test started there; both end with it. */
+/** A temporary directory and the agents started in it, which `end` cleans up. */
 class Ground {
   readonly root = mkdtempSync(join(tmpdir(), "berth-three-"));
   readonly #agents = new Map<string, ChildProcess>();
@@ -20,7 +20,7 @@ class Ground {
     writeFileSync(join(this.root, "site.cf"), "bundle agent main\n{\n}\n");
   }
 
-  /** Runs one command on a host to its end. */
+  /** Runs one command on a host and waits for it to exit. */
   async berth(host: string, ...argv: string[]): Promise<{ exitCode: number | null; stdout: string; stderr: string }> {
     const child = this.#spawn(host, argv);
     const texts = { stdout: "", stderr: "" };
@@ -43,7 +43,7 @@ class Ground {
     return agentClient({ socketPath: join(this.root, `run-${host}`, "agent.sock") });
   }
 
-  /** Ends the agent of a host as a power cut does. */
+  /** Kills a host's agent with SIGKILL, to simulate a power cut. */
   async kill(host: string): Promise<void> {
     const child = this.#agents.get(host);
     if (child?.exitCode !== null || child.signalCode !== null) return;
@@ -71,7 +71,7 @@ class Ground {
   }
 }
 
-it("three commands make a fleet of two hosts and a witness; all three vote, also after one lost its disk", async () => {
+it("three commands create a fleet of two hosts and a witness, and all three vote even after one loses its store", async () => {
   const ground = new Ground();
   onTestFinished(() => ground.end());
   const listen = () => ["--listen", `/ip4/${ownLoopback()}/tcp/7946`];

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
 
-it("a token on stdin is waited for, however late its writer is", async () => {
+it("waits for a token that arrives late on stdin", async () => {
   const source = new URL("../../src/membership/given-token.ts", import.meta.url);
-  // The look at the terminal is what makes the pipe one that does not block.
+  // Accessing `process.stdin` makes the pipe non-blocking.
   const program = `import { givenToken } from "${source}";
     process.stdin.isTTY;
     console.error("reads");

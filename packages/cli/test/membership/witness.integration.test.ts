@@ -1,4 +1,4 @@
-/** `berth witness` where no systemd has its unit, as in a container. */
+/** Tests `berth witness` without a systemd unit, as in a container. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { run } from "../support/terminal-double.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 
-it("one command joins and stays as the agent; typed again it needs no token, and a host of guests refuses it", async () => {
+it("joins and runs the agent in one command, needs no token the second time, and is refused on a hypervisor host", async () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-witness-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const configOf = (host: string) => {

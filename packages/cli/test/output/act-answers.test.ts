@@ -1,4 +1,4 @@
-/** What commands that do something say to a script. */
+/** Tests the structured output of operator commands. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -21,14 +21,14 @@ function berth(line: string, more: readonly string[] = []): Promise<Run> {
   return run([...line.split(" "), ...more, "--socket", agent.socketPath], { environment: { USER: "ada" } });
 }
 
-/** A command on the files of one host. */
+/** Runs a command on one host's state directory. */
 function onHost(line: string, host = "h1"): Promise<Run> {
   return berth(line, ["--state-dir", join(directory, host)]);
 }
 
 const frame = { apiVersion: "berth/v1", kind: "ActList", asSeenBy: "h1", partial: false, unreachable: [] };
 
-describe("-o json of a command that does something", () => {
+describe("-o json of an operator command", () => {
   it.each<[string, object]>([
     ["drain", { act: "drain", target: "host/h1", outcome: "asked", operator: null }],
     ["drain h2", { act: "drain", target: "host/h2", outcome: "asked", operator: "ada" }],
@@ -51,14 +51,14 @@ describe("-o json of a command that does something", () => {
       "confirm-dead h3 --i-have-fenced h3",
       { act: "confirm-dead", target: "host/h3", outcome: "asked", operator: "ada", guests: ["web3"] },
     ],
-  ])("says what %s came to", async (line, item) => {
+  ])("reports the outcome of %s", async (line, item) => {
     const { exitCode, stdout, stderr } = await berth(`${line} -o json`);
     expect(exitCode).toBe(0);
     expect(JSON.parse(stdout)).toEqual({ ...frame, items: [item] });
     expect(stderr).not.toBe("");
   });
 
-  it("says from which host reset-quorum founds the voters", async () => {
+  it("reports the new voter after reset-quorum", async () => {
     const { peers, claims } = fleetSnapshot();
     const silent = peers.map((peer) => ({
       ...peer,
@@ -75,7 +75,7 @@ describe("-o json of a command that does something", () => {
     ]);
   });
 
-  it("says done once what it waited for is so, and who runs the guest then", async () => {
+  it("reports done after --wait, with the guest's new host", async () => {
     const { claims, gossip } = fleetSnapshot();
     const drained = await run(["drain", "--wait", "-o", "json", "--socket", agent.socketPath], {
       onOutput: (text) => {
@@ -103,13 +103,13 @@ describe("-o json of a command that does something", () => {
     ]);
   });
 
-  it("is empty where the command failed: the exit code and stderr say why", async () => {
+  it("prints nothing on stdout when the command fails", async () => {
     expect(await berth("release batch1 -o json")).toMatchObject({ exitCode: 6, stdout: "" });
     expect(await berth("drain h9 -o json")).toMatchObject({ exitCode: 4, stdout: "" });
     expect(await berth("drain --wait --timeout 0s -o json")).toMatchObject({ exitCode: 1, stdout: "" });
   });
 
-  it("names a witness's answer by the witness", async () => {
+  it("reports the witness as the responding host", async () => {
     agent.show(witnessSnapshot());
     const { stdout } = await berth("drain -o json");
     expect(JSON.parse(stdout)).toMatchObject({ asSeenBy: "w", items: [{ target: "host/w", outcome: "unchanged" }] });
@@ -129,13 +129,13 @@ describe("-o json of a command that does something", () => {
       { act: "fleet address", target: "host/h1", outcome: "done", addresses: ["/ip4/192.0.2.8/tcp/7000"] },
     ],
     ["keys revoke h2 --reason stolen", { act: "keys revoke", target: "host/h2", outcome: "done", reason: "stolen" }],
-  ])("says what %s came to", async (line, item) => {
+  ])("reports the outcome of %s", async (line, item) => {
     const { exitCode, stdout } = await onHost(`${line} -o json`);
     expect(exitCode).toBe(0);
     expect(JSON.parse(stdout)).toEqual({ ...frame, items: [item] });
   });
 
-  it("says which key a fleet has after a rotation, and where the files of a host that left are", async () => {
+  it("reports the new key's fingerprint after a rotation, and where fleet leave moved the files", async () => {
     const rotated = JSON.parse((await onHost("keys rotate -o json")).stdout).items;
     expect(rotated).toEqual([
       ...[
@@ -151,7 +151,7 @@ describe("-o json of a command that does something", () => {
 });
 
 describe("tokens", () => {
-  it("stand among the data that -o asks for, and nowhere else", async () => {
+  it("appear only inside the structured output when -o is given", async () => {
     const { stdout } = await onHost("token create --role member --for h4 -o json");
     const [item] = JSON.parse(stdout).items;
     expect(item).toEqual({
@@ -165,7 +165,7 @@ describe("tokens", () => {
     expect(JSON.parse(again.stdout).items).toMatchObject([{ target: item.id, outcome: "unchanged" }]);
   });
 
-  it("that are revoked all at once are named one by one", async () => {
+  it("are listed individually by revoke --all", async () => {
     const { stdout: first } = await onHost("token create -o name");
     const { stdout: second } = await onHost("token create -o name");
     expect((await onHost("token revoke --all -o name")).stdout.split("\n").sort()).toEqual(
@@ -174,7 +174,7 @@ describe("tokens", () => {
     expect(JSON.parse((await onHost("token revoke --all -o json")).stdout).items).toEqual([]);
   });
 
-  it("of a new fleet are told with it", async () => {
+  it("are included in the output of fleet init", async () => {
     const at = ["--state-dir", join(directory, "new"), "--listen", "/ip4/192.0.2.9/tcp/7946"];
     const { stdout } = await run([
       "fleet",
@@ -208,12 +208,12 @@ describe("tokens", () => {
   });
 });
 
-/** Daemons, scripts for shells and what belongs to a simulation: no script reads what these print. */
+/** Commands without structured output: daemons, hooks, consoles, shell and editor support, and simulations. */
 const without =
   /^berth (demo|agent|dead-man|witness|hook|mark-replica|console|completion|man-page|language-server|sim .*)$/;
 
 describe("every command", () => {
-  it("takes -o with the same five formats, but for daemons, simulations and what shells and editors start", async () => {
+  it("accepts the same five -o formats, except daemons, simulations and commands for shells and editors", async () => {
     const terminal = { stdout: { columns: 100 }, stderr: {}, environment: {} } as unknown as Session["terminal"];
     const session = new Session({
       terminal,

@@ -40,17 +40,17 @@ describe("durations", () => {
   });
 });
 
-describe("texts from outside", () => {
-  it("shows control characters instead of obeying them", () => {
+describe("untrusted strings", () => {
+  it("escapes control characters", () => {
     expect(printable("web\u001b[2J\n\u0007\u202e")).toBe("web\\x1b[2J\\n\\x07\\u202e");
   });
 
-  it("keeps the lines of a text that has lines", () => {
+  it("keeps line feeds and tabs in multi-line text", () => {
     expect(printableLines("a\n\tb\u001b")).toBe("a\n\tb\\x1b");
   });
 });
 
-describe("colour", () => {
+describe("wantsColour", () => {
   const pipe = { mode: "auto", noColor: undefined, term: "xterm", isTerminal: false } as const;
   it.each([
     [pipe, false],
@@ -60,7 +60,7 @@ describe("colour", () => {
     [{ ...pipe, isTerminal: true, term: "dumb" }, false],
     [{ ...pipe, mode: "always", noColor: "1" } as const, true],
     [{ ...pipe, mode: "never", isTerminal: true } as const, false],
-  ])("with %j is %s", (conditions, expected) => {
+  ])("with %j returns %s", (conditions, expected) => {
     expect(wantsColour(conditions)).toBe(expected);
   });
 });
@@ -86,38 +86,38 @@ const view: ListView<Item> = {
 const plain = { headers: true, paint: painter(false), asSeenBy: "h1" } as const;
 
 describe("lists", () => {
-  it("are tables without borders, without trailing blanks, and without control characters", async () => {
+  it("render as tables without borders, trailing spaces or control characters", async () => {
     expect(await renderList(view, items, { ...plain, format: "table" })).toBe(
       "NAME       STATE\nshop-web1  running\ndb\\x1b     failed\n",
     );
   });
 
-  it("have further columns when wide", async () => {
+  it("have additional columns with -o wide", async () => {
     expect(await renderList(view, items.slice(0, 1), { ...plain, format: "wide" })).toBe(
       "NAME       STATE    NOTE\nshop-web1  running  -\n",
     );
   });
 
-  it("leave the titles out where they are not wanted", async () => {
+  it("omit the headers on request", async () => {
     expect(await renderList(view, items.slice(0, 1), { ...plain, headers: false, format: "table" })).toBe(
       "shop-web1  running\n",
     );
   });
 
-  it("colour words without moving columns", () => {
+  it("color cells without affecting column alignment", () => {
     const text = renderTable(view.columns, items, { wide: true, headers: false, paint: painter(true) });
     expect(text).toBe("shop-web1  \u001b[32mrunning\u001b[0m  -\ndb\\x1b     \u001b[31mfailed\u001b[0m   -\n");
   });
 
-  it("say nothing where there is nothing", async () => {
+  it("render nothing for an empty list", async () => {
     expect(await renderList(view, [], { ...plain, format: "table" })).toBe("");
   });
 
-  it("are names for other commands", async () => {
+  it("print resource names with -o name", async () => {
     expect(await renderList(view, items.slice(0, 1), { ...plain, format: "name" })).toBe("guest/shop-web1\n");
   });
 
-  it("say in JSON who answers and what is missing", async () => {
+  it("include the responding host and the unreachable hosts in JSON", async () => {
     const unreachable = [{ host: "h1", type: "kvm", uri: "qemu:///system", reason: "no socket" }];
     const text = await renderList(view, items.slice(0, 1), {
       ...plain,
@@ -136,7 +136,7 @@ describe("lists", () => {
     });
   });
 
-  it("say the same in YAML", async () => {
+  it("use the same envelope in YAML", async () => {
     expect(await renderList(view, items.slice(0, 1), { ...plain, format: "yaml" })).toBe(
       "apiVersion: berth/v1\nkind: GuestList\nasSeenBy: h1\npartial: false\nunreachable: []\nitems:\n  - name: shop-web1\n    memory_bytes: 1024\n",
     );

@@ -1,4 +1,7 @@
-/** `berth policy push` and `rollback` on a real state directory, beside an agent that shows the fleet of the fixture. */
+/**
+ * Tests `berth policy push` and `rollback` on a real state directory, with a fake agent that serves the fixture's
+ * fleet.
+ */
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
@@ -41,7 +44,7 @@ function write(name: string, text: string, mode = 0o600): string {
 const promise = (name: string, state = "running", host = "any", more = 'environment_type => "test"') =>
   `"${name}" environment_state => "${state}", environment_host => "${host}", ${more};`;
 
-/** The fixture's running guests, each as it is unless `changes` replaces its promise. */
+/** Builds a policy for the fixture's running guests. `changes` replaces individual promises. */
 function policy(changes: Readonly<Record<string, string>> = {}, before = ""): string {
   const promises = {
     ...Object.fromEntries(["web1", "web2", "web3", "db1"].map((name) => [name, promise(name)])),
@@ -81,11 +84,11 @@ async function effectsOf(changes: Readonly<Record<string, string>>, options = ""
 describe("the preview of a push", () => {
   it.each([
     ["no change", {}, []],
-    ["a guest of another host that is to be down", { web2: promise("web2", "down") }, ["stop web2 h2"]],
+    ["promising another host's guest as down", { web2: promise("web2", "down") }, ["stop web2 h2"]],
     ["a guest of an unreachable host", { web3: promise("web3", "delete") }, ["delete web3 h3"]],
     ["a suspended guest", { web1: promise("web1", "suspended") }, ["pause web1 h1"]],
-    ["a promise behind another host's name", { web2: `h2:: ${promise("web2", "down")}` }, ["stop web2 h2"]],
-    ["a promise behind another host's class", { web2: `batch_host:: ${promise("web2", "down")}` }, ["stop web2 h2"]],
+    ["a promise guarded by another host's name", { web2: `h2:: ${promise("web2", "down")}` }, ["stop web2 h2"]],
+    ["a promise guarded by another host's class", { web2: `batch_host:: ${promise("web2", "down")}` }, ["stop web2 h2"]],
     ["a class that the guest's host has", { web2: promise("web2", "running", "batch_host") }, []],
     ["a class that only another host has", { web1: promise("web1", "running", "batch_host") }, ["move web1 h1"]],
     ["another host's name", { web2: promise("web2", "running", "h3") }, ["move web2 h2"]],
@@ -93,7 +96,7 @@ describe("the preview of a push", () => {
     ["a removed promise", { web2: "" }, ["unprotect web2 h2"]],
     ["a guest that no host reports", { gone: promise("gone", "delete") }, ["delete gone null"]],
     ["a network", { lan0: promise("lan0", "down", "any", 'environment_type => "test_net"') }, ["stop lan0 null"]],
-  ])("knows the effect of %s", async (_, changes, effects) => {
+  ])("predicts the effect of %s", async (_, changes, effects) => {
     expect(await effectsOf(changes)).toEqual(effects);
   });
 
@@ -102,7 +105,7 @@ describe("the preview of a push", () => {
     expect(await effectsOf(down, " --first h1")).toEqual(["stop web1 h1"]);
   });
 
-  it("is shown to an operator, whose no signs nothing", async () => {
+  it("is shown to the operator, and nothing is signed if they decline", async () => {
     const line = `push ${write("site.cf", policy({ web2: promise("web2", "down") }))}`;
     const refused = await berth(line, ["n"]);
     expect(refused).toMatchObject({ exitCode: 6 });
@@ -125,7 +128,7 @@ describe("the preview of a push", () => {
     expect(signed()).toEqual([4, 3, 2, 1]);
   });
 
-  it("asks no script, and no operator with --yes or a harmless change", async () => {
+  it("does not prompt in a script, with --yes, or for a change without effects", async () => {
     const pushing = (name: string) => `push ${write("site.cf", policy({ [name]: promise(name, "down") }))}`;
     await berth(pushing("web1"));
     await berth(`${pushing("web2")} --yes`, []);
@@ -133,7 +136,7 @@ describe("the preview of a push", () => {
     expect(signed()).toEqual([3, 2, 1]);
   });
 
-  it("says that the effect is unknown while the agent is down, and still lets the operator push", async () => {
+  it("reports an unknown effect while the agent is down, and still allows the push", async () => {
     await agent.close();
     const { stderr } = await berth(`push ${write("site.cf", policy())}`, ["y"]);
     expect(stderr).toMatch(/effect on guests is unknown.*\nGo on\?/);
@@ -142,7 +145,7 @@ describe("the preview of a push", () => {
 });
 
 describe("a push is refused", () => {
-  it("where the policy reads a file above its directory", async () => {
+  it("if the policy reads a file above its directory", async () => {
     const xml = write(
       "xml/web1.xml",
       "<domain type='test'><name>web1</name><memory>65536</memory><os><type>hvm</type></os></domain>",
@@ -155,7 +158,7 @@ describe("a push is refused", () => {
     expect(readdirSync(join(directory, "h1")).filter((name) => name.startsWith("policy-check"))).toEqual([]);
   });
 
-  it("where a script would stay behind, and accepted with its directory", async () => {
+  it("if a script that the policy runs would not be sent, unless the whole directory is pushed", async () => {
     write("site/fit.sh", "#!/bin/sh\nexit 0\n", 0o755);
     const classes = 'classes: "fit" expression => returnszero("$(this.promise_dirname)/fit.sh", "useshell");';
     const file = write("site/promises.cf", policy({ web1: promise("web1", "running", "fit") }, classes));
@@ -172,7 +175,7 @@ describe("a push is refused", () => {
   });
 });
 
-it("signs the policy for all hosts again when the fleet key is rotated during a trial", async () => {
+it("re-signs the fleet-wide policy when the fleet key is rotated during a trial", async () => {
   const stateDir = join(directory, "h1");
   await berth(`push ${write("site.cf", policy())}`);
   await berth(`push ${write("site.cf", `${policy()}# on trial\n`)} --first h1`);
@@ -184,7 +187,7 @@ it("signs the policy for all hosts again when the fleet key is rotated during a 
 });
 
 describe("a rollback", () => {
-  it("warns, and asks an operator, only when it returns to a withdrawn policy", async () => {
+  it("warns and prompts only when it returns to a withdrawn policy", async () => {
     for (const version of [1, 2]) await berth(`push ${write("site.cf", `${policy()}# ${version}\n`)}`);
     const first = await berth("rollback", []);
     expect(first).toMatchObject({ exitCode: 0, stderr: expect.not.stringContaining("withdrawn") });

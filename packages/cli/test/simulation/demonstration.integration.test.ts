@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 
 const checkout = fileURLToPath(new URL("../../../../", import.meta.url));
 
-it("shows by one command a host lost, one cut off and all cut off, with every guest once, and ends by itself", () => {
+it("npm start demonstrates a power cut and two partitions without split brain, and then exits", () => {
   const { status, stdout, stderr } = spawnSync("npm", ["start", "--silent"], { cwd: checkout, encoding: "utf8" });
   expect({ status, stderr }).toMatchObject({ status: 0 });
   const report = stdout.slice(stdout.search(/^EVENT +HOST +RESULT/m));

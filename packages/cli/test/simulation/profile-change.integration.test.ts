@@ -18,7 +18,7 @@ interface Status {
 
 const berth = (...args: readonly string[]) => spawnSync(process.execPath, [launcher, ...args], { encoding: "utf8" });
 
-it("changes the profile of running agents in both directions, and pauses no guest", async () => {
+it("changes the profile of running agents and back again without pausing a guest", async () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-profile-"));
   const sim = (...args: readonly string[]) => berth("sim", ...args, "--dir", join(directory, "fleet"));
   onTestFinished(() => {

@@ -3,14 +3,14 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { SimulatedNetwork, type Way } from "../../src/simulation/simulated-network.ts";
 
-/** An address out of a multiaddr. */
+/** Extracts the host and port from a multiaddr. */
 function endOf(multiaddr: string): { host: string; port: number } {
   const [, , host = "", , port = ""] = multiaddr.split("/");
   return { host, port: Number(port) };
 }
 
 let network: SimulatedNetwork;
-/** What h2 has heard, connection by connection. */
+/** The data that h2 has received, per connection. */
 let heard: { socket: Socket; text: string; ended: boolean }[];
 let server: Server;
 
@@ -52,7 +52,7 @@ async function dial(way: Way): Promise<Socket & { heard: string; gone: boolean }
 
 const toH2 = { from: "h1", to: "h2" };
 
-/** Something that passes on another way meanwhile, so that "nothing came" has had its time. */
+/** Sends a message over another link, so that any blocked data would have had time to arrive. */
 async function otherWayWorks(): Promise<void> {
   const before = heard.length;
   const other = await dial({ from: "h3", to: "h2" });
@@ -62,7 +62,7 @@ async function otherWayWorks(): Promise<void> {
 }
 
 describe("the simulated network", () => {
-  it("carries bytes both ways, and shows the dialling host's own address", async () => {
+  it("carries bytes in both directions, with the dialing host's source address", async () => {
     const socket = await dial(toH2);
     socket.write("hello");
     await expect.poll(() => heard[0]?.text).toBe("hello");
@@ -71,7 +71,7 @@ describe("the simulated network", () => {
     expect(heard[0]?.socket.remoteAddress).toBe(endOf(network.listenAddress("h1")).host);
   });
 
-  it("holds what is sent across a partition, leaves the connection open, and delivers after the heal", async () => {
+  it("holds data during a partition, keeps the connection open, and delivers after the heal", async () => {
     const socket = await dial(toH2);
     socket.write("before ");
     await expect.poll(() => heard[0]?.text).toBe("before ");
@@ -84,7 +84,7 @@ describe("the simulated network", () => {
     await expect.poll(() => heard[0]?.text).toBe("before during");
   });
 
-  it("cuts one way only, where that is asked for", async () => {
+  it("can cut a link in one direction only", async () => {
     const socket = await dial(toH2);
     socket.write("a");
     await expect.poll(() => heard[0]?.text).toBe("a");
@@ -96,7 +96,7 @@ describe("the simulated network", () => {
     expect(heard[0]?.text).toBe("a");
   });
 
-  it("takes a connection across a partition and lets no host answer it until the heal", async () => {
+  it("delays a connection opened during a partition until the heal", async () => {
     network.partition([["h1"], ["h2", "h3"]]);
     const socket = await dial(toH2);
     socket.write("late");
@@ -106,7 +106,7 @@ describe("the simulated network", () => {
     await expect.poll(() => heard.map(({ text }) => text)).toContain("late");
   });
 
-  it("does not tell across a cut that the other side has closed, and tells it after the heal", async () => {
+  it("delays a close across a cut until the heal", async () => {
     const socket = await dial(toH2);
     socket.write("x");
     await expect.poll(() => heard[0]?.text).toBe("x");
@@ -118,7 +118,7 @@ describe("the simulated network", () => {
     await expect.poll(() => heard[0]?.ended).toBe(true);
   });
 
-  it("goes silent with a host's power, and forgets its connections when it boots", async () => {
+  it("hides a close while a host is powered off, and resets its connections when it boots", async () => {
     const socket = await dial(toH2);
     socket.write("x");
     await expect.poll(() => heard[0]?.text).toBe("x");
@@ -130,7 +130,7 @@ describe("the simulated network", () => {
     await expect.poll(() => socket.gone).toBe(true);
   });
 
-  it("leaves a host that is in no group of a partition alone with itself", () => {
+  it("isolates a host that is in no group of a partition", () => {
     network.partition([["h1", "h2"]]);
     expect(network.cuts.map(({ from, to }) => `${from}>${to}`)).toEqual(["h1>h3", "h2>h3", "h3>h1", "h3>h2"]);
   });

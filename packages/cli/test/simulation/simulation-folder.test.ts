@@ -34,13 +34,13 @@ function take(): string {
 
 const code = (expected: string) => expect.objectContaining({ code: expected });
 
-describe("the folder of a simulation", () => {
+describe("a simulation's directory", () => {
   it("is refused while its simulation runs", () => {
     take();
     expect(take).toThrow(code("SIMULATION_RUNS"));
   });
 
-  it("is taken over with all that an ended simulation left", () => {
+  it("is reused after removing the leftovers of an ended simulation", () => {
     const left = take();
     const mark = { ...readMark(directory), startTicks: 1 };
     writeFileSync(join(directory, "simulation.json"), JSON.stringify(mark));
@@ -49,14 +49,14 @@ describe("the folder of a simulation", () => {
     expect([existsSync(left), existsSync(join(directory, "left"))]).toEqual([false, false]);
   });
 
-  it("is refused where it holds anything that no simulation made, which stays", () => {
+  it("is refused and left intact if it contains unrelated files", () => {
     mkdirSync(directory);
     writeFileSync(join(directory, "letter"), "");
     expect(take).toThrow(code("SIMULATION_FAILED"));
     expect(existsSync(join(directory, "letter"))).toBe(true);
   });
 
-  it("is refused where others may write to it, and what they wrote there is not believed", () => {
+  it("is refused, and its marker ignored, if other users can write to it", () => {
     const precious = join(base, "precious");
     mkdirSync(precious);
     mkdirSync(directory);
@@ -71,8 +71,8 @@ describe("the folder of a simulation", () => {
   });
 });
 
-describe("the log of a simulation in the background", () => {
-  it("is never written through a link that another user put in the folder for temporary files", async () => {
+describe("the log of a detached simulation", () => {
+  it("is never written through a symbolic link planted in the temporary directory", async () => {
     const precious = join(base, "precious");
     writeFileSync(precious, "letter");
     vi.stubEnv("TMPDIR", base);

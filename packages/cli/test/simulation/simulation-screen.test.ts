@@ -3,7 +3,7 @@ import { Session } from "../../src/core/session.ts";
 import { openScreen } from "../../src/simulation/simulation-screen.ts";
 import type { SimulationStatus, StoryLine } from "../../src/simulation/simulation-status.ts";
 
-/** A session whose output is kept. */
+/** Creates a session that captures its output. */
 function sessionOn(isTerminal: boolean): { readonly session: Session; readonly output: () => string } {
   let written = "";
   const write = (text: string) => {
@@ -26,7 +26,7 @@ const status = (totalMs = 0): SimulationStatus => ({
 const line = (weight: StoryLine["weight"]): StoryLine => ({ atMs: 1, who: "h1", text: `a ${weight}`, weight });
 
 describe("the screen of a simulation", () => {
-  it("renews a view on a terminal, in a screen of its own, and gives the terminal back once", () => {
+  it("draws a live view on the alternate screen, and restores the terminal exactly once", () => {
     const { session, output } = sessionOn(true);
     const screen = openScreen(session, "the footer");
     screen.tell(line("effect"));
@@ -39,7 +39,7 @@ describe("the screen of a simulation", () => {
     expect(output().split("\u001b[?1049l")).toHaveLength(2);
   });
 
-  it("prints one line per happening where there is no terminal, and no control sequence", () => {
+  it("prints one line per event without escape sequences if stdout is not a terminal", () => {
     const { session, output } = sessionOn(false);
     const screen = openScreen(session, "the footer");
     for (const weight of ["cause", "detail", "effect", "alarm"] as const) screen.tell(line(weight));

@@ -51,7 +51,7 @@ const status: SimulationStatus = {
 };
 
 describe("the view of a simulation", () => {
-  it("shows hosts by guests, leases, who hears whom, cuts, and what was measured", () => {
+  it("shows the grid of hosts and guests, leases, reachability, cuts and the overlap", () => {
     expect(renderSimulation(status, { paint, storyLines: 2, columns: 80, degraded: true })).toBe(
       `berth sim   4 hosts   profile fast   up 1m5s   overlap 0 ms (3 runs compared)
 
@@ -70,7 +70,7 @@ degraded (h1 h3): no watchdog device
     );
   });
 
-  it("lists the guests of each host where a column for each is too wide", () => {
+  it("lists each host's guests in one column if separate columns do not fit", () => {
     const shown = renderSimulation(status, { paint, storyLines: 0, columns: 61, degraded: false });
     expect(shown.split("\n").slice(2, 7)).toEqual([
       "HOST  AGENT     DEAD-MAN  LEASE  HEARS      GUESTS",
@@ -81,7 +81,7 @@ degraded (h1 h3): no watchdog device
     ]);
   });
 
-  it("says in capitals what must not be, with the guest and the hosts", () => {
+  it("highlights an overlap with its guest and hosts", () => {
     const worst = { guest: "web1", hosts: ["h1", "h3"], durationMs: 12.3 } as const;
     const shown = renderSimulation(
       { ...status, overlap: { totalMs: 12.3, intervals: 3, worst } },
@@ -91,7 +91,7 @@ degraded (h1 h3): no watchdog device
     expect(shown).not.toContain("degraded");
   });
 
-  it("cuts a line of the story at the terminal's edge, and lets no control character through", () => {
+  it("truncates timeline lines to the terminal's width and escapes control characters", () => {
     const evil = [{ atMs: 1, who: "h1", text: `\u001b[2J${"x".repeat(80)}`, weight: "alarm" }] as const;
     const shown = renderSimulation({ ...status, story: evil }, { paint, storyLines: 1, columns: 40, degraded: false });
     const line = shown.trimEnd().split("\n").at(-1) ?? "";
@@ -101,7 +101,7 @@ degraded (h1 h3): no watchdog device
 });
 
 describe("the incident report", () => {
-  it("gives each effect its cause and the time between", () => {
+  it("pairs each effect with its cause and delay", () => {
     expect(incidentRows(story)).toEqual([
       { cause: "power cut on h2", host: "h2", effect: "web2 stopped by the power cut", afterMs: 70 },
       { cause: "power cut on h2", host: "h3", effect: "web2 runs here now", afterMs: 3_400 },

@@ -1,4 +1,4 @@
-/** A simulation as a user has it: commands in processes of their own, real agents, and the measure of what executed where. */
+/** Tests `berth sim` end to end, with separate command processes, real agents and measured guest execution. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -12,13 +12,13 @@ import { readMark } from "../../src/simulation/simulation-folder.ts";
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-simulation-"));
 const dir = join(directory, "fleet");
-/** Every process of the simulation inherits it: that is how one that stays behind would be found. */
+/** Environment variable that every simulation process inherits, so that leftover processes can be found. */
 const mark = `BERTH_SIMULATION_TEST=${randomUUID()}`;
 const env = { ...process.env, BERTH_SIMULATION_TEST: mark.split("=")[1] };
-/** For what takes seconds on an idle machine. */
+/** Generous timeout for steps that take seconds on an idle machine. */
 const patience = { timeout: 40_000, interval: 200 };
 
-/** What `berth sim status -o json` says, as far as it is looked at here. */
+/** The fields of `berth sim status -o json` that this test uses. */
 interface Status {
   readonly hosts: readonly {
     readonly name: string;
@@ -43,7 +43,7 @@ function sim(...args: readonly string[]): {
   return spawnSync(process.execPath, [launcher, "sim", ...args, "--dir", dir], { encoding: "utf8", env });
 }
 
-/** What is now; in the same breath that no guest ever executed twice. */
+/** Returns the current status, and asserts that no guest has ever run on two hosts. */
 function status(): Status {
   const now = statusWithOverlap();
   expect(now.overlap_seconds).toBe(0);
@@ -56,7 +56,7 @@ function statusWithOverlap(): Status {
   return JSON.parse(stdout) as Status;
 }
 
-/** Pids of everything that this test started and that still runs. */
+/** Returns the pids of the running processes that this test started. */
 function survivors(): readonly string[] {
   return readdirSync("/proc").filter((pid) => {
     if (!/^\d+$/.test(pid) || Number(pid) === process.pid) return false;
@@ -68,7 +68,7 @@ function survivors(): readonly string[] {
   });
 }
 
-/** Ends the simulations, whose guardians end the rest; and the guardians too where they do not. */
+/** Kills the simulations so that their guardians clean up, and then kills whatever still remains. */
 async function endSurvivors(): Promise<void> {
   kill(survivors().filter((pid) => commandOf(pid).includes("\0sim\0up\0")));
   await vi.waitFor(() => expect(survivors()).toEqual([]), { timeout: 10_000 }).catch(() => kill(survivors()));
@@ -79,7 +79,7 @@ function kill(pids: readonly string[]): void {
     try {
       process.kill(Number(pid), "SIGKILL");
     } catch {
-      // It has ended since it was listed.
+      // The process has already exited.
     }
   }
 }
@@ -99,7 +99,7 @@ const guestsOn = (now: Status, host: string, state = "running") =>
   now.guests.filter(({ states }) => states[host] === state).map(({ name }) => name);
 const hostOf = (now: Status, name: string) => now.hosts.find((host) => host.name === name);
 
-/** A host that runs something, with the other two. */
+/** Picks the host with the most guests, and returns it with its guests and the other hosts. */
 function chooseHost(now: Status): {
   readonly host: string;
   readonly others: readonly string[];
@@ -121,7 +121,7 @@ async function settled(): Promise<Status> {
   }, patience);
 }
 
-/** The same guests, running on other hosts. */
+/** Waits until every guest runs on a host other than `host`. */
 async function movedFrom(host: string): Promise<Status> {
   return await vi.waitFor(() => {
     const now = status();
@@ -143,7 +143,7 @@ describe("a simulated fleet", () => {
   });
   afterAll(endSurvivors);
 
-  it("refuses a host that it does not have, and a second simulation in its folder", () => {
+  it("rejects unknown hosts, invalid requests and a second simulation in the same directory", () => {
     expect(sim("kill", "h33")).toMatchObject({ status: 4, stderr: expect.stringContaining("Did you mean h3?") });
     expect(sim("partition", "h1|h1,h2").status).toBe(64);
     expect(sim("thaw", "h9").status).toBe(4);
@@ -151,7 +151,7 @@ describe("a simulated fleet", () => {
     expect(sim("start", "h1")).toMatchObject({ status: 1, stderr: expect.stringContaining("is already powered on") });
   });
 
-  it("has the guests of a host that lost its power run elsewhere, and takes it back", async () => {
+  it("fails over the guests of a host that lost power, and lets the host rejoin", async () => {
     const { host, guests } = chooseHost(await settled());
     expect(sim("kill", host)).toMatchObject({ status: 0, stdout: expect.stringContaining("lost power") });
     const now = await movedFrom(host);
@@ -162,7 +162,7 @@ describe("a simulated fleet", () => {
     await settled();
   });
 
-  it("pauses the guests of the smaller side of a partition, runs them on the other, and ends the copies after the heal", async () => {
+  it("pauses the minority's guests, starts them in the majority, and destroys the stale copies after the heal", async () => {
     const { host, others, guests } = chooseHost(await settled());
     expect(sim("partition", `${host}|${others.join(",")}`).status).toBe(0);
     const now = await movedFrom(host);
@@ -177,7 +177,7 @@ describe("a simulated fleet", () => {
     for (const guest of guests) expect(told).toContain(`${host}: ${guest} is off here`);
   });
 
-  it("pauses every guest where no host hears another, and resumes each where it was", async () => {
+  it("pauses every guest while all hosts are isolated, and resumes each on its host", async () => {
     const before = await settled();
     expect(sim("partition", "h1|h2|h3").status).toBe(0);
     await vi.waitFor(
@@ -188,7 +188,7 @@ describe("a simulated fleet", () => {
     expect(runningHosts(await settled())).toEqual(runningHosts(before));
   });
 
-  it("has the dead-man pause the guests of a frozen agent before they run elsewhere, and lets it go on", async () => {
+  it("pauses a frozen agent's guests before they fail over, and recovers after the thaw", async () => {
     const { host, guests } = chooseHost(await settled());
     expect(sim("freeze", host).status).toBe(0);
     const now = await movedFrom(host);
@@ -198,7 +198,7 @@ describe("a simulated fleet", () => {
     await settled();
   });
 
-  it("leaves guests where they are when one way of one link is cut", async () => {
+  it("does not move guests when one direction of one link is cut", async () => {
     const before = await settled();
     expect(sim("cut", "h1", "h2", "--one-way")).toMatchObject({ status: 0, stdout: "cut h1 -x> h2\n" });
     await vi.waitFor(() => expect(hostOf(status(), "h2")?.hears).toEqual(["h3"]), patience);
@@ -207,7 +207,7 @@ describe("a simulated fleet", () => {
     expect(runningHosts(await settled())).toEqual(runningHosts(before));
   });
 
-  it("measures how long guests execute twice where agent and dead-man are frozen and nothing resets the host", async () => {
+  it("measures the overlap when the agent and the dead-man are frozen without a watchdog", async () => {
     const { host, guests } = chooseHost(await settled());
     expect(hostOf(status(), host)?.degraded?.join()).toContain("no watchdog device");
     expect(sim("freeze", host, "--all")).toMatchObject({ status: 0, stderr: expect.stringContaining("watchdog") });
@@ -222,7 +222,7 @@ describe("a simulated fleet", () => {
     expect(guests).not.toEqual([]);
   });
 
-  it("is shown in another terminal line by line, until it is ended, and leaves nothing behind", async () => {
+  it("streams its events to `sim watch`, and leaves nothing behind after `sim down`", async () => {
     const memory = readMark(dir)?.runFolder ?? "";
     expect(existsSync(memory)).toBe(true);
     const watch = spawn(process.execPath, [launcher, "sim", "watch", "--dir", dir], { env });
@@ -231,7 +231,7 @@ describe("a simulated fleet", () => {
       shown += text;
     });
     await vi.waitFor(() => expect(shown).toMatch(/\+ *[\d.]+s {2}h\d +web1 runs here now/), patience);
-    // Looked at before the end, because no agent can be asked afterwards.
+    // Check before the shutdown, after which the status is unavailable.
     expect(statusWithOverlap().compared_runs).toBeGreaterThan(8);
     const [[code]] = await Promise.all([once(watch, "exit"), Promise.resolve(sim("down"))]);
     expect(code).toBe(0);
@@ -241,8 +241,8 @@ describe("a simulated fleet", () => {
   });
 });
 
-describe("a simulation with watchdog devices, that is killed in the end", () => {
-  it("resets a host whose dead-man is frozen too, and takes every process and its folder in memory with it", async () => {
+describe("a simulation with watchdog devices", () => {
+  it("resets a host whose agent and dead-man are frozen, and cleans up after being killed", async () => {
     const parent: ChildProcess = spawn(
       process.execPath,
       [launcher, "sim", "up", "-n", "3", "--guests", "3", "--watchdog", "--dir", dir],
@@ -252,7 +252,7 @@ describe("a simulation with watchdog devices, that is killed in the end", () => 
     const { host, guests } = chooseHost(await settled());
     expect(hostOf(status(), host)?.degraded?.join()).not.toContain("watchdog");
     expect(sim("freeze", host, "--all").status).toBe(0);
-    // On a quick machine the host is back before the others may take over, and its guests start there anew.
+    // On a fast machine the host reboots before a failover is allowed, and restarts its guests itself.
     await vi.waitFor(() => {
       const now = status();
       const ends = guests.map((guest) => `${host}: ${guest} stopped by the power cut`);

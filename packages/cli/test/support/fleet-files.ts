@@ -6,14 +6,15 @@ import { afterAll, beforeAll, beforeEach } from "vitest";
 import { type ShownFleet, showFleet } from "./shown-agent.ts";
 
 /**
- * The files of fleet `shop` on five hosts, each in a folder of its name, as the shown agent tells of it: h1, h2 and w vote; h2 owns
- * web2, h3 owns web3, and h4 nothing. Made once for a file of tests; each test is handed a copy of its own, with an agent beside it.
+ * Provides the state directories of fleet `shop` on five hosts, matching the fake agent's snapshot: h1, h2 and w vote,
+ * h2 owns web2, h3 owns web3, and h4 owns nothing. They are created once per test file; each test gets its own copy and
+ * fake agent.
  */
 export function useFleetFiles(take: (shown: ShownFleet) => void): void {
   let made = "";
   beforeAll(async () => {
     made = await makeFleetFiles();
-    // Five stores that are synced to the disk: a second, or many on a busy machine.
+    // Syncing five stores to disk takes a second, or much longer on a busy machine.
   }, 60_000);
   afterAll(() => rmSync(made, { recursive: true }));
   beforeEach(async () => {

@@ -1,25 +1,25 @@
 import { main, type Terminal } from "../../src/index.ts";
 
-/** What one command line printed, and how it ended. */
+/** Exit code and output of one command line. */
 export interface Run {
   readonly exitCode: number;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** How a run differs from an ordinary one in a pipe. */
+/** Options of a test run. By default the command behaves as in a pipe. */
 export interface RunInit {
   readonly environment?: Readonly<Record<string, string>>;
   readonly isTerminal?: boolean;
-  /** What SIGINT aborts. */
+  /** Stands in for SIGINT. */
   readonly signal?: AbortSignal;
-  /** What a person answers, one question after the other, and gives up then. Without it there is none to be asked. */
+  /** Answers to successive prompts; further prompts are canceled. If absent, the command runs non-interactively. */
   readonly answers?: readonly string[] | "unattended";
-  /** Called with each text that is written, on either stream. */
+  /** Called for each write to stdout or stderr. */
   readonly onOutput?: (text: string) => void;
 }
 
-/** Runs one command line in this process, on streams that keep what they are given. */
+/** Runs one command line in this process and captures its output. */
 export async function run(argv: readonly string[], init: RunInit = {}): Promise<Run> {
   const texts = { stdout: "", stderr: "" };
   const sink = (name: keyof typeof texts) => ({

@@ -1,6 +1,7 @@
 /**
- * Runs `berth` from the entry file in argv[2], and makes libp2p throw by writing to the first inbound TCP connection after it has
- * closed. argv[3] says whose call that write is: Node's event loop or Berth's code. A bound function leaves no frame of this file.
+ * Runs `berth` from the entry file in argv[2], and makes libp2p throw by writing to the first inbound TCP connection
+ * after it has closed. argv[3] selects the caller of that write: Node's event loop or Berth's code. The write is a
+ * bound function, so that this file does not appear in the stack trace.
  */
 const [entry = "", caller, ...args] = process.argv.slice(2);
 
@@ -14,7 +15,7 @@ EventTarget.prototype.addEventListener = function (this: EventTarget & { send(da
   addEventListener.apply(this, listener);
 };
 
-/** The peer network's tick reads the clock, once, and gets the write in its place. */
+/** Makes Berth's code perform the write, by substituting it once for `performance.now` in the peer network's tick. */
 function writeFromBerth(write: () => void): void {
   const { now } = performance;
   Object.defineProperty(performance, "now", {

@@ -1,10 +1,10 @@
 /**
- * The two clocks of this machine: boot-time, which goes on while the machine sleeps, and monotonic, which stands still.
+ * This machine's two clocks: boot-time, which keeps running during suspend, and monotonic, which does not.
  *
- * At start both are read twice. They must have advanced alike, and boot-time must not be behind monotonic; then
- * differences of either mean what the protocol takes them to mean. How far boot-time is *ahead* says only how long the
- * machine has slept since boot. That is no fault: deadlines are pairs of readings, one on each clock, so that only
- * differences on the same clock are ever formed.
+ * At startup both are read twice. They must have advanced equally, and boot-time must not be behind monotonic; only
+ * then do their intervals meet the protocol's assumptions. Boot-time being *ahead* only shows how long the machine has
+ * been suspended. That is harmless, because a deadline is a pair of readings, one per clock, and readings are compared
+ * only with those of the same clock.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { clocksUsable, type Now } from "@berth/claims";
@@ -14,25 +14,35 @@ import { kernelReadings } from "./kernel-clocks.ts";
 
 export interface HostClock {
   /**
-   * Reads both clocks; call it once per event.
-   * @throws AgentError CLOCK_UNUSABLE if a clock went backwards: no deadline can be trusted, so the process must exit
+   * Reads both clocks. Call this once per event.
+   * @throws AgentError CLOCK_UNUSABLE if a clock went backward: no deadline can be trusted, so the process must exit
    */
   now(): Now;
 }
 
-/** In milliseconds. Replaced only by tests, which cannot suspend the machine. */
+/** Raw clock sources in milliseconds. Tests replace them to simulate a suspend. */
 export interface ClockReadings {
   readonly bootMs: () => number;
   readonly monoMs: () => number;
 }
 
-/** Time between the two readings at start. @default 100: five times the tolerance, and not noticed at a start */
+/**
+ * Interval between the two readings at startup: five times the tolerance, but short enough not to delay the start
+ * noticeably.
+ */
 const checkMs = 100;
-/** A sleep, or a stall of this process between its two readings, spoils a comparison; it hardly does so every time. */
+/**
+ * A suspend, or a stall of this process between readings, can spoil one comparison but is unlikely to spoil all
+ * attempts.
+ */
 const attempts = 5;
 const togetherMs = 4;
 
-/** Verifies the clocks first, which takes 100 ms. @throws AgentError CLOCK_UNUSABLE */
+/**
+ * Verifies the clocks, which takes 100 ms, and returns them.
+ *
+ * @throws AgentError CLOCK_UNUSABLE
+ */
 export async function openHostClock(readings: ClockReadings = kernelReadings): Promise<HostClock> {
   const read = () => readTogether(readings);
   let first = read();
@@ -49,7 +59,10 @@ export async function openHostClock(readings: ClockReadings = kernelReadings): P
   });
 }
 
-/** A process that is preempted between the two readings would take the gap for a difference between its clocks and the dead-man's. */
+/**
+ * Reads both clocks, and retries if the process was preempted in between. The gap would otherwise look like a
+ * difference between this process's clocks and the dead-man's.
+ */
 function readTogether(readings: ClockReadings): Now {
   for (let attempt = 1; ; attempt += 1) {
     const beforeMs = readings.monoMs();
@@ -96,7 +109,11 @@ class CheckedClock implements HostClock {
 
 const bootIdPath = "/proc/sys/kernel/random/boot_id";
 
-/** Changes with every boot (random(4)). @throws AgentError CLOCK_UNUSABLE */
+/**
+ * Returns the kernel's boot id, which changes with every boot (random(4)).
+ *
+ * @throws AgentError CLOCK_UNUSABLE
+ */
 export function readBootId(path: string = bootIdPath): string {
   try {
     return readUtf8(path, "state").trim();

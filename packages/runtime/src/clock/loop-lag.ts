@@ -2,10 +2,13 @@
 
 import { WallTicks } from "./wall-ticks.ts";
 
-/** The sampling period, and the most by which a stall is underestimated: a fifth of the shortest stall that is reported. */
+/**
+ * Sampling period, and thus the maximum by which a stall is underestimated. It is a fifth of the shortest reported
+ * stall.
+ */
 export const lagPeriodMs = 100;
 
-/** Measures until `stop`. Does not keep the process alive. */
+/** Samples event loop lag until `stop` is called, without keeping the process alive. */
 export class LoopLag {
   readonly #ticks: WallTicks;
   #latestMs = 0;
@@ -18,7 +21,7 @@ export class LoopLag {
     });
   }
 
-  /** The lag of the last sample, or of the one that is overdue now. */
+  /** The lag of the last sample, or of the currently overdue sample if that is larger. */
   get latestMs(): number {
     return Math.max(this.#latestMs, this.#ticks.overdueMs);
   }

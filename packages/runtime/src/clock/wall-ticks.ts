@@ -1,22 +1,22 @@
 /**
  * A periodic timer aligned to multiples of its period in wall-clock time.
  *
- * Wake-ups dominate an idle agent's CPU use. Alignment coalesces the timers of one host, and with synchronised clocks the heartbeats
- * of a whole fleet. All instances share one system timer. Nothing depends on the wall clock being right: setting it shortens one
- * interval, or lengthens it by a quarter.
+ * Wake-ups dominate an idle agent's CPU use. Alignment coalesces the timers of one host and, with synchronized clocks,
+ * the heartbeats of a whole fleet. All instances share one system timer. Nothing depends on the wall clock being right:
+ * setting it only shortens one interval, or lengthens it by up to a quarter.
  */
 
 /** Ticks due within this window fire together: a quarter of the shortest period. */
 const coalesceMs = 5;
 
 interface Ticking {
-  /** By `performance.now`. */
+  /** Due time on the `performance.now` clock. */
   readonly dueMs: number;
-  /** Schedules the next tick and returns the callback for this one. */
+  /** Schedules the next tick and returns the callback for the current tick. */
   take(): () => void;
 }
 
-/** The one timer of this process. It does not keep the process alive. */
+/** The single system timer that all `WallTicks` share. It does not keep the process alive. */
 class CommonTimer {
   readonly #waiting = new Set<Ticking>();
   #timer: NodeJS.Timeout | undefined;
@@ -43,13 +43,16 @@ class CommonTimer {
     const untilMs = performance.now() + coalesceMs;
     const due = [...this.#waiting].filter(({ dueMs }) => dueMs <= untilMs);
     const callbacks = due.map((ticking) => [ticking, ticking.take()] as const);
-    // Before any work, which may throw.
+    // Rearm before running the callbacks, which may throw.
     this.#arm();
     for (const [ticking, work] of callbacks) if (this.#waiting.has(ticking)) runIsolated(work);
   }
 }
 
-/** An exception still ends the process, but does not keep the other callbacks from running. */
+/**
+ * Runs a callback and rethrows its exception later, so that it still ends the process but the other callbacks run
+ * first.
+ */
 function runIsolated(work: () => void): void {
   try {
     work();
@@ -67,7 +70,7 @@ export class WallTicks implements Ticking {
   readonly #onTick: (lateMs: number) => void;
   #dueMs = 0;
 
-  /** Runs until `stop`, without keeping the process alive. `onTick` receives its lateness. */
+  /** Ticks until `stop` is called, without keeping the process alive. `onTick` receives how late the tick is. */
   constructor(periodMs: number, onTick: (lateMs: number) => void) {
     this.#periodMs = periodMs;
     this.#onTick = onTick;
@@ -95,7 +98,7 @@ export class WallTicks implements Ticking {
 
   #plan(): void {
     const leftMs = this.#periodMs - (Date.now() % this.#periodMs);
-    // Timers may come a moment early; the same multiple must not come twice.
+    // A timer may fire slightly early, so skip an imminent multiple instead of ticking twice for it.
     const waitMs = leftMs < this.#periodMs / 4 ? leftMs + this.#periodMs : leftMs;
     this.#dueMs = performance.now() + waitMs;
   }

@@ -5,7 +5,7 @@ import { diskFenceNeeds, diskFencePattern } from "./disk-fence.ts";
 import { fencingSchema, toFencing } from "./fencing-file.ts";
 import { parseOnIsolated } from "./on-isolated.ts";
 
-/** The part of the daemon's settings that one source sets. Rules of guests add up, the rest replaces. */
+/** The agent settings from one source. Guest rules are merged across sources; other settings replace earlier values. */
 export type PartialAgentConfig = {
   readonly [Key in Exclude<keyof AgentConfig, "guestDefaults" | "moves">]?: AgentConfig[Key];
 } & { readonly guestDefaults?: Partial<GuestRule>; readonly moves?: Partial<AgentConfig["moves"]> };

@@ -25,7 +25,10 @@ type Reader = (text: string, name: string) => PartialAgentConfig;
 
 const levels = ["debug", "info", "warn", "error"] as const;
 
-/** One variable per setting; lists are separated by commas. Addresses of single peers and rules of guests stand in files. */
+/**
+ * Environment variables, one per setting, with comma-separated lists. Per-peer addresses and guest rules can be set
+ * only in files.
+ */
 const variables: Readonly<Record<string, Reader>> = {
   BERTH_RUN_DIR: (runDir) => ({ runDir }),
   BERTH_SOCKET: (socketPath) => ({ socketPath }),

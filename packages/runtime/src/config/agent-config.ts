@@ -2,9 +2,12 @@ import type { HostId, Mode, OnIsolated } from "@berth/claims";
 import type { FencingConfig } from "./fencing.ts";
 import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
 
-/** What the daemon needs beside {@link BerthConfig}; same sources, same ranks. */
+/** Agent settings in addition to {@link BerthConfig}, with the same sources and precedence. */
 export interface AgentConfig {
-  /** tmpfs directory of the socket and the dead-man's files. @default /run/berth, as the systemd unit makes it */
+  /**
+   * tmpfs directory for the socket and the dead-man's files.
+   * @default /run/berth, which the systemd unit creates
+   */
   readonly runDir: string;
   /** @default `<runDir>/agent.sock` */
   readonly socketPath: string;
@@ -12,28 +15,47 @@ export interface AgentConfig {
   readonly socketGroup: string;
   /** Group with read-only access, through a second socket. @default "": no such socket */
   readonly observerGroup: string;
-  /** Multiaddrs to listen on for peers; overrides what the fleet's files say. @default none */
+  /**
+   * Multiaddrs to listen on for peers, overriding those in the fleet's files.
+   * @default none
+   */
   readonly listen: readonly string[];
-  /** Where to dial a member, in place of what the signed list says: NAT, a second network, a simulated one. */
+  /**
+   * Addresses for dialing a member instead of those in the signed member list, such as for NAT, a second network or a
+   * simulation.
+   */
   readonly peerAddresses: Readonly<Record<HostId, readonly string[]>>;
-  /** Discovers members by mDNS too. @default missing: only while a member is unreachable */
+  /**
+   * Whether to discover members by mDNS as well.
+   * @default missing: only while a member is unreachable
+   */
   readonly mdns: boolean | "missing";
   /** File with the private network's pre-shared key. @default "": none */
   readonly networkKeyFile: string;
-  /** The watchdog device, such as /dev/watchdog. @default "": none, and status says so where it matters */
+  /**
+   * The watchdog device, such as /dev/watchdog.
+   * @default "": none, which `berth status` reports if it matters
+   */
   readonly watchdog: string;
   /**
-   * What is done before a guest starts whose old host may still write to its disks: `none`; `wait` for an operator's `confirm-dead`; or a command with its
-   * absolute path, run as `COMMAND HOST GUEST`. @default none, and status names the guests where it matters
+   * Disk fencing before a guest starts whose former host may still write to its disks: `none`, `wait` for an operator's
+   * `confirm-dead`, or the absolute path of a command that is run as `COMMAND HOST GUEST`.
+   * @default none; `berth status` names the guests at risk
    */
   readonly diskFence: string;
   /** Fence agents, which are tried before `diskFence`. @default none */
   readonly fencing?: FencingConfig;
   /** Fence with SCSI-3 persistent reservations. @default false */
   readonly scsiReservations: boolean;
-  /** `host:port` for `/metrics`, `/healthz`, `/readyz`; empty turns it off. @default 127.0.0.1:7948: who may read them is for the operator to say */
+  /**
+   * `host:port` for `/metrics`, `/healthz` and `/readyz`; empty disables them.
+   * @default 127.0.0.1:7948, so that exposing them is the operator's choice
+   */
   readonly httpListen: string;
-  /** Names under which browsers and scrapers ask there, beside this host's own and its addresses. @default none */
+  /**
+   * Host names that the HTTP listener accepts in addition to this host's own names and addresses.
+   * @default none
+   */
   readonly httpNames: readonly string[];
   /** Seconds between periodic convergence runs, which repair drift that raises no event. @default 30 */
   readonly passPeriodSeconds: number;
@@ -41,27 +63,46 @@ export interface AgentConfig {
   readonly guestDefaults: GuestRule;
   readonly guestRules: Readonly<Record<string, Partial<GuestRule>>>;
   readonly logLevel: "debug" | "info" | "warn" | "error";
-  /** Accepts drain, undrain and release from other members. @default true: members are trusted with claims too */
+  /**
+   * Whether to accept remote commands, such as drain, undrain and release, from other members.
+   * @default true, because members are already trusted with claims
+   */
   readonly remoteOrders: boolean;
   /** Relative share of guests that this host takes. @default 1 */
   readonly weight: number;
-  /** How much of this host's memory guests may be promised, as a factor. @default 1: none is promised twice */
+  /**
+   * Factor by which the memory assigned to guests may exceed this host's memory.
+   * @default 1: no overcommit
+   */
   readonly memoryOvercommit: number;
   /**
-   * For this long after its boot, a host does not take over guests from owners it has not reached yet. @default 240: servers boot for
-   * minutes
+   * For this long after its boot, a host does not take over guests from owners that it has not reached yet.
+   * @default 240, because servers take minutes to boot
    */
   readonly powerUpWaitSeconds: number;
-  /** A guest fails over when its host has lost its store for this long while another host reaches it; 0 for never. @default 90 */
+  /**
+   * A guest fails over once its host has lost access to its storage for this long while another host has access; 0
+   * disables this.
+   * @default 90
+   */
   readonly storageFailoverSeconds: number;
-  /** How long guests keep running after a planned stop of the agent; 0 for an ordinary lease. @default 60 */
+  /**
+   * How long guests keep running after a planned stop of the agent; with 0, only the normal lease applies.
+   * @default 60
+   */
   readonly restartGraceSeconds: number;
-  /** `auto`: an overloaded host migrates guests away. @default manual */
+  /**
+   * With `auto`, an overloaded host migrates guests away.
+   * @default manual
+   */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
 }
 
-/** How a guest is protected. `meta` of a promise may say it too: `mode=gossip`, `on_isolated=pause_then_down:60`, `keep=newest_epoch`. */
+/**
+ * Failover settings of a guest. A promise's `meta` can set them too: `mode=gossip`, `on_isolated=pause_then_down:60`,
+ * `keep=newest_epoch`.
+ */
 export interface GuestRule {
   /** @default quorum */
   readonly mode: Mode;
@@ -69,13 +110,19 @@ export interface GuestRule {
   readonly onIsolated: OnIsolated;
   /** @default longest_running */
   readonly keep: "longest_running" | "newest_epoch";
-  /** `disposable`: it may start from a fresh or per-host image instead of the disks it last wrote. @default persistent */
+  /**
+   * A `disposable` guest may start from a fresh or per-host image instead of the disks that it last wrote.
+   * @default persistent
+   */
   readonly data?: "persistent" | "disposable";
-  /** After a shutdown from inside; set by `meta` only. @default restart */
+  /**
+   * What to do after the guest shuts itself down. Only `meta` can set this.
+   * @default restart
+   */
   readonly onShutdown?: "restart" | "stop";
 }
 
-/** The read-only socket, named like libvirt's. */
+/** Returns the path of the read-only socket, following libvirt's naming. */
 export function observerSocket(socketPath: string): string {
   return `${socketPath}-ro`;
 }

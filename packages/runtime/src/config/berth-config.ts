@@ -1,47 +1,71 @@
 import { type CloudType, type GuestType, guestTypes, isCloudType } from "@berth/model";
 
-/** How a guest is left on a host where its class does not hold. */
+/** The state in which a guest is kept on a host that lacks its class. */
 export type NotOwnedState = "down" | "suspended";
 
-/** Where in a cloud guests are, and what they get where their promise does not say it. What is left out is the SDK's to find. */
+/** A cloud's region and account, and defaults for its guests. The SDK resolves whatever is omitted. */
 export interface CloudSettings {
   readonly region?: string;
-  /** Of the SDK's own files, with credentials. */
+  /** Name of a profile in the SDK's credential files. */
   readonly profile?: string;
-  /** Id or name. @default the first default subnet of the region */
+  /**
+   * Subnet id or name.
+   * @default the first default subnet of the region
+   */
   readonly subnet?: string;
   /** Name of a key pair. @default none */
   readonly key?: string;
 }
 
-/** Every setting of this host, resolved: flag over environment over file over default. */
+/**
+ * This host's resolved settings. Flags override the environment, which overrides files, which override the defaults.
+ */
 export interface BerthConfig {
   /** Connection URI per hypervisor type, where it differs from {@link defaultUris}. */
   readonly uris: Readonly<Partial<Record<GuestType, string>>>;
   /** For guests of the types `ec2` and `eucalyptus`. */
   readonly clouds: Readonly<Partial<Record<CloudType, CloudSettings>>>;
-  /** Classes set on this host beside the hard ones. */
+  /** Classes defined on this host in addition to the hard classes. */
   readonly classes: readonly string[];
-  /** The policy that is used when no file is named. @default /etc/berth/policy/promises.cf, where packages put it */
+  /**
+   * The policy that is used when no file is named.
+   * @default /etc/berth/policy/promises.cf, where the package installs it
+   */
   readonly policyPath: string;
-  /** Directory of locks and of the embedded hypervisor. @default /var/lib/berth, as the systemd unit makes it */
+  /**
+   * Directory for locks and the embedded hypervisor's state.
+   * @default /var/lib/berth, which the systemd unit creates
+   */
   readonly stateDir: string;
   /** Where disks for `env_disk` and `env_baseline` are created; without a trailing slash. @default libvirt's own directory */
   readonly volumeDir: string;
   /** How long a guest may take to power off before it is destroyed. @default 60 s: longer than a usual Linux shutdown */
   readonly shutdownTimeoutMs: number;
-  /** State of a `create` or `running` guest where its class does not hold. @default "down": it frees the memory too */
+  /**
+   * State of a `create` or `running` guest on a host that lacks its class.
+   * @default "down", which also frees its memory
+   */
   readonly notOwnedState: NotOwnedState;
   /**
-   * Mixed into the UUIDs and MAC addresses of guests that are built without XML. Hosts of one fleet need the same.
-   * @default "": two fleets on one wire that name a guest alike would give it the same address, and need different ones
+   * Seed for the UUIDs and MAC addresses of guests defined without XML. It must be equal on all hosts of a fleet.
+   * Fleets that share a network need different seeds, or guests with the same name get the same address.
+   * @default ""
    */
   readonly identitySeed: string;
-  /** Lets policy run commands by `execresult` and its relatives. @default false: policy text then cannot run code */
+  /**
+   * Lets policy run commands with `execresult` and related functions.
+   * @default false, so that policy cannot run code
+   */
   readonly allowExecresult: boolean;
-  /** Policy may ask other hosts: `readtcp`, `selectservers`. @default false */
+  /**
+   * Lets policy contact other hosts with `readtcp` and `selectservers`.
+   * @default false
+   */
   readonly allowNetwork?: boolean;
-  /** Serves every type by the hypervisor in this process, state in `<stateDir>/embedded.json`. @default false */
+  /**
+   * Uses the in-process simulated hypervisor for every type, with its state in `<stateDir>/embedded.json`.
+   * @default false
+   */
   readonly embedded: boolean;
 }
 
@@ -59,7 +83,10 @@ export const defaultConfig: BerthConfig = {
   embedded: false,
 };
 
-/** URI per type; `esx` and `eucalyptus` have none because they name a remote host. Source: libvirt.org/uri.html, libvirt.org/drivers.html */
+/**
+ * Default URI per type. `esx` and `eucalyptus` have none, because their URIs name a remote host. Source:
+ * libvirt.org/uri.html, libvirt.org/drivers.html
+ */
 export const defaultUris: Readonly<Partial<Record<GuestType, string>>> = {
   kvm: "qemu:///system",
   test: "test:///default",
@@ -72,17 +99,20 @@ function ec2Uri({ clouds }: BerthConfig): string {
   return clouds.ec2?.region === undefined ? "ec2" : `ec2:${clouds.ec2.region}`;
 }
 
-/** The URI that serves a type on this host, or undefined where the type needs one in the configuration. */
+/** Returns the connection URI for a type, or undefined if the type has no default and none is configured. */
 export function uriOf(type: GuestType, config: BerthConfig): string | undefined {
   const stated = config.uris[type];
   if (config.embedded) return isCloudType(type) ? stated : "embedded:///";
   return stated ?? (type === "ec2" ? ec2Uri(config) : defaultUris[type]);
 }
 
-/** The types whose hypervisors are asked what is on this host: those that policy or the configuration names, and KVM where neither names one. */
+/**
+ * Returns the types whose hypervisors are queried: those that policy or the configuration names, or KVM if neither
+ * names any.
+ */
 export function typesToAsk({ uris }: BerthConfig, promised: ReadonlySet<GuestType> = new Set()): readonly GuestType[] {
   const asked = guestTypes.filter((type) => promised.has(type) || uris[type] !== undefined);
-  // The address of a cloud says nothing of what is on this host.
+  // A configured cloud endpoint says nothing about this host's own hypervisor, so KVM is still queried.
   const isNamed = asked.some((type) => promised.has(type) || !isCloudType(type));
   return isNamed ? asked : ["kvm", ...asked];
 }

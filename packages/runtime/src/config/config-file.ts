@@ -6,8 +6,8 @@ import { type PartialConfig, plainDirectory } from "./config-sources.ts";
 import { readYaml } from "./yaml-text.ts";
 
 /**
- * One configuration file. Loaded only where such a file exists, because the YAML reader and the schema library take
- * longer to load than the rest of a short command.
+ * Parses one configuration file. This module is loaded only if such a file exists, because loading the YAML parser and
+ * the schema library takes longer than the rest of a short command.
  */
 const className = z.string().regex(/^[a-zA-Z0-9_]+$/, "a class name has letters, digits and _ only");
 const absolutePath = z.string().startsWith("/", "an absolute path is needed");
@@ -39,7 +39,7 @@ export type ConfigFileResult =
   | { readonly ok: true; readonly config: PartialConfig; readonly agent: PartialAgentConfig }
   | { readonly ok: false; readonly findings: readonly string[] };
 
-/** Reads one YAML text. Unknown keys, wrong types and YAML mistakes are findings with their place. */
+/** Parses one YAML file. Unknown keys, wrong types and syntax errors are returned as findings with their positions. */
 export function parseConfigFile(file: string, text: string): ConfigFileResult {
   const yaml = readYaml(file, text);
   if (!yaml.ok) return yaml;

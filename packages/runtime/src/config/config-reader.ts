@@ -12,15 +12,19 @@ import { environmentConfig, overlay, type PartialConfig } from "./config-sources
 export const defaultConfigFile = "/etc/berth/config.yaml";
 
 export interface ConfigInit {
-  /** `--config`: must exist. @default /etc/berth/config.yaml, which may be absent */
+  /**
+   * The file named by `--config`, which must exist.
+   * @default /etc/berth/config.yaml, which may be absent
+   */
   readonly file?: string;
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** What the command line sets. */
+  /** Settings from the command line. */
   readonly flags?: PartialConfig;
 }
 
 /**
- * The configuration of this host: flag over environment (`BERTH_*`) over the YAML files of `conf.d` in name order over the file.
+ * Reads this host's configuration. In descending precedence: flags, `BERTH_*` variables, the YAML files in `conf.d`
+ * (later names win), and the main file.
  *
  * @throws AgentError CONFIG_INVALID; the message has one `file:line:column: text` line per finding
  */
@@ -29,7 +33,7 @@ export async function readConfig(init: ConfigInit): Promise<BerthConfig> {
 }
 
 /**
- * The same together with the settings of the daemon, from the same sources.
+ * Like {@link readConfig}, but also returns the agent's settings.
  *
  * @throws AgentError CONFIG_INVALID
  */
@@ -41,14 +45,18 @@ export async function readAgentConfig(
   return { config: resolved(files, init), agent: resolveAgentConfig(sources) };
 }
 
-/** What one file, one variable or the command line sets. */
+/** The settings from one file, one environment variable or the command line. */
 export interface ConfigLayer extends ReadFile {
   readonly source: "file" | "environment" | "flag";
-  /** The path or the variable. */
+  /** The file's path or the variable's name. */
   readonly name?: string;
 }
 
-/** The effective settings and their sources, lowest rank first, from one reading of the files. @throws AgentError CONFIG_INVALID */
+/**
+ * Returns the effective settings and their sources, lowest precedence first, from a single read of the files.
+ *
+ * @throws AgentError CONFIG_INVALID
+ */
 export async function readConfigLayers(init: ConfigInit) {
   const texts = readTexts(init.file ?? init.env.BERTH_CONFIG);
   const files = await parseFiles(texts);
@@ -64,12 +72,15 @@ export async function readConfigLayers(init: ConfigInit) {
   return { layers, config: resolved(files, init), agent: resolveAgentConfig(layers.map(({ agent }) => agent)) };
 }
 
-/** Matches any file that may set these keys; an escape sequence could spell one. */
+/**
+ * Matches any file that may set the path keys. A backslash matches too, because an escape sequence could spell a key.
+ */
 const namesPlace = /\b(run_dir|state_dir|socket)\b|\\/;
 
 /**
- * The agent's socket and state directory. Files that cannot set them are not parsed, which would dominate a short command's run
- * time.
+ * Returns the agent's socket and state directory. The files are parsed only if they may set these, because parsing
+ * would dominate a short command's run time.
+ *
  * @throws AgentError CONFIG_INVALID
  */
 export async function readAgentPaths(
@@ -82,7 +93,11 @@ export async function readAgentPaths(
   return { socketPath: agent.socketPath, stateDir: resolved(files, init).stateDir };
 }
 
-/** For callers that must continue although the files are broken. @throws AgentError CONFIG_INVALID for the environment */
+/**
+ * Returns the configuration without reading files, for callers that must continue although the files are invalid.
+ *
+ * @throws AgentError CONFIG_INVALID for an invalid environment variable
+ */
 export function configWithoutFiles({ env }: Pick<ConfigInit, "env">): {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;

@@ -4,7 +4,10 @@ import type { BerthConfig } from "./berth-config.ts";
 
 export type PartialConfig = { readonly [Key in keyof BerthConfig]?: BerthConfig[Key] };
 
-/** Adds a source of higher rank: its scalars win, its URIs win per type, its classes are added. */
+/**
+ * Applies a source of higher precedence: its scalars replace earlier values, its URIs replace them per type, and its
+ * classes are added.
+ */
 export function overlay(lower: BerthConfig, higher: PartialConfig): BerthConfig {
   const set = Object.fromEntries(Object.entries(higher).filter(([, value]) => value !== undefined));
   return {
@@ -15,7 +18,11 @@ export function overlay(lower: BerthConfig, higher: PartialConfig): BerthConfig 
   };
 }
 
-/** `type=URI` as `--uri` and BERTH_URIS have it. @throws AgentError CONFIG_INVALID */
+/**
+ * Parses `type=URI`, the format of `--uri` and BERTH_URIS.
+ *
+ * @throws AgentError CONFIG_INVALID
+ */
 export function parseUriSetting(text: string): { type: GuestType; uri: string } {
   const split = text.indexOf("=");
   const type = text.slice(0, Math.max(split, 0));
@@ -31,7 +38,10 @@ export function parseUriSetting(text: string): { type: GuestType; uri: string } 
 
 type Reader = (text: string) => PartialConfig;
 
-/** One variable per setting; lists are separated by commas, as no class and no URI of libvirt holds one. */
+/**
+ * Environment variables, one per setting. Lists are comma-separated, because classes and libvirt URIs contain no
+ * commas.
+ */
 const variables: Readonly<Record<string, Reader>> = {
   BERTH_URIS: (text) => ({
     uris: Object.fromEntries(
@@ -74,7 +84,10 @@ function className(variable: string, name: string): string {
   throw new AgentError("CONFIG_INVALID", `${variable}: "${name}" is not a class name of letters, digits and _`);
 }
 
-/** Paths of disks are compared as text, so a directory has one spelling. */
+/**
+ * Validates and normalizes a directory path. Disk paths are compared as strings, so each directory must have a single
+ * spelling.
+ */
 export const plainDirectory = {
   pattern: /^(?:\/(?!\.\.?(?:\/|$))[^/\p{Cc}]+)+\/?$/u,
   expected: 'an absolute path below /, without ".", ".." or "//"',

@@ -5,15 +5,16 @@ export const diskFencePattern = /^(?:none|wait|(?:\/\S+|"\/[^"\n]+"|'\/[^'\n]+')
 
 export const diskFenceNeeds = "one of none, wait, or a command with its absolute path is needed";
 
-/** The protocol's form of the setting; undefined for `none`. */
+/** Converts the `disk_fence` setting to the protocol's representation; undefined for `none`. */
 export function diskFenceOf(setting: string): PromisedGuest["diskFence"] {
   if (setting === "none") return undefined;
   return setting === "wait" ? "confirmed" : "command";
 }
 
 /**
- * The program and its arguments. Quotes count only around a whole word or the value of `name=`. Any other quote, and every
- * backslash, is an ordinary character, as in earlier releases: a password may contain one.
+ * Splits the command into the program and its arguments. Quotes are recognized only around a whole word or the value of
+ * `name=`. Other quotes and all backslashes are literal, for compatibility with earlier releases and because passwords
+ * may contain them.
  */
 export function diskFenceWords(setting: string): readonly string[] {
   const words = setting.matchAll(/([\w-]+=)?(?:"([^"]*)"|'([^']*)')(?= |$)|\S+/g);
@@ -23,7 +24,9 @@ export function diskFenceWords(setting: string): readonly string[] {
   });
 }
 
-/** Why the command cannot be run on this host; undefined where it can, and where there is none. */
+/**
+ * Returns why the disk fence command cannot be run on this host; undefined if it can, or if no command is configured.
+ */
 export function diskFenceFault(setting: string): string | undefined {
   if (diskFenceOf(setting) !== "command") return undefined;
   return programFault(diskFenceWords(setting)[0] ?? "");

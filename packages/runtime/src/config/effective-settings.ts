@@ -4,17 +4,17 @@ import { defaultUris } from "./berth-config.ts";
 import { type ConfigInit, type ConfigLayer, readConfigLayers } from "./config-reader.ts";
 
 export interface Setting {
-  /** Such as `weight` or `moves.port`. */
+  /** The configuration key, such as `weight` or `moves.port`. */
   readonly key: string;
   readonly value: unknown;
   readonly source: ConfigLayer["source"] | "default";
-  /** The file or variable. */
+  /** The file or environment variable that set the value. */
   readonly from: string | null;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Fields whose key is not their name in snake case, less `Seconds`. */
+/** Fields whose configuration key is not simply their name in snake case without `Seconds`. */
 const keys: Readonly<Record<string, string>> = {
   policyPath: "policy",
   socketPath: "socket",
@@ -25,10 +25,17 @@ const keys: Readonly<Record<string, string>> = {
   maxPauseMs: "max_pause",
 };
 
-/** Maps that are merged entry by entry, so that each entry has its own source. True where the user names the entries. */
+/**
+ * Maps that are merged per entry, so that each entry has its own source. The value is true if the user chooses the
+ * entry names.
+ */
 const merged: Readonly<Record<string, boolean>> = { uris: true, guestRules: true, guestDefaults: false, moves: false };
 
-/** Sorted by key; `classes` has a row for each source that adds some. @throws AgentError CONFIG_INVALID */
+/**
+ * Returns the settings sorted by key. `classes` has one row for each source that adds classes.
+ *
+ * @throws AgentError CONFIG_INVALID
+ */
 export async function effectiveSettings(init: ConfigInit): Promise<readonly Setting[]> {
   const { layers, config, agent } = await readConfigLayers(init);
   const effective: Fields = {

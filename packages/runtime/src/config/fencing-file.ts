@@ -56,7 +56,8 @@ export const fencingSchema = section.superRefine((content, context) => {
 
 export function toFencing(content: z.infer<typeof section>): FencingConfig {
   const devices = Object.entries(content.devices).map(([name, given]) => toDevice(name, given));
-  // Not one level per device: with two power supplies, cutting one would pass for a fence.
+  // By default all devices form one level. With one level per device, cutting one of two power supplies would count as
+  // a fence.
   const all = devices.filter(({ cuts }) => cuts !== "nfs-locks").map(({ name }) => name);
   return { action: content.action ?? "off", devices, levels: content.levels?.map((level) => [level].flat()) ?? [all] };
 }

@@ -1,11 +1,14 @@
-/** The clouds and the vSphere in which this host manages guests. All hosts must agree, or one promise would create two guests. */
+/**
+ * Identifies the cloud regions and vSphere datacenter in which this host manages guests. All hosts must agree on them,
+ * or one promise would create two guests.
+ */
 import { guestUuid } from "@berth/domain-xml";
 import { type CloudType, cloudTypes, type GuestType, managedTypes } from "@berth/model";
 import { type BerthConfig, uriOf } from "./berth-config.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Such as `ec2:eu-central-1`, as far as that can be said without the SDK. */
+/** Returns a cloud's location, such as `ec2:eu-central-1`, as far as it is known without loading the SDK. */
 export function cloudPlace(type: CloudType, config: BerthConfig, env: Environment = process.env): string {
   const region = config.clouds[type]?.region ?? env.AWS_REGION ?? env.AWS_DEFAULT_REGION;
   return region === undefined ? (uriOf(type, config) ?? type) : `${type}:${region}`;
@@ -17,12 +20,15 @@ export function managedPlaces(config: BerthConfig): ReadonlyMap<GuestType, strin
   );
 }
 
-/** Server and datacenter, without the login parameters, which may differ between hosts. */
+/** Returns the vSphere server and datacenter, without the login parameters, which may differ between hosts. */
 function vspherePlace({ uris }: BerthConfig): string | undefined {
   return /^\w+:\/\/[^/?]+(?:\/[^/?]+)?/.exec(uris.esx ?? "")?.[0];
 }
 
-/** Differs between hosts that are configured for different endpoints, so that their peers notice. */
+/**
+ * Derives a managed guest's UUID. It depends on the configured endpoints, so that peers notice a host whose endpoints
+ * differ.
+ */
 export function managedGuestUuid(guest: string, config: BerthConfig, env: Environment = process.env): string {
   const places = cloudTypes.map((type) => [cloudPlace(type, config, env), config.uris[type] ?? env.AWS_ENDPOINT_URL]);
   const vsphere = vspherePlace(config);

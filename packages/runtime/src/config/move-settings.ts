@@ -1,6 +1,9 @@
 /** Live migration parameters; a command may override them. */
 export interface MoveTuning {
-  /** MiB/s for the memory and for each disk. @default 0: no limit */
+  /**
+   * Bandwidth limit in MiB/s, for the memory and for each disk.
+   * @default 0: no limit
+   */
   readonly bandwidth: number;
   /** Maximum downtime. @default 300, as in QEMU */
   readonly maxPauseMs: number;
@@ -11,13 +14,25 @@ export interface MoveTuning {
 }
 
 export interface MoveSettings extends MoveTuning {
-  /** Open while a guest moves here. @default 7949 */
+  /**
+   * Port of the migration endpoint, which is open only during an incoming migration.
+   * @default 7949
+   */
   readonly port: number;
-  /** This host's address on a network for moves. @default "": where its peers reach it */
+  /**
+   * This host's address on a dedicated migration network.
+   * @default "": the address at which its peers reach it
+   */
   readonly address: string;
-  /** Memory travels between the hypervisors, neither encrypted nor authenticated, if both hosts set this. @default false */
+  /**
+   * If both hosts set this, memory is sent directly between the hypervisors, without encryption or authentication.
+   * @default false
+   */
   readonly direct: boolean;
-  /** Seconds for which a host that shuts down moves its guests live. @default 0: a failing battery does not wait */
+  /**
+   * Seconds allowed for live migrations when the host shuts down.
+   * @default 0, because a shutdown on a failing battery cannot wait
+   */
   readonly atShutdown: number;
 }
 
@@ -32,7 +47,7 @@ export const defaultMoveSettings: MoveSettings = {
   atShutdown: 0,
 };
 
-/** On which hypervisors listen for direct migrations: the 16 after `port`. */
+/** Returns the ports on which hypervisors listen for direct migrations: the 16 after `port`. */
 export function directPorts({ port }: Pick<MoveSettings, "port">): number[] {
   return Array.from({ length: 16 }, (_, index) => port + 1 + index).filter((each) => each <= 65_535);
 }

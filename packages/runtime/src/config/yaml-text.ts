@@ -1,15 +1,15 @@
 import { type Document, isAlias, isScalar, LineCounter, parseDocument, type Scalar, visit } from "yaml";
 import { withPlainLineEnds } from "../process/decoded-text.ts";
 
-/** The content of a YAML text with a way to say where a part of it stands, or its mistakes as `file:line:column: text`. */
+/** Parsed YAML with a function that returns a key's position, or the errors as `file:line:column: text`. */
 export type YamlRead =
   | { readonly ok: true; readonly content: unknown; placeOf(path: readonly PropertyKey[]): string }
   | { readonly ok: false; readonly findings: readonly string[] };
 
-/** How often anchors may be used, those within others multiplied. @default 100,000: each of 10,000 guests may share a few */
+/** Limit on alias expansions, with nested aliases multiplied. It lets each of 10,000 guests use a few anchors. */
 const aliasUsesMax = 100_000;
 
-/** Reads a YAML text as people write it: any line ends, anchors with merge keys, and names that look like numbers as keys. */
+/** Parses YAML, accepting any line endings, anchors with merge keys, and keys that look like numbers. */
 export function readYaml(file: string, text: string): YamlRead {
   const lines = new LineCounter();
   const document = parseDocument(withPlainLineEnds(text), { lineCounter: lines, uniqueKeys: true, merge: true });
@@ -48,7 +48,7 @@ function unknownAliases(document: Document.Parsed): { offset: number; name: stri
   return unknown;
 }
 
-/** A guest may be called 007 or 1e3: a key is a name, whatever number its characters could be. */
+/** Keeps keys as written instead of parsing them as numbers, because a guest may be named 007 or 1e3. */
 function keepKeysAsWritten(document: Document.Parsed): void {
   visit(document, {
     Pair(_key, { key }) {
@@ -63,7 +63,7 @@ function firstLine(message: string): string {
   return message.split("\n", 1)[0]?.replace(/ at line \d+, column \d+:?$/, "") ?? message;
 }
 
-/** Where the key of a path stands; the document's start for a path that is not there. */
+/** Returns the offset of the key at `path`, or 0 if the path does not exist. */
 function offsetOf(document: Document.Parsed, path: readonly PropertyKey[]): number {
   const parentPath = path.slice(0, -1);
   const last = path.at(-1);

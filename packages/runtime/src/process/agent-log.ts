@@ -2,7 +2,7 @@
 import { hiddenSecret, redactJson } from "@berth/model";
 import pino, { type DestinationStream, type Logger } from "pino";
 
-/** Must contain no secrets; keys named like secrets are redacted as a precaution. */
+/** Structured log fields. They must contain no secrets; keys named like secrets are redacted as a precaution. */
 export type LogFields = Readonly<Record<string, unknown>>;
 
 export interface AgentLog {
@@ -16,11 +16,14 @@ export interface AgentLog {
 
 export interface AgentLogInit {
   readonly level: "debug" | "info" | "warn" | "error";
-  /** @default stderr, written at once: the last lines before a crash are the ones that matter */
+  /** @default stderr, written synchronously so that the last lines before a crash are not lost */
   readonly destination?: DestinationStream;
 }
 
-/** Redacted at the top level and one level below. Domain XML may contain passwords. */
+/**
+ * Keys that are redacted at the top level and one level below. `xml` is included because domain XML may contain
+ * passwords.
+ */
 const secretKeys = ["secret", "token", "password", "passwd", "privateKey", "fleetSecret", "networkKey", "xml"];
 
 export function createAgentLog({ level, destination }: AgentLogInit): AgentLog {

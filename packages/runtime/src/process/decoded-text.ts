@@ -8,7 +8,7 @@ export type DecodedText =
   | { readonly ok: true; readonly text: string; readonly encoding: string }
   | { readonly ok: false; readonly error: string };
 
-/** A separate `encoding`, because some consumers reject the byte order mark. */
+/** Reported as a separate `encoding`, because some consumers reject the byte order mark. */
 export const markedUtf8 = "UTF-8 with a byte order mark";
 
 /** Longest first: UTF-32's byte order mark begins like UTF-16's. */
@@ -20,7 +20,7 @@ const marks: readonly { readonly bytes: readonly number[]; readonly encoding: st
   { bytes: [0xfe, 0xff], encoding: "UTF-16BE" },
 ];
 
-/** Strips the byte order mark and keeps line endings. */
+/** Decodes a file's bytes, stripping the byte order mark and keeping the line endings. */
 export function decodeText(bytes: Uint8Array): DecodedText {
   const mark = marks.find((each) => each.bytes.every((byte, index) => bytes[index] === byte));
   if (mark === undefined) return withoutMark(bytes);
@@ -36,8 +36,8 @@ export function withPlainLineEnds(text: string): string {
 }
 
 /**
- * A key, token, passphrase or login, from a file or a pipe: decoded like policy, with LF line endings and none at the end.
- * Bytes of no known encoding are read as UTF-8, and left to the caller's own check of the secret.
+ * Decodes a key, token, passphrase or login like a policy file, converts line endings to LF and strips trailing ones.
+ * Bytes in an unrecognized encoding are read as UTF-8 and left to the caller's validation.
  */
 export function decodeSecret(bytes: Uint8Array): string {
   const decoded = decodeText(bytes);
@@ -60,7 +60,10 @@ function utf8(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("utf8");
 }
 
-/** UTF-16 without a mark: in a text with line ends and blanks, many characters have one byte 0, and always the same one. */
+/**
+ * Detects UTF-16 without a byte order mark: in mostly ASCII text, many bytes are zero, either all at even or all at odd
+ * offsets.
+ */
 function wideEncoding(bytes: Uint8Array): string | undefined {
   const start = bytes.subarray(0, 512);
   if (bytes.length % 2 !== 0 || !start.includes(0)) return undefined;
@@ -71,7 +74,7 @@ function wideEncoding(bytes: Uint8Array): string | undefined {
   return odd > 0 ? "UTF-16LE" : "UTF-16BE";
 }
 
-/** The name in `<?xml version="1.0" encoding="ISO-8859-15"?>`. */
+/** Returns the encoding named in an XML declaration such as `<?xml version="1.0" encoding="ISO-8859-15"?>`. */
 function declaredEncoding(bytes: Uint8Array): string | undefined {
   const start = Buffer.from(bytes.subarray(0, 256)).toString("latin1");
   return /^\s*<\?xml\s[^>]*?\bencoding\s*=\s*["']([^"']+)["']/.exec(start)?.[1];
@@ -87,10 +90,13 @@ function decodedAs(bytes: Uint8Array, encoding: string): DecodedText {
   }
 }
 
-/** What the bytes 0x80 to 0x9f are in Windows-1252; the other bytes are the characters of their number. */
+/** The characters for bytes 0x80 to 0x9f in Windows-1252. All other bytes match Latin-1. */
 const windowsSigns = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ";
 
-/** Signs where only a letter can stand, between letters: another code page (of DOS, of an old Mac, of the East) was meant. */
+/**
+ * Matches symbols where only a letter is plausible, which indicates another code page (DOS, classic Mac OS or
+ * non-Western).
+ */
 const misplaced =
   /[\u0080-\u009f]|[ƒˆ˜‰†‡¦][^\0-\x7f]|[^\0-\x7f][ƒˆ˜‰†‡¦]|ƒ\p{L}|\p{L}ƒ|\p{L}[^\p{L}\0-\x7f\xa0°·´’–—…]\p{L}|\p{Ll}[ŠŽŒŸ]\p{Ll}/u;
 
@@ -103,7 +109,10 @@ function decodedAsWindows(bytes: Uint8Array): DecodedText {
   return { ok: false, error: `from line ${line} on it is neither UTF-8 nor Windows-1252 throughout; save it as UTF-8` };
 }
 
-/** Western European text has one or two letters beyond ASCII side by side, and those never look like UTF-8. */
+/**
+ * Detects other encodings by their runs of non-ASCII bytes. In Western European text such runs are short and never
+ * valid UTF-8.
+ */
 function hasForeignRuns(plain: string): boolean {
   const runs = plain.match(/[\x80-\xff]+/g) ?? [];
   const long = runs.filter((run) => run.length > 3).length;

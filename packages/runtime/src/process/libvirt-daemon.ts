@@ -2,8 +2,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 /**
- * The daemon that serves a libvirt driver on this host, for remedies: `libvirtd`, or a modular one such as `virtqemud`. Their units conflict, so
- * starting the wrong one stops the other. It need not be running.
+ * Returns the name of the daemon that serves a libvirt driver on this host, whether or not it is running: `libvirtd`,
+ * or a modular daemon such as `virtqemud`. Remedies must name the right daemon, because their units conflict and
+ * starting one stops the other.
  */
 export function libvirtDaemon(driver = "qemu", root = "/"): string {
   const modular = `virt${driver}d`;

@@ -5,9 +5,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 
 const probeMs = 10;
-/** Acceptable lag: a few busy turns, and a tenth of what a lease tolerates. */
+/** Acceptable timer lag: a few busy event loop iterations, and a tenth of what a lease tolerates. */
 const lateMs = 60;
-/** After this the work starts anyway: only progress ends the overload. */
+/** After this timeout the work starts anyway, because only progress can end the overload. */
 const waitMaxMs = 3_000;
 
 export class LoopBackpressure {

@@ -1,6 +1,6 @@
 import type { HoldTimer } from "@berth/claims";
 
-/** The real timer for `claims`, which has none of its own. */
+/** The real timer for the `claims` package, which does no I/O itself. */
 export const processTimer: HoldTimer = {
   nowMs: () => performance.now(),
   after: (ms, work) => {

@@ -1,4 +1,4 @@
-/** Lets at most `permits` tasks run at the same moment; the others wait in order. */
+/** Runs at most `permits` tasks concurrently; the others wait in FIFO order. */
 export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];

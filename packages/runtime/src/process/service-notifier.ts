@@ -1,8 +1,8 @@
 import { spawn } from "node:child_process";
 
 /**
- * sd_notify(3). Node has no unix datagram sockets, so this runs systemd-notify(1), and the unit needs `NotifyAccess=all`. Does
- * nothing without a service manager.
+ * Implements sd_notify(3). Node has no Unix datagram sockets, so this class runs systemd-notify(1), and the unit needs
+ * `NotifyAccess=all`. It does nothing without a service manager.
  */
 export class ServiceNotifier {
   readonly #socket: string | undefined;
@@ -28,7 +28,7 @@ export class ServiceNotifier {
   #notify(state: string): void {
     if (this.#socket === undefined) return;
     const child = spawn("systemd-notify", [state], { stdio: "ignore" });
-    // A host whose service manager is another one has no such program.
+    // systemd-notify may be missing on hosts with another service manager.
     child.on("error", () => {});
     child.unref();
   }

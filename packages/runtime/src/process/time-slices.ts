@@ -1,4 +1,4 @@
-/** The time slice: a hundredth of the delay that a lease tolerates. */
+/** Length of a time slice: a hundredth of the delay that a lease tolerates. */
 const turnMs = 10;
 
 /** Runs a generator in time slices, yielding to the event loop between them. */

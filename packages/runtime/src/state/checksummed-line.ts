@@ -1,4 +1,7 @@
-/** A line of eight hexadecimal digits of CRC-32, a space and the text. Detects corruption, not tampering. */
+/**
+ * Lines that consist of a CRC-32 in eight hexadecimal digits, a space and the text. The checksum detects corruption,
+ * not tampering.
+ */
 import { crc32 } from "node:zlib";
 
 /** `context`, such as the record's key, is covered by the checksum but not written. */
@@ -6,7 +9,7 @@ export function checksummedLine(text: string, context = ""): string {
   return `${sumOf(text, context)} ${text}`;
 }
 
-/** Undefined if the checksum does not match the text and context. */
+/** Returns the line's text, or undefined if the checksum does not match the text and context. */
 export function readChecksummedLine(line: string, context = ""): string | undefined {
   const text = line.slice(9);
   return line[8] === " " && line.slice(0, 8) === sumOf(text, context) ? text : undefined;

@@ -7,11 +7,14 @@ export interface DiskSpace {
   readonly freeFiles: number | undefined;
 }
 
-/** `low`: something fills the disk, and there is time left. `full`: other programs cannot write any more. */
+/**
+ * `low` means that the disk is filling up, but there is still time to react. `full` means that other programs can no
+ * longer write.
+ */
 export type SpaceVerdict = "enough" | "low" | "full";
 
 const mebibyte = 1_048_576;
-/** Low means under 5% of the disk, capped at this. */
+/** Upper bound on the low-space threshold, which is otherwise 5% of the disk. */
 const lowMax = 512 * mebibyte;
 const fullBytes = mebibyte;
 const lowFiles = 1_000;
@@ -26,7 +29,7 @@ export function verdictOf({ freeBytes, totalBytes, freeFiles = lowFiles }: DiskS
   return freeBytes < Math.min(lowMax, totalBytes / 20) || freeFiles < lowFiles ? "low" : "enough";
 }
 
-/** A message with its remedy; undefined while there is enough space. */
+/** Returns a warning with its remedy, or undefined if there is enough space. */
 export function spaceProblem(directory: string, space: DiskSpace): string | undefined {
   const verdict = verdictOf(space);
   if (verdict === "enough") return undefined;

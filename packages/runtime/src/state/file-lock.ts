@@ -6,21 +6,27 @@ import { readOrUndefined } from "./read-text.ts";
 import { withReserve } from "./space-reserve.ts";
 
 /**
- * Mutual exclusion between processes by a file next to what it protects. The file names its holder (pid and the pid's
- * start time), so a holder that was killed is recognised and its lock taken over.
+ * Mutual exclusion between processes through a lock file. The file contains the holder's pid and start time, so that
+ * the lock of a killed holder is recognized and taken over.
  *
- * Making the lock is one `link(2)` of a file already complete, which the file system refuses when the name exists: no
- * process ever sees a half-written lock.
+ * The lock is created by one `link(2)` of an already complete file, which fails if the name exists. No process ever
+ * sees a half-written lock.
  */
 export interface FileLock {
   release(): void;
 }
 
-/** How long to wait for another process. @default 10 s: a state write takes milliseconds; longer means it hangs */
+/**
+ * Default time to wait for the holder. A state write takes milliseconds, so a longer wait means that the holder hangs.
+ */
 const defaultWaitMs = 10_000;
 const retryMs = 5;
 
-/** Takes the lock, waiting for a live holder. @throws AgentError STATE_FILE_LOCKED with the holder's pid */
+/**
+ * Acquires the lock, waiting up to `waitMs` for a live holder to release it.
+ *
+ * @throws AgentError STATE_FILE_LOCKED with the holder's pid
+ */
 export async function acquireFileLock(path: string, waitMs = defaultWaitMs): Promise<FileLock> {
   const mine = `${JSON.stringify({ pid: process.pid, started: startTimeOf(process.pid) ?? "", nonce: randomUUID() })}\n`;
   const deadline = performance.now() + waitMs;
@@ -53,14 +59,14 @@ function tryLink(path: string, content: string): boolean {
   }
 }
 
-/** Moves the dead holder's lock aside. Should a live one have replaced it in between, that one is put back. */
+/** Moves a dead holder's lock aside. If a live process has replaced that lock in the meantime, its lock is restored. */
 function removeStale(path: string, stale: string): void {
   const aside = `${path}.stale.${process.pid}.${randomUUID()}`;
   try {
     renameSync(path, aside);
     if (readOrUndefined(aside) !== stale) linkSync(aside, path);
   } catch {
-    // Another process was quicker; the next round of the loop sees what it did.
+    // Another process won the race; the caller's next attempt sees the result.
   } finally {
     rmSync(aside, { force: true });
   }
@@ -74,7 +80,7 @@ function isStale(held: string): boolean {
   // A power cut can keep the name of a new file and lose its content.
   if (/^\0*$/.test(held)) return true;
   const holder = parseHolder(held);
-  // A lock is linked complete: one that cannot be read was not written by Berth, so it is not taken over.
+  // Locks are always created complete, so an unparsable lock was not written by Berth and is not taken over.
   if (holder === undefined) return false;
   const started = startTimeOf(holder.pid);
   return started === undefined ? !isAlive(holder.pid) : holder.started !== "" && started !== holder.started;
@@ -104,7 +110,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Clock ticks since boot at which the process started (field 22 of proc_pid_stat(5)); tells a reused pid apart. */
+/** Returns the process's start time in clock ticks since boot (field 22 of proc_pid_stat(5)), to detect pid reuse. */
 function startTimeOf(pid: number): string | undefined {
   const stat = readOrUndefined(`/proc/${pid}/stat`);
   return stat?.slice(stat.lastIndexOf(")") + 2).split(" ")[19];

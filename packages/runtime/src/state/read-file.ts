@@ -1,4 +1,7 @@
-/** The only way to read a whole file. Its type and size are checked first, so that no path can block a process or fill its memory. */
+/**
+ * All whole-file reads go through this module. It checks type and size first, so that no path can block a process or
+ * exhaust its memory.
+ */
 import { closeSync, constants, fstatSync, openSync, promises, readSync, type Stats, statSync } from "node:fs";
 import { AgentError } from "../agent-error.ts";
 
@@ -8,7 +11,10 @@ export const fileLimits = {
   policy: { bytes: 16 * mebibyte, subject: "policy and data files", remedy: "split it" },
   configuration: { bytes: 4 * mebibyte, subject: "configuration files", remedy: "split it into files of conf.d" },
   secret: { bytes: mebibyte, subject: "keys, tokens, passwords and certificates", remedy: "check the path" },
-  /** Nearly the longest string that Node can hold, so that nothing is refused that any release stored and could read. */
+  /**
+   * Close to Node's maximum string length, so that any file that an earlier release could write and read is still
+   * accepted.
+   */
   state: { bytes: 511 * mebibyte, subject: "backups and state files", remedy: "check the path" },
   hashed: { bytes: 1024 * mebibyte, subject: "files that policy hashes", remedy: "hash a smaller file" },
 } as const;
@@ -16,9 +22,12 @@ export const fileLimits = {
 export type FileKind = keyof typeof fileLimits;
 
 export interface ReadOptions {
-  /** For a path from the command line: it may be a pipe or /dev/stdin, whose writer is waited for. @default false */
+  /**
+   * Allows a pipe or /dev/stdin and waits for its writer. Meant for paths from the command line.
+   * @default false
+   */
   readonly allowPipe?: boolean;
-  /** Sees the opened file before it is read, and may throw. */
+  /** Called with the opened file's status before it is read; may throw. */
   readonly inspect?: (status: Stats) => void;
 }
 
@@ -34,7 +43,7 @@ export class FileRefused extends AgentError {
   }
 }
 
-/** Completes "PATH cannot be read: ". */
+/** Returns the reason for a message of the form "PATH cannot be read: reason". */
 export function readFailure(error: unknown): string {
   if (error instanceof FileRefused) return error.reason;
   const code = (error as NodeJS.ErrnoException).code;
@@ -43,11 +52,11 @@ export function readFailure(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** @throws FileRefused, or the error of the file system */
+/** @throws FileRefused, or the file system's error */
 export function readBytes(path: string, kind: FileKind, { allowPipe = false, inspect }: ReadOptions = {}): Buffer {
   // Standard input may be a socket or a terminal, which cannot be opened by name.
   const isStdin = allowPipe && path === "/dev/stdin" && !fstatSync(0).isFile();
-  // Before opening, which alone would arm a watchdog device.
+  // Check before opening, because merely opening a watchdog device would arm it.
   if (!isStdin) check(path, statSync(path), kind, allowPipe);
   const file = isStdin ? 0 : openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   try {
@@ -60,18 +69,18 @@ export function readBytes(path: string, kind: FileKind, { allowPipe = false, ins
   }
 }
 
-/** As {@link readBytes}, in UTF-8. */
+/** Like {@link readBytes}, but decodes UTF-8. */
 export function readUtf8(path: string, kind: FileKind, options?: ReadOptions): string {
   return readBytes(path, kind, options).toString("utf8");
 }
 
-/** As {@link readBytes}, without blocking the event loop. */
+/** Like {@link readBytes}, but does not block the event loop. */
 export async function readBytesAsync(path: string, kind: FileKind): Promise<Buffer> {
   check(path, await promises.stat(path), kind, false);
   return promises.readFile(path, { flag: constants.O_RDONLY | constants.O_NONBLOCK });
 }
 
-/** Rounds up, so that a size above a limit never looks equal to it. */
+/** Formats a size, rounding up so that a size above a limit never looks equal to it. */
 export function formatSize(bytes: number): string {
   return bytes < mebibyte ? `${Math.ceil(bytes / 1024)} KiB` : `${Math.ceil((bytes * 10) / mebibyte) / 10} MiB`;
 }
@@ -98,11 +107,14 @@ function tooLarge(path: string, kind: FileKind, size?: number): FileRefused {
   );
 }
 
-/** A script may start the writer of a named pipe just after its reader. */
+/** How long to wait for a named pipe's writer, which a script may start just after the reader. */
 const writerWaitMs = 2_000;
 const pollMs = 5;
 
-/** Pipes and the files of /proc report no size, and any file may grow, so the limit applies here too. */
+/**
+ * Reads to the end of the file and enforces the size limit again, because pipes and /proc files report no size and any
+ * file may grow.
+ */
 function readToEnd(file: number, path: string, status: Stats, kind: FileKind): Buffer {
   const limit = fileLimits[kind].bytes;
   let awaitsWriter = status.isFIFO() && !/^\/(?:dev|proc\/self)\/(?:stdin$|fd\/)/.test(path);
@@ -113,7 +125,7 @@ function readToEnd(file: number, path: string, status: Stats, kind: FileKind): B
     if (length === buffer.length) buffer = Buffer.concat([buffer], Math.min(length * 4, limit + 1));
     const count = readAvailable(file, buffer, length, status);
     if (count === 0 && !awaitsWriter) return buffer.subarray(0, length);
-    // The buffer had room for more, so this is the end.
+    // A short read that matches the file's size means end of file.
     if (length === 0 && count === status.size && status.isFile()) return buffer.subarray(0, count);
     if (count !== 0) awaitsWriter = false;
     if (count) length += count;
@@ -126,7 +138,7 @@ function readToEnd(file: number, path: string, status: Stats, kind: FileKind): B
   }
 }
 
-/** Undefined while the writer of a pipe has sent nothing more. */
+/** Returns the number of bytes read, or undefined if a pipe has no data yet. */
 function readAvailable(file: number, buffer: Buffer, offset: number, status: Stats): number | undefined {
   try {
     return readSync(file, buffer, offset, buffer.length - offset, null);

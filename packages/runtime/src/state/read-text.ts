@@ -1,11 +1,13 @@
 import { AgentError, reasonOf } from "../agent-error.ts";
 import { FileRefused, readUtf8 } from "./read-file.ts";
 
-/** Errors that do not mean that the file is absent. */
+/** Error codes that do not prove that the file is absent. */
 const transient: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOMEM", "EIO"]);
 
 /**
- * Undefined if the file is absent. A transient error throws instead: taking it for absence would unset classes and evict guests.
+ * Returns a file's content, or undefined if it is absent. A transient error throws, because treating it as absence
+ * would unset classes and evict guests.
+ *
  * @throws AgentError STATE_FILE_UNAVAILABLE
  */
 export function readTextOrUndefined(path: string): string | undefined {
@@ -21,7 +23,7 @@ export function readTextOrUndefined(path: string): string | undefined {
   }
 }
 
-/** Undefined after any error, transient ones included. */
+/** Returns a file's content, or undefined on any error, including transient ones. */
 export function readOrUndefined(path: string): string | undefined {
   try {
     return readUtf8(path, "state");

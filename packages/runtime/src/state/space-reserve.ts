@@ -4,9 +4,9 @@ import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isNoSpace } from "./no-space.ts";
 
-/** Enough for several hundred writes. */
+/** Size of the reserve, enough for several hundred writes. */
 export const reserveBytes = 1_048_576;
-/** Freed at a time: enough for a small file and its directory entry. */
+/** Amount freed per retry: enough for a small file and its directory entry. */
 const pieceBytes = 8_192;
 
 export function reservePath(directory: string): string {

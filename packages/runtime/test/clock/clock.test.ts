@@ -10,7 +10,7 @@ function bootFrom(boot: (mono: number) => number): ClockReadings {
 }
 
 describe("the clocks of the host", () => {
-  it("are those of the kernel, and advance", async () => {
+  it("read the kernel's clocks and advance", async () => {
     const clock = await openHostClock();
     const now = clock.now();
     expect(Math.abs(now.bootMs - uptime() * 1000)).toBeLessThan(5_000);
@@ -18,7 +18,7 @@ describe("the clocks of the host", () => {
     expect(clock.now().monoMs).toBeGreaterThan(now.monoMs);
   });
 
-  it("are read again when the process was preempted between the two", async () => {
+  it("are read again if the process was preempted between the two readings", async () => {
     let preemptedMs = 0;
     let isDue = false;
     const clock = await openHostClock({
@@ -35,13 +35,13 @@ describe("the clocks of the host", () => {
     expect(now.monoMs - now.bootMs).toBeLessThan(20);
   });
 
-  it("are taken on a machine that has slept since boot: boot-time is ahead by the sleep", async () => {
+  it("are accepted if boot-time is ahead because of an earlier suspend", async () => {
     const clock = await openHostClock(bootFrom((mono) => mono + 3_600_000));
     const { bootMs, monoMs: mono } = clock.now();
     expect(bootMs - mono).toBeGreaterThan(3_599_000);
   });
 
-  it("are taken although the machine sleeps during the first comparison", async () => {
+  it("are accepted even if the machine suspends during the first comparison", async () => {
     const beginning = monoMs();
     await openHostClock(bootFrom((mono) => (mono < beginning + 50 ? mono : mono + 60_000)));
   });
@@ -50,11 +50,11 @@ describe("the clocks of the host", () => {
     ["boot-time is behind monotonic", (mono) => mono - 5_000],
     ["boot-time runs at another rate", (mono) => mono * 2],
     ["boot-time stands still", () => 1e12],
-  ])("are refused where %s", async (_case, boot) => {
+  ])("are rejected if %s", async (_case, boot) => {
     await expect(openHostClock(bootFrom(boot))).rejects.toMatchObject({ code: "CLOCK_UNUSABLE" });
   });
 
-  it("end the process when one of them goes backwards", async () => {
+  it("throw if either clock goes backward", async () => {
     let sleptMs = 1_000;
     const clock = await openHostClock(bootFrom((mono) => mono + sleptMs));
     clock.now();
@@ -64,14 +64,14 @@ describe("the clocks of the host", () => {
 });
 
 describe("the boot id", () => {
-  it("is the kernel's", () => {
+  it("is read from the kernel, and an unreadable file is an error", () => {
     expect(readBootId()).toMatch(/^[0-9a-f]{8}-[0-9a-f-]{27}$/);
     expect(() => readBootId("/proc/no-such-file")).toThrow("cannot be read");
   });
 });
 
-describe("the event loop's own lag", () => {
-  it("shows work that kept the loop busy, while it lasts and afterwards, once", async () => {
+describe("LoopLag", () => {
+  it("reports a stall immediately, and resets its maximum once it is taken", async () => {
     const lag = new LoopLag();
     try {
       const until = performance.now() + 400;

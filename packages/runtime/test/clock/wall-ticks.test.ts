@@ -8,7 +8,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-it("ticks of two timers that began at different moments come together", () => {
+it("aligns the ticks of timers that started at different times", () => {
   vi.setSystemTime(1_000_037);
   const came: string[] = [];
   const first = new WallTicks(100, () => came.push(`first ${Date.now()}`));
@@ -28,7 +28,7 @@ it("ticks of two timers that began at different moments come together", () => {
   ]);
 });
 
-it("all that are due together wake the process once", () => {
+it("serves all instances from one system timer", () => {
   vi.setSystemTime(1_000_000);
   const came: number[] = [];
   const periods = [100, 100, 500, 1_000].map((periodMs) => new WallTicks(periodMs, () => came.push(Date.now())));
@@ -40,7 +40,7 @@ it("all that are due together wake the process once", () => {
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it("one that is stopped by another at the same moment does not come any more", () => {
+it("skips a tick whose timer was stopped by another callback due at the same time", () => {
   vi.setSystemTime(1_000_000);
   const came: string[] = [];
   const first = new WallTicks(100, () => second.stop());
@@ -50,7 +50,7 @@ it("one that is stopped by another at the same moment does not come any more", (
   expect(came).toEqual([]);
 });
 
-it("a tick that came a moment early does not come twice", () => {
+it("skips an imminent multiple, so that an early tick is not repeated", () => {
   vi.setSystemTime(1_000_098);
   const came: number[] = [];
   const ticks = new WallTicks(100, () => came.push(Date.now()));
@@ -59,7 +59,7 @@ it("a tick that came a moment early does not come twice", () => {
   expect(came).toEqual([1_000_200, 1_000_300]);
 });
 
-it("a clock that is set back makes a pause longer by a quarter at most", () => {
+it("lengthens an interval by at most a quarter when the wall clock is set back", () => {
   vi.setSystemTime(1_000_000);
   const came: number[] = [];
   const ticks = new WallTicks(100, () => came.push(performance.now()));
@@ -73,7 +73,7 @@ it("a clock that is set back makes a pause longer by a quarter at most", () => {
   expect(Math.max(...pauses)).toBeLessThanOrEqual(125);
 });
 
-it("tells how late a tick was", () => {
+it("reports zero lateness for a punctual tick", () => {
   vi.setSystemTime(1_000_000);
   const late: number[] = [];
   const ticks = new WallTicks(100, (lateMs) => late.push(lateMs));

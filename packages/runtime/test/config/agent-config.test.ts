@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-test("every key of the daemon reaches its setting", async () => {
+test("maps every agent key in the file to its setting", async () => {
   writeFileSync(
     file,
     `state_dir: /srv/berth
@@ -87,12 +87,12 @@ balance: auto
   });
 });
 
-test("without any source the defaults hold", async () => {
+test("uses the defaults if no source sets anything", async () => {
   writeFileSync(file, "");
   expect((await readAgentConfig({ file, env: {} })).agent).toEqual(defaultAgentConfig());
 });
 
-test("a flag wins over the environment, that over a fragment, that over the file", async () => {
+test("applies the precedence flag, environment, conf.d, main file", async () => {
   writeFileSync(file, "run_dir: /file\npass_period: 1\nlog_level: warn\nweight: 1\n");
   writeFileSync(join(directory, "conf.d", "10.yaml"), "pass_period: 2\nlog_level: error\nweight: 2\n");
   const env = { BERTH_LOG_LEVEL: "debug", BERTH_WEIGHT: "3", BERTH_HTTP_LISTEN: "off" };
@@ -109,7 +109,7 @@ test.each([
   ["run_dir: run", "an absolute path is needed"],
   ["pass_period: 0", "pass_period"],
   ["sockets: /run/x", 'unknown key "sockets"'],
-])("%s is refused with its place", async (text, finding) => {
+])("rejects %s and reports its position", async (text, finding) => {
   writeFileSync(file, text);
   const reading = readAgentConfig({ file, env: {} });
   await expect(reading).rejects.toMatchObject({ code: "CONFIG_INVALID" });
@@ -117,12 +117,12 @@ test.each([
   await expect(reading).rejects.toThrow(finding);
 });
 
-test("a variable that says nothing usable is named", async () => {
+test("names an environment variable that has an invalid value", async () => {
   writeFileSync(file, "");
   await expect(readAgentConfig({ file, env: { BERTH_WEIGHT: "much" } })).rejects.toThrow("BERTH_WEIGHT");
 });
 
-test("docs/configuration.md names every key and every variable, and none besides", () => {
+test("docs/configuration.md lists exactly the supported keys and variables", () => {
   const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
   const all = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, name]) => name);
   const document = read("../../../../docs/configuration.md");

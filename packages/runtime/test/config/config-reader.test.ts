@@ -24,7 +24,7 @@ const findingsOf = (text: string) => {
   );
 };
 
-test("every key of the file reaches its setting", async () => {
+test("maps every key in the file to its setting", async () => {
   writeFileSync(
     file,
     `uris: { kvm: "qemu:///session", esx: "esx://vc.example.com/" }
@@ -63,7 +63,7 @@ test("an empty file and an absent conf.d leave the defaults", async () => {
   expect(await readConfig({ file, env: {} })).toEqual(defaultConfig);
 });
 
-test("a flag wins over the environment, that over conf.d in name order, that over the file; classes add up", async () => {
+test("applies the precedence flag, environment, conf.d in name order, main file, and merges classes", async () => {
   writeFileSync(file, "shutdown_timeout: 1\nstate_dir: /file\npolicy: /file\nclasses: [from_file]\n");
   writeFileSync(join(directory, "conf.d", "10-a.yaml"), "shutdown_timeout: 2\nstate_dir: /a\npolicy: /a\n");
   writeFileSync(
@@ -90,18 +90,18 @@ test.each([
   ["embedded: 'yes'\n", "CONFIG_INVALID /config.yaml:1:1: embedded: "],
   ["policy: /a\npolicy: /b\n", "CONFIG_INVALID /config.yaml:2:1: Map keys must be unique"],
   ["uris: [\n", "CONFIG_INVALID /config.yaml:"],
-])("the mistake in %j is told with its place", async (text, expected) => {
+])("reports the error in %j with its position", async (text, expected) => {
   expect(await findingsOf(text)).toContain(expected);
 });
 
-test("all mistakes of all files are told at once", async () => {
+test("reports the errors of all files together", async () => {
   writeFileSync(join(directory, "conf.d", "a.yaml"), "\nwrong: 1\n");
   expect(await findingsOf("also_wrong: 2\n")).toBe(
     'CONFIG_INVALID /config.yaml:1:1: unknown key "also_wrong"\n/conf.d/a.yaml:2:1: unknown key "wrong"',
   );
 });
 
-test("a file that is named must exist; the default one need not", async () => {
+test("fails if an explicitly named file does not exist", async () => {
   await expect(readConfig({ file: join(directory, "absent.yaml"), env: {} })).rejects.toMatchObject({
     code: "CONFIG_INVALID",
   });
@@ -114,12 +114,12 @@ test.each([
   [{ BERTH_NOT_OWNED_STATE: "off" }, "BERTH_NOT_OWNED_STATE"],
   [{ BERTH_CLASSES: "a-b" }, "BERTH_CLASSES"],
   [{ BERTH_URIS: "qemu:///system" }, "type=URI"],
-])("a wrong environment variable is refused by name: %j", async (env, named) => {
+])("rejects an invalid environment variable and names it: %j", async (env, named) => {
   writeFileSync(file, "");
   await expect(readConfig({ file, env })).rejects.toThrow(named);
 });
 
-test("--uri takes type=URI with everything after the first equals sign", () => {
+test("splits --uri at the first equals sign", () => {
   expect(parseUriSetting("test=test+unix:///default?socket=/a=b")).toEqual({
     type: "test",
     uri: "test+unix:///default?socket=/a=b",
@@ -127,14 +127,14 @@ test("--uri takes type=URI with everything after the first equals sign", () => {
   for (const wrong of ["kvm", "kvm=", "=x", "vmware=esx://h/"]) expect(() => parseUriSetting(wrong)).toThrow(wrong);
 });
 
-test("types map to their URIs, by configuration to others, and esx to none", () => {
+test("maps each type to its default or configured URI; esx has no default", () => {
   const uris = (["kvm", "test", "xen", "vbox", "esx"] as const).map((type) => uriOf(type, defaultConfig));
   expect(uris).toEqual(["qemu:///system", "test:///default", "xen:///system", "vbox:///session", undefined]);
   expect(uriOf("kvm", { ...defaultConfig, uris: { kvm: "qemu:///session" } })).toBe("qemu:///session");
   expect(uriOf("esx", { ...defaultConfig, embedded: true })).toBe("embedded:///");
 });
 
-test("a configuration is read however an editor saved it", async () => {
+test("reads UTF-16, Latin-1 and CR line endings", async () => {
   const text = "# Zürich\r\nclasses: [rack_a]\r\n";
   const classes = { classes: ["rack_a"] };
   for (const bytes of [
@@ -151,7 +151,7 @@ test("a configuration is read however an editor saved it", async () => {
   );
 });
 
-test("anchors are shared by as many guests as there are, and merged", async () => {
+test("supports merge keys and an anchor shared by many guests", async () => {
   const guests = Array.from({ length: 1000 }, (_, index) => `  web${index}: *usual\n`).join("");
   writeFileSync(
     file,
@@ -162,7 +162,7 @@ test("anchors are shared by as many guests as there are, and merged", async () =
   expect(agent.guestRules.db).toEqual({ mode: "quorum", onIsolated: { kind: "pause" } });
 });
 
-test("an unknown anchor, and anchors that grow without end, are findings", async () => {
+test("reports unknown anchors and exponential alias expansion", async () => {
   expect(await findingsOf("guests:\n  web1: *usual\n")).toBe(
     "CONFIG_INVALID /config.yaml:2:9: alias *usual has no preceding anchor &usual",
   );
@@ -170,7 +170,7 @@ test("an unknown anchor, and anchors that grow without end, are findings", async
   expect(await findingsOf(`a0: &a0 [1]\n${levels}`)).toMatch(/config\.yaml:1:1: anchors are used within each other/);
 });
 
-test("a guest whose name is made of digits keeps it", async () => {
+test("preserves guest names that look like numbers", async () => {
   writeFileSync(file, "guests:\n  007: { mode: gossip }\n  1e3: { mode: quorum }\n");
   const { agent } = await readAgentConfig({ file, env: {} });
   expect(Object.keys(agent.guestRules)).toEqual(["007", "1e3"]);
@@ -181,14 +181,14 @@ test.each([
   ["run_dir: /run/b\n", "/run/b/agent.sock", "/var/lib/berth"],
   ["socket: /run/s\nstate_dir: /srv/b\n", "/run/s", "/srv/b"],
   ['{ "run\\u005fdir": "/run/b" }', "/run/b/agent.sock", "/var/lib/berth"],
-])("the agent is found where the whole configuration has it: %j", async (text, socketPath, stateDir) => {
+])("readAgentPaths agrees with the full configuration for %j", async (text, socketPath, stateDir) => {
   writeFileSync(file, text);
   expect(await readAgentPaths({ file, env: {} })).toEqual({ socketPath, stateDir });
   const { agent, config } = await readAgentConfig({ file, env: {} });
   expect({ socketPath: agent.socketPath, stateDir: config.stateDir }).toEqual({ socketPath, stateDir });
 });
 
-test("the agent is found by the environment too, and beside a file that is wrong elsewhere", async () => {
+test("readAgentPaths uses the environment, and ignores errors in files that set no path", async () => {
   writeFileSync(file, "classes: 7\n");
   const places = await readAgentPaths({ file, env: { BERTH_RUN_DIR: "/run/b", BERTH_STATE_DIR: "/srv/b" } });
   expect(places).toEqual({ socketPath: "/run/b/agent.sock", stateDir: "/srv/b" });

@@ -38,7 +38,7 @@ test.each([
   [`${withParameters("")}\n  levels: [[a, b]]`, 'no device is named "b"'],
   [`${withParameters("")}\n  levels: []`, "a is in no level"],
   ["devices: { a: { agent: /opt/fence_nfsd, hosts: { h1: {} } } }\n  levels: [a]", "always runs last"],
-])("%s is refused with its place", (fencing, why) => {
+])("rejects %s and reports its position", (fencing, why) => {
   const result = read(fencing);
   const findings = result.ok ? "" : result.findings.join("\n");
   expect(findings).toMatch(/^c\.yaml:\d+:\d+: fencing/);

@@ -15,13 +15,13 @@ describe("the log", () => {
     expect(lines()[0]?.time).toMatch(/^\d{4}-\d\d-\d\dT.*Z$/);
   });
 
-  it("leaves out what is below its level", () => {
+  it("omits messages below its level", () => {
     const { log, texts } = kept();
     log.debug("X", "x");
     expect(texts).toEqual([]);
   });
 
-  it("never shows what is named like a secret, one level down neither", () => {
+  it("redacts keys named like secrets, including nested ones", () => {
     const { log, texts } = kept();
     log.warn("X", "x", {
       token: "hunter2",
@@ -32,7 +32,7 @@ describe("the log", () => {
     expect(texts.join("")).toContain("***");
   });
 
-  it("puts the fields of a child on each of its lines", () => {
+  it("adds a child logger's fields to each of its lines", () => {
     const { log, lines } = kept();
     log.child({ part: "peers" }).info("X", "x");
     expect(lines()[0]).toMatchObject({ part: "peers" });

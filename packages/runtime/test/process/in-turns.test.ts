@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { runInSlices } from "../../src/process/time-slices.ts";
 
-/** Work of so many steps, each of which takes so long. */
+/** Generates `steps` steps that each keep the CPU busy for `stepMs`. */
 function* work(steps: number, stepMs: number, onStep: (step: number) => void): Generator<undefined, string> {
   for (let step = 0; step < steps; step += 1) {
     const began = performance.now();
@@ -12,8 +12,8 @@ function* work(steps: number, stepMs: number, onStep: (step: number) => void): G
   return "done";
 }
 
-describe("work in turns", () => {
-  it("lets other work have a turn long before it is through", async () => {
+describe("runInSlices", () => {
+  it("yields to the event loop long before the work is finished", async () => {
     let step = 0;
     let seenAt: number | undefined;
     const result = runInSlices(work(40, 4, (now) => (step = now)));
@@ -24,7 +24,7 @@ describe("work in turns", () => {
     expect(seenAt).toBeLessThan(10);
   });
 
-  it("fails as the work fails", async () => {
+  it("rejects with the generator's error", async () => {
     const failing = work(3, 0, (step) => {
       if (step === 1) throw new Error("no more");
     });

@@ -9,9 +9,9 @@ const both = ["usr/sbin/libvirtd", "usr/sbin/virtqemud"];
 test.each([
   ["libvirtd", "nothing is installed", []],
   ["libvirtd", "the modular daemons are installed but unused", [...both, "run/libvirt/libvirt-sock"]],
-  ["virtqemud", "it listens beside virtproxyd", [...both, "run/libvirt/libvirt-sock", "run/libvirt/virtqemud-sock"]],
+  ["virtqemud", "it listens alongside virtproxyd", [...both, "run/libvirt/libvirt-sock", "run/libvirt/virtqemud-sock"]],
   ["virtqemud", "it is enabled but stopped", [...both, "etc/systemd/system/sockets.target.wants/virtqemud.socket"]],
-  ["virtqemud", "it alone is installed", ["usr/sbin/virtqemud"]],
+  ["virtqemud", "only it is installed", ["usr/sbin/virtqemud"]],
 ])("the host's daemon is %s if %s", (daemon, _title, files) => {
   const root = mkdtempSync(join(tmpdir(), "berth-daemon-"));
   onTestFinished(() => rmSync(root, { recursive: true }));

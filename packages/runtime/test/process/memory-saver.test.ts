@@ -13,11 +13,11 @@ function actsOf(shareAt: (second: number) => number) {
   return acts;
 }
 
-test("memory is not saved from the first busy second until 15 calm ones have passed", () => {
+test("memory saver mode is off from the first busy second until 15 idle seconds have passed", () => {
   expect(actsOf((second) => (second === 3 || second === 10 ? 0.5 : 0.02)).turned).toEqual(["off at 3", "on at 25"]);
 });
 
-test("garbage is released despite a busy second now and then, but not during a busy period", () => {
+test("garbage is released despite occasional busy seconds, but not during a busy period", () => {
   expect(actsOf((second) => (second % 10 === 0 ? 0.3 : 0.02)).released).toEqual([14, 29, 44, 59]);
   expect(actsOf((second) => (second < 40 ? 0.9 : 0.02)).released).toEqual([53]);
 });

@@ -25,14 +25,14 @@ function pipe(name = "pipe"): string {
   return join(directory, name);
 }
 
-it.each(Object.keys(fileLimits) as FileKind[])("refuses a file of the kind %s above its limit", async (kind) => {
+it.each(Object.keys(fileLimits) as FileKind[])("refuses a %s file that exceeds its size limit", async (kind) => {
   const path = sparse(fileLimits[kind].bytes + 1);
   const refusal = /large: at \d+\.1 MiB it is larger than the limit of \d+ MiB for .*; \w+/;
   expect(() => readBytes(path, kind)).toThrow(refusal);
   await expect(readBytesAsync(path, kind)).rejects.toThrow(refusal);
 });
 
-it("reads a file of exactly the limit, and one that reports no size", () => {
+it("reads a file exactly at the limit, and a file that reports no size", () => {
   expect(readBytes(sparse(fileLimits.secret.bytes), "secret").length).toBe(fileLimits.secret.bytes);
   expect(readUtf8("/proc/self/smaps", "state")).toMatch(/VmFlags:.*\n$/);
 });
@@ -43,7 +43,7 @@ it("refuses directories, devices and pipes by their type", () => {
   expect(() => readBytes(pipe(), "secret")).toThrow("it is a pipe");
 });
 
-it("reads an allowed pipe to its end or to the limit, and gives up on one without a writer", async () => {
+it("reads an allowed pipe to its end or the limit, and times out if it has no writer", async () => {
   const path = pipe();
   const read = () => readUtf8(path, "secret", { allowPipe: true });
   expect(read).toThrow("no program writes to");
@@ -55,7 +55,7 @@ it("reads an allowed pipe to its end or to the limit, and gives up on one withou
   expect(read).toThrow("larger than the limit of 1 MiB");
 });
 
-it("lets /dev/null mask a configuration file, and names a pipe in conf.d", async () => {
+it("lets /dev/null mask a configuration file, and reports a pipe in conf.d", async () => {
   const file = join(directory, "config.yaml");
   symlinkSync("/dev/null", file);
   await expect(readConfig({ file, env: {} })).resolves.toMatchObject({ classes: [] });
@@ -64,7 +64,7 @@ it("lets /dev/null mask a configuration file, and names a pipe in conf.d", async
   await expect(readConfig({ file, env: {} })).rejects.toThrow("a.yaml: cannot be read: it is a pipe");
 });
 
-it("refuses configuration that is nested without end", async () => {
+it("refuses excessively nested configuration", async () => {
   const file = join(directory, "config.yaml");
   writeFileSync(file, `classes: ${"[".repeat(20_000)}${"]".repeat(20_000)}`);
   await expect(readConfig({ file, env: {} })).rejects.toMatchObject({ code: "CONFIG_INVALID" });

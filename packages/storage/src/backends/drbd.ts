@@ -14,7 +14,8 @@ export const drbd: StorageBackend = {
     "Berth [promotes the current replica](drbd.md) if the resource is set up for that, and disconnects the old host first. LVM on top of DRBD does not fail over.",
   shared: true,
   locksReachPeers: false,
-  // A write reaches the peer only over a connection, and the peer is promoted only without one, or after this host's demotion.
+  // A write reaches the peer only over a connection, and the peer is promoted only while disconnected or after this
+  // host's demotion.
   writesOutliveQemu: false,
   detects: (location) => minorOf(location) !== undefined,
 
@@ -29,7 +30,7 @@ export const drbd: StorageBackend = {
     return typeof resource === "string" ? undefined : `DRBD resource ${pairName(resource)}`;
   },
 
-  /** Only the loss of both disks is the loss of the store: either one serves a primary. */
+  /** The store is lost only if both disks are, because either disk can serve a primary. */
   async probe(location, host) {
     try {
       const { volumes } = await replicaOf(location, host).status();
@@ -44,11 +45,11 @@ export const drbd: StorageBackend = {
 
   async acquire(location, acquisition) {
     let replica = await drivenReplica(location, acquisition);
-    // The operator may have corrected it just now.
+    // Bypass the cache, because the operator may just have corrected the settings.
     if (typeof replica === "string") replica = await drivenReplica(location, acquisition, true);
     if (typeof replica !== "string")
       await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
-    // A secondary is read-only. A libvirt hook may still promote it.
+    // A secondary is read-only, but a libvirt hook may still promote it, so only warn.
     else if (readAttribute(`/sys/block/drbd${minorOf(location)}/ro`) === "1") acquisition.warn(replica);
   },
 
@@ -90,12 +91,12 @@ function isStacked({ device }: DiskLocation): boolean {
   return !drbdLayer.test(device?.layers?.[0] ?? "");
 }
 
-/** Other pairs of hosts may use the same resource name. */
+/** Names a resource together with its hosts, because other pairs of hosts may use the same resource name. */
 function pairName({ name, node, peers }: DrbdResource): string {
   return `${name} of ${[node, ...peers].sort().join(" and ")}`;
 }
 
-/** A string says why there is none. */
+/** Returns the disk's DRBD resource, or a string that explains why there is none. */
 function resourceOf(location: DiskLocation): DrbdResource | string {
   const [config, minor = -1] = [drbdConfig(), minorOf(location)];
   if (typeof config === "string") return config;
@@ -109,11 +110,11 @@ function replicaOf(location: DiskLocation, { run }: StorageHost): DrbdReplica {
   return new DrbdReplica(resource, run);
 }
 
-/** The settings in force are read again when a configuration file changes, and otherwise after these times. */
+/** How long a check of the running settings is cached. A change to a configuration file also invalidates it. */
 const verdictMaxAgeMs = { safe: 300_000, unsafe: 30_000 };
 const verdicts = new WeakMap<DrbdResource, { readonly reasons: readonly string[]; readonly atMs: number }>();
 
-/** A string says why Berth leaves the resource to its operator. */
+/** Returns the replica if Berth may manage it, or a string that explains why it is left to the operator. */
 async function drivenReplica(
   location: DiskLocation,
   host: StorageHost,

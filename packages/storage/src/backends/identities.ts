@@ -18,7 +18,7 @@ export function exportIdentity({ file }: DiskLocation): string | undefined {
 export function networkIdentity({ network }: DiskLocation): string | undefined {
   if (network === undefined || network.servers.some((server) => server.startsWith("/"))) return undefined;
   const { protocol = "", place, servers } = network;
-  // These names are complete without a server, and each guest may list a different one.
+  // These protocols' names are unique without a server, and each guest may list a different server.
   if (/^(?:rbd|iscsi|gluster|sheepdog)$/.test(protocol)) return `${protocol} ${place}`;
   return protocol === "nfs" ? `${servers[0]}:${place}` : `${protocol} ${servers[0] ?? ""} ${place}`;
 }

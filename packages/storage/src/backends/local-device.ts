@@ -2,7 +2,7 @@ import type { StorageBackend } from "../backend.ts";
 import { activateIfInactive } from "../lvm/activation.ts";
 import { deviceIdentity } from "./identities.ts";
 
-/** Devices without a bus that keep their data in memory, in ZFS, or on the layers below them. */
+/** Matches virtual devices whose data is local: in memory, in ZFS, or on the layers below them. */
 const localVirtual = /\/virtual\/(?:nvme-subsystem\/|block\/(?:dm-|md|bcache|zd|z?ram)\d)/;
 
 export const localDevice: StorageBackend = {

@@ -3,7 +3,7 @@ import { inodeIdentity } from "./identities.ts";
 
 const onDisk = /^(?:ext[234]|xfs|btrfs|zfs|bcachefs|f2fs|jfs|reiserfs|nilfs2|vfat|exfat|ntfs3?|fuseblk|ecryptfs)$/;
 const inMemory = /^(?:tmpfs|ramfs|rootfs|devtmpfs|hugetlbfs|overlay|squashfs|erofs|iso9660|udf)$/;
-/** No disk is stored on these, but QEMU may have their files open. */
+/** Kernel file systems, which store no disks but whose files QEMU may have open. */
 const kernel = /^(?:proc|sysfs|cgroup2?|devpts|mqueue|bpf|nsfs|debugfs|tracefs|securityfs|selinuxfs)$/;
 
 export const localFile: StorageBackend = {

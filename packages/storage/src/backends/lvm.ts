@@ -17,15 +17,15 @@ export const lvm: StorageBackend = {
     location.device?.volume !== undefined && (san.detects(location) || !localDevice.detects(location)),
   identity: deviceIdentity,
   async acquire(location, acquisition) {
-    // Activating a RAID volume already writes.
+    // Reserve the units first, because activating a RAID volume already writes to them.
     await san.acquire?.(location, acquisition);
     await activateShared(location, acquisition);
-    // It may have grown onto a unit that the last listing lacked.
+    // The volume may have grown onto a unit that the last listing lacked.
     await san.acquire?.({ device: activeDevice(location) }, acquisition);
   },
   release: deactivateShared,
   store: ({ device }) => device?.volume && `volume group ${device.volume.group}`,
-  // Not through LVM, which would also wait for the disks of other groups.
+  // Probe the devices directly, because LVM would also wait for the disks of other groups.
   probe: ({ device }, _host, deadlineMs) => probeDevices(device?.volume?.physical ?? [], deadlineMs),
   advise: adviseOnVolume,
 };

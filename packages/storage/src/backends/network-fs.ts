@@ -4,7 +4,7 @@ import { exportIdentity } from "./identities.ts";
 
 const types = /^(?:cifs|smb3|ceph|lustre|gpfs|beegfs|9p|virtiofs|afs|autofs|fuse|fuse\..*|pvfs2|orangefs|quobyte)$/;
 
-/** An automount has no identity until it is mounted. */
+/** Network file systems other than NFS. An automount has no identity until it is mounted. */
 export const networkFs: StorageBackend = {
   name: "network-fs",
   title: "CephFS, SMB, Lustre, GPFS, BeeGFS, virtiofs, 9p, FUSE, automounts",

@@ -1,7 +1,7 @@
 import type { StorageBackend } from "../backend.ts";
 import { deviceIdentity, inodeIdentity } from "./identities.ts";
 
-/** Assumes the worst. */
+/** Fallback back end, with the most conservative assumptions. */
 export const unknown: StorageBackend = {
   name: "unknown",
   title: "Unknown",

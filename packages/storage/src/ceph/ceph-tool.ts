@@ -5,10 +5,10 @@ import { ToolError, type ToolOptions } from "../run-tool.ts";
 type Command = readonly [string, ...string[]];
 
 /**
- * Runs `rbd`, `rados` or `ceph` as the client that QEMU is for this disk: with its user, key, monitors and configuration file.
- * Without a key from libvirt, the tool uses the user's keyring in /etc/ceph, if there is one.
+ * Runs `rbd`, `rados` or `ceph` as the same client that QEMU uses for this disk: with its user, key, monitors and
+ * configuration file. Without a key from libvirt, the tool uses the user's keyring in /etc/ceph, if there is one.
  *
- * @param command the connection's options are inserted after `programWords` words of it
+ * @param command the connection options are inserted after its first `programWords` words
  * @throws ToolError, or AgentError if there is no key
  */
 export async function runCephTool(
@@ -39,7 +39,10 @@ export async function runCephTool(
   }
 }
 
-/** Ceph quotes a key that it cannot decode, and complains of a missing ceph.conf even where the disk needs none. */
+/**
+ * Cleans up tool output: Ceph quotes a key that it cannot decode, and warns about a missing ceph.conf even if the disk
+ * needs none.
+ */
 function reportable(output: string, { servers, configFile }: DiskSource): string {
   const lines = output.replaceAll(/(?<=failed to decode key) '[^']*'/g, "").split("\n");
   const needsFile = servers.length === 0 || configFile !== undefined;
@@ -47,7 +50,7 @@ function reportable(output: string, { servers, configFile }: DiskSource): string
   return lines.filter((line) => needsFile || !aboutFile.test(line)).join("\n");
 }
 
-/** Why QEMU can do nothing with this answer of `host.secret`. */
+/** Returns why this result of `host.secret` is unusable for QEMU, or undefined if it is usable. */
 export function secretProblem({ uuid, usage }: DiskAuth, value: Uint8Array | undefined): string | undefined {
   if (value === undefined) return `libvirt has no secret ${uuid ?? usage}`;
   return value.length === 0 ? `libvirt's secret ${uuid ?? usage} has no value (\`virsh secret-set-value\`)` : undefined;

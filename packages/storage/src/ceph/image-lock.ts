@@ -1,8 +1,10 @@
 /**
- * librbd breaks a dead client's exclusive lock only after that client's watch has timed out, which takes 30 s. The claim proves sooner that it is dead.
+ * Breaks a former owner's RBD lock. librbd would do so only after the client's watch has timed out, which takes 30 s;
+ * the guest's claim proves sooner that the client is dead.
  *
- * `rbd lock rm` returns once the monitors have committed the blocklist entry and it has the resulting OSD map. QEMU connects later, so each of its
- * requests names that map or a newer one, and an OSD serves no request before it has the map that the request names.
+ * `rbd lock rm` returns once the monitors have committed the blocklist entry and the command has the resulting OSD map.
+ * QEMU connects later, so each of its requests names that map or a newer one, and an OSD serves no request before it
+ * has the map that the request names.
  */
 
 import { BlockList, isIPv6 } from "node:net";
@@ -15,19 +17,27 @@ import { runCephTool } from "./ceph-tool.ts";
 import { lacksProfile } from "./key-advice.ts";
 
 interface ImageLock {
-  /** The cookie: `auto N` for librbd's exclusive lock, anything else for one that a person or program took. */
+  /**
+   * The lock cookie: `auto N` for librbd's exclusive lock, and anything else for a lock taken by an operator or another
+   * program.
+   */
   readonly id: string;
   readonly locker: string;
-  /** `IP:0/NONCE` */
+  /** The lock holder's address, as `IP:0/NONCE`. */
   readonly address: string;
 }
 
-/** `rbd` exits with the number of the error. */
+/** `rbd` uses the errno value as its exit code. */
 const { errno } = constants;
 
 const fallback = "the guest can write only once Ceph has timed that lock out";
 
-/** Warns of whatever prevents it, since the guest can do without. @throws only if the claim is lost */
+/**
+ * Breaks the former owners' lock on the image. Failures only produce warnings, because the guest can start without this
+ * step.
+ *
+ * @throws only if the claim is lost
+ */
 export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acquisition): Promise<void> {
   const { formerOwners, formerAddresses = [], purpose, warn } = acquisition;
   if (purpose !== "start" || formerOwners.length === 0) return;
@@ -45,13 +55,13 @@ export async function breakFormerOwnersLock(disk: DiskSource, acquisition: Acqui
       continue;
     }
     acquisition.requireClaim();
-    // The configuration could switch blocklisting off.
+    // Force blocklisting, which the Ceph configuration could have disabled.
     const command = ["rbd", "lock", "rm", "--rbd-blocklist-on-break-lock=true", "--", disk.place, id, locker] as const;
     await runCephTool(disk, acquisition, command, { timeoutMs: 15_000 }).catch((error: unknown) => {
       const exit = error instanceof ToolError ? error.exit : undefined;
       if (exit === errno.EACCES)
         warn(`${lacksProfile(disk)}; then \`rbd lock rm ${operands(disk.place)} "${id}" ${locker}\``);
-      // Otherwise its holder has released it meanwhile.
+      // ENOENT means that the holder has released the lock in the meantime.
       else if (exit !== errno.ENOENT) failed(error);
     });
   }

@@ -5,9 +5,10 @@ import type { DiskSource, StorageHost } from "../backend.ts";
 import { clientName, runCephTool } from "./ceph-tool.ts";
 
 /**
- * A key cannot read its own capabilities. But a monitor checks them before it parses an address, so an attempt to blocklist a malformed one
- * tells without changing anything. The `ceph` command would reject that address itself, hence the Python binding that it is built on.
- * It finds the default keyring only after it has read a configuration file, even an empty one.
+ * Tests whether the key may blocklist clients. A key cannot read its own capabilities, but a monitor checks them before
+ * it parses an address, so an attempt to blocklist a malformed address reveals them without changing anything. The
+ * `ceph` command would reject that address itself, so this script uses the underlying Python binding. The binding finds
+ * the default keyring only after it has read a configuration file, even an empty one.
  */
 const blocklistAttempt = `
 import json, rados, sys
@@ -30,7 +31,7 @@ export function lacksProfile(disk: DiskSource): string {
   );
 }
 
-/** What would keep this host from breaking a former owner's lock on the image. */
+/** Returns the problems that would keep this host from breaking a former owner's lock on the image. */
 export async function adviseOnImage(disk: DiskSource, host: StorageHost): Promise<readonly string[]> {
   try {
     const info = await runCephTool(disk, host, ["rbd", "info", "--format=json", "--", disk.place]);

@@ -8,10 +8,10 @@ import { clientName, runCephTool, secretProblem } from "./ceph-tool.ts";
 export const poolStore: Required<Pick<StorageBackend, "store" | "probe">> = { store: poolName, probe: probePool };
 
 const hangs: StoreState = { is: "hangs", why: "its monitors or OSDs do not respond" };
-/** An overloaded host may take this long to answer, and is then not without its store. */
+/** Timeout of the `rbd` probe. An overloaded host may take this long although its store is reachable. */
 const patienceMs = 40_000;
 
-/** With its namespace. */
+/** Returns the disk's pool, including any namespace. */
 function poolOf({ place }: DiskSource): string {
   return place.includes("/") ? place.slice(0, place.lastIndexOf("/")) : "rbd";
 }
@@ -23,14 +23,15 @@ function poolName({ network }: DiskLocation): string | undefined {
 }
 
 /**
- * Asks for an image that does not exist. That takes the monitors, the key and the pool, and only an OSD can then say that the image is missing.
- * All hosts ask for the same objects, so a placement group that is down looks the same to all.
+ * Probes a pool by requesting an image that does not exist. That exercises the monitors, the key and the pool, and only
+ * an OSD can report the image as missing. All hosts request the same objects, so a placement group that is down affects
+ * all hosts alike.
  */
 async function probePool(location: DiskLocation, host: StorageHost): Promise<StoreState> {
   const disk = location.network;
   if (disk === undefined) return { is: "unknown", why: "it is not a network disk" };
   const { auth } = disk;
-  // A private secret cannot be read, but QEMU gets it.
+  // A read error is ignored: Berth cannot read a private secret, but QEMU still receives it.
   const secret = auth && host.secret(auth);
   const read = await secret?.then(
     (value) => ({ problem: auth && secretProblem(auth, value) }),
@@ -51,11 +52,11 @@ async function askOsd(disk: DiskSource, host: StorageHost, hasKey: boolean): Pro
   }
 }
 
-/** `rbd` exits with the number of the error. */
+/** Interprets a failed `rbd` call, whose exit code is an errno value. */
 function stateOf({ exit, output, message }: ToolError, disk: DiskSource, hasKey: boolean): StoreState {
   const { ENOENT, EPERM, EACCES, ETIMEDOUT } = constants.errno;
   if (exit === "timeout" || exit === ETIMEDOUT) return hangs;
-  // A key that is restricted to certain images is refused by the OSD.
+  // EPERM also comes from an OSD, if the key is restricted to certain images.
   if (/error opening image/.test(output) && (exit === ENOENT || exit === EPERM)) return { is: "responds" };
   if (/error opening pool/.test(output) && exit === ENOENT) return { is: "lacks", why: "the cluster has no such pool" };
   if (hasKey && /couldn't connect to the cluster/.test(output) && (exit === EACCES || exit === EPERM))

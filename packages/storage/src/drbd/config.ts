@@ -1,4 +1,4 @@
-/** DRBD's configuration files, as `drbdadm` reads them. */
+/** Reads DRBD's configuration through `drbdadm`. */
 import { spawnSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { hostname } from "node:os";
@@ -7,28 +7,31 @@ import { attempt } from "../kernel-files.ts";
 
 export interface DrbdResource {
   readonly name: string;
-  /** Node names, as `uname -n` prints them. */
+  /** This host's node name and those of its peers, as `uname -n` prints them. */
   readonly node: string;
   readonly peers: readonly string[];
   /** This host's volume numbers, by the minor number of their device. */
   readonly volumes: ReadonlyMap<number, number>;
-  /** The options of all sections, including those inherited from `common`. Those of single volumes are not listed. */
+  /** The options of all sections, including those inherited from `common`. Per-volume options are not included. */
   readonly options: ReadonlyMap<string, string>;
 }
 
-/** The resources that this host takes part in, or why they are unknown. */
+/** The resources that this host takes part in, or an error message. */
 export type DrbdConfig = readonly DrbdResource[] | string;
 
 /** Keeps `drbdadm` from contacting LINBIT's usage counter. */
 export const drbdEnvironment = { INIT_VERSION: "berth" };
 
-/** Files that are included from other directories are not watched. */
+/** Maximum age of the cached configuration, needed because files included from other directories are not watched. */
 const maxAgeMs = 600_000;
 const retryMs = 30_000;
 
 let cached: { readonly config: DrbdConfig; readonly stamp: string; readonly untilMs: number } | undefined;
 
-/** Synchronous, because a disk's identity depends on it. `drbdadm` reads only local files, and runs again only when they change. */
+/**
+ * Returns the cached configuration, and reruns `drbdadm` when the files change. It is synchronous because disk
+ * identities depend on it; `drbdadm` reads only local files.
+ */
 export function drbdConfig(): DrbdConfig {
   const included = attempt(() => readdirSync("/etc/drbd.d"))?.map((name) => `/etc/drbd.d/${name}`) ?? [];
   const stamp = ["/etc/drbd.conf", ...included].map((path) => attempt(() => statSync(path).ctimeMs)).join();

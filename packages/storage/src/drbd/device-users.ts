@@ -4,8 +4,8 @@ import { attempt, readAttribute } from "../kernel-files.ts";
 import { readMounts } from "../mounts.ts";
 
 /**
- * Whether anything could still act on a write to one of these devices that completes. A process that has been killed cannot,
- * even while it waits for that write in the kernel.
+ * Whether any user of these devices could still act on a completed write. A killed process cannot, even while it waits
+ * for that write in the kernel.
  */
 export function hasLiveUser(devices: readonly string[]): boolean {
   const nodes = new Set(devices);

@@ -9,9 +9,9 @@ import { hasLiveUser } from "./device-users.ts";
 import { parseRunningOptions, type RunningOptions } from "./settings.ts";
 import { type DrbdStatus, hasGoodData, isPeerInSync, parseDrbdStatus, parseProcDrbd, summarize } from "./status.ts";
 
-/** Includes the `fence-peer` handler, which waits for a majority. */
+/** Timeout of a promotion, which includes the `fence-peer` handler's wait for a quorum. */
 const promotionTimeoutMs = 30_000;
-/** For the previous owner to demote after an orderly stop, and for a killed process to close the device. */
+/** Time allowed for the previous owner to demote after a clean stop, and for a killed process to close the device. */
 const settleMs = 3_000;
 const pollMs = 100;
 
@@ -30,7 +30,11 @@ export class DrbdReplica {
     this.#run = run;
   }
 
-  /** Does not wait for role changes: the handler that a promotion calls needs it. @throws if the resource is down */
+  /**
+   * Reads the status without queuing behind role changes, because the handler that a promotion calls needs it.
+   *
+   * @throws if the resource is down
+   */
   async status(): Promise<DrbdStatus> {
     const sizesKiB = new Map<number, number>();
     for (const minor of this.resource.volumes.keys())
@@ -64,7 +68,10 @@ export class DrbdReplica {
     });
   }
 
-  /** The source stays primary. DRBD passes the option on to a connected peer. */
+  /**
+   * Promotes this replica while the migration source stays primary. DRBD propagates `allow-two-primaries` to a
+   * connected peer.
+   */
   promoteForMigration(): Promise<void> {
     return this.#exclusively(async () => {
       const status = await this.status();
@@ -84,7 +91,9 @@ export class DrbdReplica {
     });
   }
 
-  /** Never discards the data of a primary, and never resumes I/O that a running guest waits for. */
+  /**
+   * Reconnects the replica. Never discards a primary's data, and never resumes I/O that a running guest is waiting for.
+   */
   rejoin(isStale: boolean): Promise<void> {
     return this.#exclusively(async () => {
       let status = await this.status();
@@ -93,15 +102,16 @@ export class DrbdReplica {
         status = await this.status();
       }
       if (status.connection !== "StandAlone") return;
-      // The flag decides only a split brain, and lasts for one handshake.
+      // `--discard-my-data` applies only to a split brain, and only to the next handshake.
       const discards = isStale && status.role === "Secondary";
       await this.#tool("drbdadm", ["connect", ...(discards ? ["--discard-my-data"] : [])]);
     });
   }
 
   /**
-   * A killed process keeps the device open while its I/O is suspended. `resume-io` reports those writes as done although the peer
-   * lacks them, so before the demotion it is a last resort, for when two attempts have found nobody alive to believe it.
+   * Demotes the replica. A killed process keeps the device open while its I/O is suspended. `resume-io` reports those
+   * writes as complete although the peer lacks them, so it is used before the demotion only as a last resort: after two
+   * failed attempts during which no live process could act on that report.
    */
   async #becomeSecondary({ isSuspended }: DrbdStatus): Promise<void> {
     let [mustResume, attemptsWithoutUser] = [isSuspended, 0];
@@ -124,7 +134,10 @@ export class DrbdReplica {
     return hasLiveUser([...this.resource.volumes.keys()].map((minor) => `/dev/drbd${minor}`));
   }
 
-  /** DRBD's own refusal is not relied on: a migration may have left two primaries allowed. */
+  /**
+   * Waits for the peer to demote. DRBD's own refusal of a second primary is not relied on, because a migration may have
+   * left `allow-two-primaries` set.
+   */
   async #awaitPeerDemotion(): Promise<void> {
     for (
       const deadline = performance.now() + settleMs;
@@ -140,7 +153,10 @@ export class DrbdReplica {
       await this.#tool("drbdadm", ["net-options", "--allow-two-primaries=no"]);
   }
 
-  /** A guest's disks may be volumes of one resource, and a reconnection must not come between a disconnection and the promotion. */
+  /**
+   * Serializes operations per resource. A guest's disks may be volumes of one resource, and a reconnection must not
+   * fall between a disconnection and the promotion.
+   */
   #exclusively(work: () => Promise<void>): Promise<void> {
     const result = (queues.get(this.resource.name) ?? Promise.resolve()).then(work);
     queues.set(
@@ -163,7 +179,7 @@ export class DrbdReplica {
   }
 }
 
-/** A primary without its peer, whose handler has not confirmed that it may write alone. */
+/** Whether a primary has lost its peer, and its handler has not yet confirmed that it may write alone. */
 function isUnfenced({ isSuspended, volumes }: DrbdStatus): boolean {
   return isSuspended || volumes.some(({ peerDisk }) => peerDisk === "DUnknown");
 }

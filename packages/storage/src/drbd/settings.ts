@@ -1,7 +1,7 @@
-/** Which settings let Berth drive a resource, and which are unwise. */
+/** Checks DRBD settings: unsafe ones keep Berth from managing a resource, and unwise ones produce advice. */
 import type { DrbdResource } from "./config.ts";
 
-/** The options in force, each with its value for every volume that has it. */
+/** The options in force, each with one value per volume that sets it. */
 export type RunningOptions = ReadonlyMap<string, readonly string[]>;
 
 /** Parses `drbdsetup show --show-defaults RESOURCE`. DRBD 8.4 has no network options while it is StandAlone. */
@@ -12,7 +12,10 @@ export function parseRunningOptions(output: string): RunningOptions {
   return options;
 }
 
-/** Why Berth must not promote the resource. Empty if no write can be acknowledged without the peer behind Berth's back. */
+/**
+ * Returns the reasons why Berth must not promote the resource. The list is empty if DRBD cannot acknowledge a write
+ * that the peer lacks without Berth's knowledge.
+ */
 export function unsafeSettings({ peers, options }: DrbdResource, running: RunningOptions): readonly string[] {
   const reasons: string[] = [];
   if (peers.length !== 1) reasons.push(`it has ${peers.length + 1} nodes instead of 2`);
@@ -27,7 +30,7 @@ export function unsafeSettings({ peers, options }: DrbdResource, running: Runnin
   return reasons;
 }
 
-/** DRBD's defaults, 10 s and 0.5 s, pass. */
+/** Longest acceptable time to detect a failed peer. DRBD's defaults, 10 s plus 0.5 s, are within it. */
 const linkTimeoutMaxSeconds = 15;
 
 export function unwiseSettings({ options }: DrbdResource, running: RunningOptions): readonly string[] {
@@ -37,7 +40,7 @@ export function unwiseSettings({ options }: DrbdResource, running: RunningOption
     const value = values(name).find(isUnwise);
     if (value !== undefined) notes.push(`\`${name} ${value}\` ${consequence}: remove it`);
   };
-  // Berth sets it in the kernel during a migration.
+  // Check only the configuration file, because Berth itself sets this option in the kernel during a migration.
   if (options.get("allow-two-primaries") === "yes")
     notes.push("`allow-two-primaries` lets both hosts write: remove it, as Berth sets it for each live migration");
   const keepsData = /^(?:disconnect|retry-connect)$/;

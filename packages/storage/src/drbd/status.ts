@@ -17,14 +17,15 @@ export interface DrbdStatus {
   readonly volumes: readonly DrbdVolumeStatus[];
 }
 
-/** Of DRBD 8.4, which has one name for the states of the connection and of the replication. */
+/** The disconnected states of DRBD 8.4, which reports connection and replication state in a single field. */
 const unconnected =
   /^(?:StandAlone|Disconnecting|Unconnected|Timeout|BrokenPipe|NetworkFailure|ProtocolError|TearDown|WFConnection|WFReportParams)$/;
 
 /**
- * Parses `/proc/drbd`, which can be polled without starting a process. Undefined unless it lists all of these devices, as in DRBD 9.
+ * Parses `/proc/drbd`, which can be polled without starting a process. Returns undefined unless it lists all the given
+ * devices; DRBD 9 lists none.
  *
- * @param sizesKiB by minor number
+ * @param sizesKiB device sizes by minor number
  */
 export function parseProcDrbd(text: string, sizesKiB: ReadonlyMap<number, number>): DrbdStatus | undefined {
   const entries = text.matchAll(/^ *(\d+): cs:(\w+) ro:(\w+)\/(\w+) ds:(\w+)\/(\w+) . (.).*\n.* oos:(\d+)/gm);
@@ -89,12 +90,18 @@ export function parseDrbdStatus(output: string): DrbdStatus | undefined {
   };
 }
 
-/** `Consistent` is a disk that was up to date before a reboot, and has not seen its peer since. */
+/**
+ * Whether all local disks have usable data. `Consistent` means that a disk was up to date before a reboot and has not
+ * seen its peer since.
+ */
 export function hasGoodData({ volumes }: DrbdStatus): boolean {
   return volumes.every(({ disk }) => disk === "UpToDate" || disk === "Consistent");
 }
 
-/** In other states the peer's disk may still be listed as UpToDate although it is about to be overwritten. */
+/**
+ * Replication states in which the peer's `UpToDate` can be trusted. In other states its disk may be about to be
+ * overwritten.
+ */
 const mirroring = /^(?:Established|Verify[ST]|SyncTarget|PausedSyncT)$/;
 
 export function isPeerInSync({ connection, volumes }: DrbdStatus): boolean {
@@ -103,7 +110,7 @@ export function isPeerInSync({ connection, volumes }: DrbdStatus): boolean {
   return connection === "Connected" && volumes.every(isMirrored);
 }
 
-/** For example `Connected, SyncSource, UpToDate/Inconsistent`. */
+/** Formats a status such as `Connected, SyncSource, UpToDate/Inconsistent`. */
 export function summarize({ connection, isSuspended, volumes }: DrbdStatus): string {
   const activities = volumes
     .map(({ replication }) => replication)
@@ -112,7 +119,7 @@ export function summarize({ connection, isSuspended, volumes }: DrbdStatus): str
   return [...new Set([connection, ...activities, ...disks]), ...(isSuspended ? ["I/O suspended"] : [])].join(", ");
 }
 
-/** The roles, the connection and the suspension are common to all volumes, so the worst volume speaks for each. */
+/** Summarizes a resource by its worst volume, because roles, connection and suspension are common to all volumes. */
 export function replicationState(resource: string, peer: string, status: DrbdStatus): ReplicationState {
   const total = (key: "sizeKiB" | "outOfSyncKiB") => status.volumes.reduce((sum, volume) => sum + volume[key], 0);
   const isResyncing = status.volumes.some(({ replication }) => /Sync|BitMap/.test(replication));

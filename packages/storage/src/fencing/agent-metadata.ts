@@ -6,7 +6,7 @@ import { runFenceAgent } from "./fence-agent.ts";
 
 interface ParameterSpec {
   readonly name: string;
-  /** Its deprecated name. */
+  /** The parameter's deprecated name. */
   readonly obsoletes: string | undefined;
   readonly isRequired: boolean;
   readonly type: string | undefined;
@@ -43,7 +43,10 @@ function specOf(parameter: XmlElement): ParameterSpec {
   };
 }
 
-/** Agents ignore a parameter that they do not know, so a misspelled outlet or port would otherwise go unnoticed. */
+/**
+ * Checks a host's parameters against the fence agent's metadata. Fence agents ignore unknown parameters, so a
+ * misspelled outlet or port would otherwise go unnoticed.
+ */
 export function parameterFaults(device: FenceDevice, host: HostId, { parameters }: AgentMetadata): readonly string[] {
   const normal = (name = "") => name.replaceAll("-", "_");
   const given = Object.entries(device.hosts[host] ?? {});

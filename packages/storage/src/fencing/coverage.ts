@@ -1,4 +1,4 @@
-/** Which fence devices keep a host from which disks. Nothing here runs an agent. */
+/** Determines which fence devices cut a host off from which disks, without running any fence agent. */
 import type { HostId } from "@berth/claims";
 import type { FenceDevice, FencingConfig } from "@berth/runtime/config/fencing";
 import type { StorageProbe } from "../backend.ts";
@@ -6,7 +6,7 @@ import type { ClassifiedDisk } from "../classify.ts";
 import { attempt } from "../kernel-files.ts";
 
 export interface FencedDisk extends Pick<ClassifiedDisk, "backend" | "location"> {
-  /** The guest's definition calls it a block device, though this host may not have it yet. */
+  /** Whether the guest's definition declares a block device, even if this host does not have it yet. */
   readonly isBlock: boolean;
 }
 
@@ -17,7 +17,7 @@ export class FenceCoverage {
   readonly #self: HostId | undefined;
   readonly #probe: Pick<StorageProbe, "blockDevice">;
 
-  /** @param self selects the parameters that name this host's block devices; any host's if undefined */
+  /** @param self the host whose parameters name the block devices; if undefined, any host's parameters are used */
   constructor(config: FencingConfig | undefined, self: HostId | undefined, probe: Pick<StorageProbe, "blockDevice">) {
     this.#config = config ?? { devices: [], levels: [] };
     this.#self = self;
@@ -25,8 +25,11 @@ export class FenceCoverage {
   }
 
   /**
-   * The levels that stop a host's writes to the disk, in order, each with its devices that concern the disk.
-   * @param disk undefined if it is not known @param host undefined for any host
+   * Returns the levels that stop a host's writes to the disk, in order, each reduced to the devices that affect the
+   * disk.
+   *
+   * @param disk undefined if the disk is unknown
+   * @param host undefined for any host
    */
   levels(disk: FencedDisk | undefined, host?: HostId): readonly FenceLevel[] {
     return this.#config.levels
@@ -40,7 +43,7 @@ export class FenceCoverage {
     return usesNfs4 ? this.#devicesOf(host).filter(({ cuts }) => cuts === "nfs-locks") : [];
   }
 
-  /** The devices that must admit the host before it can write to the disks. */
+  /** Returns the devices that must admit the host before it can write to the disks. */
   gates(disks: readonly FencedDisk[], host: HostId): FenceLevel {
     return this.#devicesOf(host).filter((device) => disks.some((disk) => this.#guards(device, disk)));
   }

@@ -1,4 +1,4 @@
-/** The protocol of the ClusterLabs fence agents: no arguments, and one `name=value` per line on standard input. */
+/** Runs ClusterLabs fence agents, which take no arguments and read one `name=value` per line from standard input. */
 
 import type { Stats } from "node:fs";
 import type { HostId } from "@berth/claims";
@@ -13,7 +13,10 @@ export type FenceAction = "off" | "on" | "status" | "metadata";
 
 const statusOff = 2;
 
-/** @returns the agent's output @throws AgentError that names the device and contains none of its secrets */
+/**
+ * @returns the fence agent's output
+ * @throws AgentError that names the device and contains none of its secrets
+ */
 export async function runFenceAgent(
   device: FenceDevice,
   host: HostId,
@@ -32,14 +35,18 @@ export async function runFenceAgent(
     return await runTool([device.agent], { input, env, timeoutMs, package: "fence-agents" });
   } catch (error) {
     if (!(error instanceof ToolError)) throw error;
-    // Agents repeat the line of a parameter that they do not know, and log commands when they are verbose.
+    // Redact secrets: fence agents echo the lines of unknown parameters, and log their commands in verbose mode.
     const secrets = lines.filter(({ isSecret }) => isSecret).map(({ value }) => value);
     const output = redactValues(error.output, secrets);
     throw new ToolError(`${device.name}: ${error.summary}`, error.exit, output);
   }
 }
 
-/** Whether the host has power, or access to the storage. @throws as {@link runFenceAgent} */
+/**
+ * Returns whether the host has power or, for a SAN device, access to the storage.
+ *
+ * @throws as {@link runFenceAgent}
+ */
 export async function fenceStatus(device: FenceDevice, host: HostId, timeoutMs: number): Promise<"on" | "off"> {
   try {
     await runFenceAgent(device, host, "status", timeoutMs);
@@ -50,7 +57,11 @@ export async function fenceStatus(device: FenceDevice, host: HostId, timeoutMs: 
   }
 }
 
-/** Read at each use, so that a new password needs no restart. @throws AgentError CONFIG_INVALID */
+/**
+ * Reads a secret from its file. It is read at each use, so that a password change needs no restart.
+ *
+ * @throws AgentError CONFIG_INVALID
+ */
 export function readSecret(file: string): string {
   const invalid = (why: string) => new AgentError("CONFIG_INVALID", `the secret in ${file} ${why}`);
   const inspect = ({ mode, uid }: Stats) => {

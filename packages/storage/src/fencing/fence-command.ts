@@ -1,6 +1,7 @@
 /**
- * The operator's `disk_fence`: a command that keeps a host from a guest's disks, run on the new owner before the guest starts. Exit code 0 means that the host
- * no longer reaches them; anything else keeps the guest off.
+ * Runs the operator's `disk_fence` command, which cuts a host off from a guest's disks. It runs on the new owner before
+ * the guest starts. Exit code 0 asserts that the host can no longer reach the disks; any other result keeps the guest
+ * off.
  */
 
 import type { GuestId, HostId } from "@berth/claims";
@@ -8,10 +9,13 @@ import { guestArgument, redactValues } from "@berth/model";
 import { diskFenceWords } from "@berth/runtime/config/disk-fence";
 import { runTool, ToolError } from "../run-tool.ts";
 
-/** Below the protocol's 60 s for an action, and enough for two attempts at a slow power switch. */
+/**
+ * Timeout of the command: below the protocol's 60 s limit for an action, and enough for two attempts on a slow power
+ * switch.
+ */
 export const diskFenceMs = 50_000;
 
-/** Hiding shorter arguments, such as a plug's number, would garble the command's output. */
+/** Shorter arguments, such as a plug number, are not redacted, because that would garble the command's output. */
 const minSecretLength = 4;
 
 /**
@@ -28,7 +32,8 @@ export async function runDiskFence(
 ): Promise<void> {
   const [file = "", ...args] = diskFenceWords(command);
   try {
-    // A guest named -h would make many commands print their help and exit 0, which asserts that the host is fenced.
+    // Escape the name: a guest named -h would make many commands print their help and exit 0, which would assert that
+    // the host is fenced.
     await runTool([file, ...args, host, guestArgument(guest)], { timeoutMs });
   } catch (error) {
     if (!(error instanceof ToolError)) throw error;

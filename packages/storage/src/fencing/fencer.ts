@@ -10,9 +10,12 @@ export interface FenceTarget {
 }
 
 export interface FenceRequest extends FenceTarget {
-  /** On the clock of `performance.now()`. */
+  /** Deadline on the `performance.now()` clock. */
   readonly deadlineMs: number;
-  /** Asked right before each action. False once the host's writes can no longer arrive. @throws without the guest's claim */
+  /**
+   * Called immediately before each level. Returns false once the host's writes can no longer arrive.
+   * @throws if this host lacks the guest's claim
+   */
   readonly isNeeded: (level: FenceLevel) => boolean;
 }
 
@@ -25,13 +28,16 @@ export class Fencer {
     this.#onPoweredOff = onPoweredOff;
   }
 
-  /** @returns the first level that succeeded; none if the fence was no longer needed @throws AgentError with each level's error */
+  /**
+   * @returns the first level that succeeded, or an empty level if fencing was no longer needed
+   * @throws AgentError with each level's error
+   */
   async fence(levels: readonly FenceLevel[], request: FenceRequest): Promise<FenceLevel> {
     const failures: string[] = [];
     const switchedOff = new Set<FenceDevice>();
     for (const [index, level] of levels.entries()) {
       if (!request.isNeeded(level)) return [];
-      // An equal share of the time, so that a device that hangs cannot use up its fallback's.
+      // Each remaining level gets an equal share of the time, so that a hanging device cannot starve its fallback.
       const timeoutMs = Math.ceil((request.deadlineMs - performance.now()) / (levels.length - index) / 1_000) * 1_000;
       if (timeoutMs <= 0) throw new AgentError("OPERATION_FAILED", "no time was left for all of its disks");
       const results = await Promise.allSettled(level.map((device) => this.#off(device, request, timeoutMs)));

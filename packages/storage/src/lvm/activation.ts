@@ -6,7 +6,7 @@ import { type RunTool, ToolError } from "../run-tool.ts";
 import { listedGroups, listVolumes } from "./volume-listing.ts";
 import { mapperPathOf } from "./volume-path.ts";
 
-/** For storage that no other host changes: a volume that is active is left as it is. */
+/** Activates a volume on storage that no other host modifies. An active volume is left as it is. */
 export async function activateIfInactive({ device }: DiskLocation, { run }: StorageHost): Promise<void> {
   if (device?.volume?.isActive === false) await change(device.volume, ["--activate=y", "--ignoreactivationskip"], run);
 }
@@ -15,11 +15,12 @@ export async function activateShared({ device }: DiskLocation, { run, purpose }:
   const volume = device?.volume;
   if (volume === undefined) return;
   if (volume.isActive) {
-    // The kernel keeps the mapping that it loaded, and another host may have resized or moved the volume since.
+    // Refresh, because the kernel keeps the mapping that it loaded, and another host may have resized or moved the
+    // volume since.
     if (volume.layout !== "pooled") await change(volume, ["--refresh"], run);
     return;
   }
-  // A snapshot may be only seconds old.
+  // List the volumes again, because a snapshot may have been created only seconds ago.
   if (purpose === "migration") await listVolumes();
   const group = listedGroups().get(volume.group);
   const { layout, type } = group?.volumes.get(volume.name) ?? { layout: volume.layout, type: "unknown" };
@@ -34,17 +35,20 @@ export async function activateShared({ device }: DiskLocation, { run, purpose }:
   await change(volume, [`--activate=${mode}`, "--ignoreactivationskip"], run);
 }
 
-/** A pooled volume was activated by the operator, and would not be activated again. */
+/**
+ * Deactivates the volume, unless it is pooled: the operator activated a pooled volume, and Berth would not activate it
+ * again.
+ */
 export async function deactivateShared(acquired: DiskLocation, { run }: StorageHost): Promise<void> {
   const device = activeDevice(acquired);
   const volume = device?.volume;
   if (volume === undefined || volume.layout === "pooled") return;
   await change(volume, ["--activate=n"], run);
-  // From now on only the listing identifies the volume.
+  // Refresh an outdated listing, because only the listing identifies an inactive volume.
   if (listedGroups().get(volume.group)?.volumes.get(volume.name)?.id !== device?.id) void listVolumes();
 }
 
-/** The volume as the kernel has it now; undefined if it is inactive. */
+/** Returns the volume's current device, or undefined if the volume is inactive. */
 export function activeDevice({ device }: DiskLocation): BlockDevice | undefined {
   return device?.volume && readBlockDevice(mapperPathOf(device.volume));
 }
@@ -57,7 +61,10 @@ interface Batch {
 const gathering = new Map<string, Batch>();
 const running = new Map<string, Promise<unknown>>();
 
-/** Volumes of a group that need the same change at about the same time share one call, as after the loss of a host. */
+/**
+ * Runs `lvchange`. Concurrent identical changes within a volume group, as after a host failure, are batched into one
+ * call.
+ */
 async function change(volume: LogicalVolume, options: readonly string[], run: RunTool): Promise<void> {
   const key = [volume.group, ...options].join(" ");
   const batch = gathering.get(key) ?? newBatch(key, options, run);
@@ -66,7 +73,8 @@ async function change(volume: LogicalVolume, options: readonly string[], run: Ru
     await batch.done;
   } catch (error) {
     if (!(error instanceof ToolError) || typeof error.exit !== "number") throw error;
-    // The error may be another volume's, the group may have other disks by now, or LVM predates --devices (2.03.12).
+    // Retry this volume alone: the error may be another volume's, the group's disks may have changed, or LVM may
+    // predate --devices (2.03.12).
     await lvchange([volume], options, run);
   }
 }
@@ -75,13 +83,14 @@ function newBatch(key: string, options: readonly string[], run: RunTool): Batch 
   const volumes: LogicalVolume[] = [];
   const done = Promise.resolve(running.get(key)).then(async () => {
     gathering.delete(key);
-    // Otherwise LVM reads every disk of the host, and one that hangs would keep these guests off too.
+    // Restrict LVM to the group's disks. Otherwise it reads every disk of the host, and any hanging disk would keep
+    // these guests off too.
     const listed = listedGroups().get(volumes[0]?.group ?? "")?.physical ?? [];
     const disks = new Set([...listed, ...volumes.flatMap(({ physical }) => physical)]);
-    // An lvchange that waits for a disk cannot be killed, and each retry would add one.
+    // Probe first, because an lvchange that is blocked on a disk cannot be killed, and each retry would add another.
     const state = await probeDevices([...disks]);
     if (state.is === "hangs") {
-      // For the next attempt: the disk may be back under another name.
+      // Refresh the listing for the next attempt, because the disk may return under another name.
       void listVolumes();
       throw new AgentError("OPERATION_FAILED", state.why);
     }

@@ -1,6 +1,7 @@
 /**
- * An inactive logical volume has no device node, so only LVM's metadata shows it. Reading that is slow, and hangs while any disk of the
- * host does. One listing therefore serves all volumes, and callers that cannot wait use the last one.
+ * An inactive logical volume has no device node, so only LVM's metadata shows it. Reading the metadata is slow, and
+ * hangs while any disk of the host hangs. One listing therefore serves all volumes, and callers that cannot wait use
+ * the latest listing.
  */
 import { isDeepStrictEqual } from "node:util";
 import { type BlockDevice, describeBlockDevice, type LogicalVolume } from "../block-device.ts";
@@ -9,21 +10,21 @@ import { runProbe } from "../probe-process.ts";
 import type { VolumeName } from "./volume-path.ts";
 
 export interface VolumeGroup {
-  /** Device nodes. */
+  /** Device nodes of the group's physical volumes. */
   readonly physical: readonly string[];
   readonly layers: readonly string[] | undefined;
   readonly usesLockd: boolean;
   readonly systemId: string;
   readonly volumes: ReadonlyMap<string, ListedVolume>;
-  /** Two groups have this name. */
+  /** Whether two volume groups have this name. */
   readonly isAmbiguous: boolean;
 }
 
 export interface ListedVolume {
-  /** The UUID that device-mapper gives it when it is active. */
+  /** The volume's device-mapper UUID when it is active. */
   readonly id: string;
   readonly layout: LogicalVolume["layout"];
-  /** In LVM's terms, such as `raid,raid1`. */
+  /** The volume's type in LVM's terms, such as `raid,raid1`. */
   readonly type: string;
   readonly isPartial: boolean;
   readonly autoactivates: boolean;
@@ -31,7 +32,7 @@ export interface ListedVolume {
 
 export type VolumeGroups = ReadonlyMap<string, VolumeGroup>;
 
-/** Without locks, so that a listing that hangs does not block activation. It reads no state of the kernel either. */
+/** `--readonly` takes no locks, so a hanging listing does not block activation. It also reads no kernel state. */
 const command = [
   ...["env", "lvm", "fullreport", "--readonly", "--reportformat=json"],
   ...["--configreport=vg", "--options=vg_name,vg_uuid,vg_systemid,vg_lock_type,vg_autoactivation"],
@@ -44,16 +45,16 @@ let groups: VolumeGroups = new Map();
 let last: { readonly beganMs: number; readonly failure: Promise<string | undefined> } | undefined;
 let next: Promise<string | undefined> | undefined;
 
-/** The last listing that succeeded. A different object whenever it has changed. */
+/** Returns the last successful listing. The object is replaced whenever the listing changes. */
 export function listedGroups(): VolumeGroups {
   return groups;
 }
 
 /**
- * Concurrent calls share one listing.
+ * Refreshes the listing. Concurrent calls share one run.
  *
- * @param maxAgeMs a listing that began this long ago still counts
- * @returns why there is no current listing
+ * @param maxAgeMs a listing that started less than this long ago is reused
+ * @returns an error message if the listing failed
  */
 export function listVolumes(maxAgeMs = 0): Promise<string | undefined> {
   if (last !== undefined && performance.now() - last.beganMs < maxAgeMs) return last.failure;
@@ -112,7 +113,7 @@ function listedVolume(group: Row, row: Row): ListedVolume {
   };
 }
 
-/** As the last listing shows it, or why this host cannot activate it. */
+/** Returns an inactive volume's device from the last listing, or the reason why this host cannot activate it. */
 export function inactiveDevice({ group, name }: VolumeName, listed = groups): BlockDevice | string {
   const found = listed.get(group);
   const volume = found?.volumes.get(name);

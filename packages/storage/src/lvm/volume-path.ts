@@ -3,10 +3,10 @@ export interface VolumeName {
   readonly name: string;
 }
 
-/** LVM refuses a volume group whose name exists in /dev. */
+/** Subdirectories of /dev that cannot be volume groups, because LVM refuses a group name that exists in /dev. */
 const otherDirectories = /^(?:block|bus|char|disk|dri|fd|hugepages|input|mapper|md|mqueue|net|pts|shm|snd|vfio)$/;
 
-/** The logical volume that a path would name. */
+/** Returns the logical volume that a path would name, without checking that it exists. */
 export function volumeNameOf(path: string): VolumeName | undefined {
   const [, mapped] = /^\/dev\/(?:mapper\/|disk\/by-id\/dm-name-)([^/]+)$/.exec(path) ?? [];
   if (mapped !== undefined) return parseMapperName(mapped);

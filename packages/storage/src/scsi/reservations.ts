@@ -1,7 +1,7 @@
 /**
- * SCSI-3 persistent reservations as a fence. A key names a host and its incarnation, so a preemption that comes late cannot cut off a
- * host that has rejoined. Hosts only register until the first failover takes the reservation: until then, one that has not registered
- * yet keeps its access.
+ * Fencing by SCSI-3 persistent reservations. A key encodes a host and its incarnation, so a delayed preemption cannot
+ * cut off a host that has rejoined. Hosts only register until the first failover takes the reservation; until then, a
+ * host that has not registered yet keeps its access.
  */
 import { hash } from "node:crypto";
 import type { HostId } from "@berth/claims";
@@ -20,8 +20,8 @@ export interface Registrant {
   readonly run: RunTool;
   readonly incarnation: () => Incarnation;
   /**
-   * The device nodes on the unit whose guests have no process here.
-   * @throws unless this host has a lease, and every guest on the unit that has a process here is its own
+   * Returns the device nodes on the unit whose guests have no process on this host.
+   * @throws unless this host has a lease and owns every guest on the unit that has a process here
    */
   readonly idleDevices: (unit: ScsiUnit) => readonly string[];
 }
@@ -35,7 +35,10 @@ export function reservationKey({ host, inc }: Incarnation): bigint {
   return (BigInt(`0x${hash("sha256", host).slice(0, 8)}`) << 32n) | BigInt.asUintN(32, BigInt(inc));
 }
 
-/** Also the keys of its earlier incarnations, which a path that was down may have kept. */
+/**
+ * Whether a key belongs to this or an earlier incarnation of the host. A path that was down may have kept an earlier
+ * key.
+ */
 function isKeyOf(key: bigint, owner: Incarnation): boolean {
   return key >= reservationKey({ ...owner, inc: 0 }) && key <= reservationKey(owner);
 }
@@ -49,7 +52,9 @@ export class ScsiReservations {
     this.#host = host;
   }
 
-  /** Before a start or an arrival: lets this host write to the unit, and keeps the former owners from it. */
+  /**
+   * Lets this host write to the unit and preempts the former owners. Called before a start or an incoming migration.
+   */
   secure(unit: ScsiUnit, preemption: Preemption): Promise<void> {
     return this.#enqueue(unit, JSON.stringify(preemption.formerOwners), async () => {
       const key = reservationKey(this.#host.incarnation());
@@ -58,7 +63,7 @@ export class ScsiReservations {
     });
   }
 
-  /** Registers paths that are new or were preempted. Only reads the keys while there are none. */
+  /** Registers paths that are new or were preempted. If there are none, it only reads the keys. */
   maintain(unit: ScsiUnit): Promise<void> {
     return this.#enqueue(unit, "maintain", async () => {
       const { paths } = unit;
@@ -69,7 +74,7 @@ export class ScsiReservations {
     });
   }
 
-  /** @returns a path that is registered. One that fails is left to `maintain`. */
+  /** @returns one registered path; paths that fail are left for `maintain` to retry */
   async #register(unit: ScsiUnit, nodes: readonly string[], key: bigint): Promise<SgPersist> {
     if (nodes.length === 0) throw new AgentError("OPERATION_FAILED", `no path to SCSI unit ${unit.id} is up`);
     let drained: Promise<void> | undefined;
@@ -78,7 +83,7 @@ export class ScsiReservations {
       if (await path.isRegistered(key)) return path;
       drained ??= this.#drain(unit);
       await drained;
-      // The lease may have ended meanwhile.
+      // Check again, because the lease may have expired during the flush; `idleDevices` throws in that case.
       this.#host.idleDevices(unit);
       await path.register(key);
       return path;
@@ -87,7 +92,10 @@ export class ScsiReservations {
     return Promise.any(registering).catch(firstError);
   }
 
-  /** A registration would let through whatever the kernel still holds of guests that have moved on. Until then the target refuses it. */
+  /**
+   * Flushes writes that the kernel still holds for guests that have left this host. The target rejects those writes
+   * only until this host registers, so they must be gone before that.
+   */
   async #drain(unit: ScsiUnit): Promise<void> {
     const nodes = this.#host.idleDevices(unit);
     if (nodes.length === 0) return;
@@ -96,7 +104,10 @@ export class ScsiReservations {
     if (busy !== undefined) throw new AgentError("REFUSED", `${busy} still has writes in flight`);
   }
 
-  /** One operation at a time for each unit. Equal ones that have not begun are done once, as for all guests of a lost host. */
+  /**
+   * Serializes operations per unit. Identical operations that have not started yet, as for all guests of a failed host,
+   * are merged into one.
+   */
   #enqueue(unit: ScsiUnit, what: string, work: () => Promise<void>): Promise<void> {
     const name = `${unit.id} ${what}`;
     const waiting = this.#waiting.get(name);

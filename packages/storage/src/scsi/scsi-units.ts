@@ -7,22 +7,28 @@ import { listedGroups } from "../lvm/volume-listing.ts";
 /** A logical unit on iSCSI or Fibre Channel. */
 export interface ScsiUnit {
   readonly id: string;
-  /** The device nodes of the paths that the kernel takes for usable. */
+  /** Device nodes of the paths that the kernel considers usable. */
   readonly paths: readonly string[];
 }
 
 const scsiPath = /\/(?:session\d|rport-).*\/block\/sd[a-z]+$/;
 
-/** Whether all of the device's data is on such units, with no replication between. Does no I/O. */
+/**
+ * Whether all of the device's data is on iSCSI or Fibre Channel units, with no replication layer in between. Does no
+ * I/O.
+ */
 export function isOnScsiUnits({ layers = [] }: BlockDevice): boolean {
   const bottom = layers.filter((layer) => !/\/virtual\/block\/dm-\d+$/.test(layer));
   return bottom.length > 0 && bottom.every((layer) => scsiPath.test(layer));
 }
 
-/** For a logical volume those of its whole group, onto which it may be extended while its guest runs. Reads sysfs only. */
+/**
+ * Returns a device's units. For a logical volume these are the units of its whole group, because the volume may be
+ * extended onto them while its guest runs. Reads only sysfs.
+ */
 export function scsiUnitsOf({ layers = [], volume }: BlockDevice): readonly ScsiUnit[] {
   const ofGroup = (volume && listedGroups().get(volume.group)?.layers) ?? [];
-  // The listing may be older than the removal of a path.
+  // The listing may predate the removal of a path, so check that each path still exists.
   const disks = [...new Set([...layers, ...ofGroup])].filter((layer) => scsiPath.test(layer) && existsSync(layer));
   const byId = Map.groupBy(disks, (disk) => readAttribute(`${disk}/device/wwid`) ?? basename(disk));
   return [...byId].map(([id, all]) => ({

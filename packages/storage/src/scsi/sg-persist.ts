@@ -1,7 +1,7 @@
 /** Persistent reservations (SPC-3, section 5.6) through one path of a unit. */
 import { type RunTool, ToolError } from "../run-tool.ts";
 
-/** From sg3_utils(8). */
+/** Exit codes from sg3_utils(8). */
 const exits = { illegalRequest: 5, unitAttention: 6, invalidOpcode: 9, conflict: 24 };
 
 /** Write Exclusive, Registrants Only: every host reads, and only registered ones write. */
@@ -16,18 +16,21 @@ export class SgPersist {
     this.#run = run;
   }
 
-  /** One for each registered path of each host. */
+  /** Returns the registered keys, one for each registered path of each host. */
   async keys(): Promise<readonly bigint[]> {
     const text = await this.#call("--in", "--read-keys");
     return [...text.matchAll(/^\s+(0x[\da-f]+)\s*$/gm)].map(([, key = ""]) => BigInt(key));
   }
 
-  /** The type of the reservation in words; undefined if there is none. */
+  /** Returns the reservation's type as text, or undefined if there is no reservation. */
   async reservation(): Promise<string | undefined> {
     return /\btype: *(.*)/.exec(await this.#call("--in", "--read-reservation"))?.[1];
   }
 
-  /** Replaces the key with itself, which only a registered path may. So it registers nothing, however late it arrives. */
+  /**
+   * Tests the registration by replacing the key with itself, which only a registered path may do. The command therefore
+   * never registers a path, however late it arrives.
+   */
   isRegistered(key: bigint): Promise<boolean> {
     return unlessConflict(this.#persistently("--register", `--param-rk=${hex(key)}`, `--param-sark=${hex(key)}`));
   }
@@ -36,18 +39,21 @@ export class SgPersist {
     await this.#persistently("--register-ignore", `--param-sark=${hex(key)}`);
   }
 
-  /** Does nothing if another host holds the reservation. */
+  /** Takes the reservation, unless another host holds it. */
   async reserve(key: bigint): Promise<void> {
     await unlessConflict(this.#call("--out", "--reserve", type, `--param-rk=${hex(key)}`));
   }
 
-  /** Removes every registration of `victim`, and aborts its queued commands where the target can. Does nothing if it has none. */
+  /**
+   * Removes every registration of `victim`, and aborts its queued commands if the target supports that. Does nothing if
+   * `victim` is not registered.
+   */
   async preempt(key: bigint, victim: bigint): Promise<void> {
     const args = ["--out", type, `--param-rk=${hex(key)}`, `--param-sark=${hex(victim)}`];
     await unlessConflict(this.#preferring([...args, "--preempt-abort"], [...args, "--preempt"]));
   }
 
-  /** Asks the target to keep all registrations through its own power loss. */
+  /** Sends a command with APTPL if the target supports it, so that registrations survive the target's power loss. */
   #persistently(...args: readonly string[]): Promise<string> {
     return this.#preferring(["--out", ...args, "--param-aptpl"], ["--out", ...args]);
   }
@@ -60,13 +66,13 @@ export class SgPersist {
   }
 
   async #call(...args: readonly string[]): Promise<string> {
-    // Closing a device that was open for writing makes udev scan it.
+    // `--readonly` avoids the udev scan that closing a device opened for writing would trigger.
     const command = ["sg_persist", "--no-inquiry", "--readonly", ...args, `--device=${this.#path}`] as const;
     for (let attempts = 1; ; attempts++) {
       try {
         return await this.#run(command, { timeoutMs: 5_000, package: "sg3-utils" });
       } catch (error) {
-        // After a reset or a preemption, the target answers one command with that news instead of executing it.
+        // After a reset or a preemption, the target answers one command with a unit attention instead of executing it.
         if (attempts === 5 || !hasExit(error, exits.unitAttention)) throw error;
       }
     }
