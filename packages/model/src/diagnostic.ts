@@ -1,27 +1,29 @@
 import type { SourcePosition } from "./source-position.ts";
 
-/** `error` stops the policy, or what {@link Diagnostic.harms} names, from being used; `warning` and `info` do not. */
+/** An `error` makes the policy unusable, or only the part that {@link Diagnostic.harms} names. */
 export type Severity = "error" | "warning" | "info";
 
-/** A finding about a text that the user wrote. Diagnostics are values: they are returned, never thrown. */
+/** A problem in user-written source text. Diagnostics are returned as values, never thrown. */
 export interface Diagnostic {
   readonly severity: Severity;
-  /** Stable upper-case code such as `POLICY_MISSING_SEMICOLON`; the message is free to change. */
+  /** Stable upper-case code such as `POLICY_MISSING_SEMICOLON`. The message may change between releases. */
   readonly code: string;
-  /** One sentence: what is wrong and what to do. */
+  /** One sentence that states the problem and its remedy. */
   readonly message: string;
   readonly position: SourcePosition;
-  /** How many columns the caret covers, at least 1. @default 1, a bare caret */
+  /** Number of columns to underline, at least 1. @default 1 */
   readonly length?: number;
-  /** "did you mean": the word or form that would be accepted. */
+  /** Suggested replacement, printed as "did you mean". */
   readonly hint?: string;
-  /** `promise`: it is about one promise, which fails; the rest of the policy may be acted on. @default the whole policy */
+  /**
+   * Scope of an error. With `promise`, only one promise fails and the rest of the policy remains usable.
+   * @default the whole policy
+   */
   readonly harms?: "promise";
-  /** Other places that take part, such as the first of two contradictory promises. */
+  /** Other positions involved, such as the first of two contradictory promises. */
   readonly related?: readonly RelatedPosition[];
 }
 
-/** A second place that a {@link Diagnostic} talks about. */
 export interface RelatedPosition {
   readonly position: SourcePosition;
   readonly message: string;

@@ -1,7 +1,10 @@
-/** Reserved names of the transient domains with which `berth doctor` tests libvirt. They are no guests, so nothing observes them. */
+/**
+ * Reserved names of the transient domains with which `berth doctor` tests libvirt. They are not guests, so observations
+ * omit them.
+ */
 export const doctorDomains = { hook: "berth-doctor-hook", socket: "berth-doctor-socket" } as const;
 
-/** Berth's hook refuses the first with these words. */
+/** Message with which Berth's libvirt hook refuses to start `doctorDomains.hook`. */
 export const hookProof = "this domain only tests the hook, and never starts";
 
 export function isDoctorDomain(name: string): boolean {

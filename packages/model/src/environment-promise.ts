@@ -2,22 +2,22 @@ import type { GuestType, NetworkType } from "./environment-type.ts";
 import type { GuestAttributeAt } from "./guest-attributes.ts";
 import type { SourcePosition } from "./source-position.ts";
 
-/** Where a definition's XML comes from, already read: the policy side resolves paths through its file access. */
+/** A libvirt XML definition and its origin. If the policy names a file, the evaluator has already read it. */
 export interface EnvironmentSpec {
-  /** The libvirt XML text with all variables expanded; empty where {@link problem} says why there is none. */
+  /** The libvirt XML with all variables expanded. Empty if {@link problem} is set. */
   readonly xml: string;
-  /** Absolute path of the file the XML was read from; absent when the XML stands in the policy. */
+  /** Absolute path of the file that the XML was read from. Absent for XML that is inline in the policy. */
   readonly path?: string;
   /**
-   * Why the promised definition cannot be had on this host, such as a file that is not there. A promise that would define
-   * or start the guest then fails; it must not fall back to a definition made up for it.
+   * Reason why the definition is unavailable on this host, such as a missing file. A promise that would define or start
+   * the guest then fails; it must not fall back to a generated definition.
    */
   readonly problem?: string;
-  /** Where the value of the attribute (`env_spec` or `env_spec_file`) stands in the policy. */
+  /** Position of the value of `env_spec` or `env_spec_file` in the policy. */
   readonly position: SourcePosition;
 }
 
-/** What an attribute of each type comes to. */
+/** TypeScript type of the evaluated value, by attribute type. */
 interface AttributeValues {
   readonly class: string;
   readonly int: number;
@@ -33,25 +33,25 @@ type ValueOf<Row> = Row extends { readonly options: readonly (infer Word)[] }
     ? AttributeValues[Row["type"]]
     : never;
 
-/** One field for each row that the table of attributes has for a place; units and defaults stand there. */
+/** One field for each row of `guestAttributes` with the given `place`. That table documents the units and defaults. */
 type FieldsAt<Place> = { readonly [Row in GuestAttributeAt<Place> as Row["field"]]: ValueOf<Row> };
 
-/** `body environment_resources`, checked and in the units of the language. */
+/** Validated `body environment_resources`, in the units of the policy language. */
 export type EnvironmentResources = Partial<FieldsAt<"environment_resources">>;
 
-/** `body environment_interface`. */
+/** Evaluated `body environment_interface`. */
 export interface EnvironmentInterface extends Partial<FieldsAt<"environment_interface">> {
   readonly addresses: readonly string[];
 }
 
-/** `body action`, the parts that concern a guest, with their defaults filled in. */
+/** The attributes of `body action` that apply to guests, with defaults filled in. */
 export type PromiseAction = FieldsAt<"action">;
 
-/** What guests and networks have in common: one evaluated promise of `guest_environments`. */
+/** Fields common to evaluated guest and network promises. */
 interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" | "interface"> {
-  /** The promiser: the libvirt name. */
+  /** The promiser, which is the libvirt name of the domain or network. */
   readonly name: string;
-  /** Whether {@link hostClass} holds on this host. */
+  /** Whether {@link hostClass} is true on this host. */
   readonly hostHolds: boolean;
   readonly resources: EnvironmentResources;
   readonly action: PromiseAction;
@@ -63,22 +63,22 @@ interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" |
   readonly dependsOn: readonly string[];
   /** Qualified bundle name, `namespace:bundle` outside the default namespace. */
   readonly bundle: string;
-  /** Where the promiser stands. */
+  /** Position of the promiser. */
   readonly position: SourcePosition;
 }
 
-/** What the tags of `meta` say of a guest's place in a fleet. No list is empty. */
+/** Placement settings from the `meta` tags of a guest promise. A list that is present is never empty. */
 export interface PlacementTags {
   readonly priority?: number;
   readonly apart?: readonly string[];
   readonly with?: readonly string[];
-  /** Class expressions. */
+  /** Class expressions that select the preferred hosts. */
   readonly prefer?: readonly string[];
-  /** Those of them that hold on this host. */
+  /** The expressions in `prefer` that are true on this host. */
   readonly preferred?: readonly string[];
-  /** A number is seconds. */
+  /** When the guest counts as up: once its guest agent responds, or after this many seconds. */
   readonly up?: "agent" | number;
-  /** The guest is restarted when its guest agent has been silent for so long. */
+  /** The guest is restarted if its guest agent does not respond for this long. */
   readonly agentTimeoutSeconds?: number;
 }
 
@@ -89,7 +89,6 @@ export interface CloudLogin {
   readonly keys: readonly string[];
 }
 
-/** One guest that policy wants. */
 export interface GuestPromise extends EnvironmentPromiseBase {
   readonly kind: "guest";
   readonly type: GuestType;
@@ -98,11 +97,11 @@ export interface GuestPromise extends EnvironmentPromiseBase {
   readonly login?: CloudLogin;
 }
 
-/** One virtual network that policy wants. Networks belong to their host and need no claim. */
+/** An evaluated promise for a virtual network. Networks are local to a host and need no claim. */
 export interface NetworkPromise extends EnvironmentPromiseBase {
   readonly kind: "network";
   readonly type: NetworkType;
 }
 
-/** One evaluated promise of `guest_environments`, told apart by `kind`. */
+/** An evaluated `guest_environments` promise. */
 export type EnvironmentPromise = GuestPromise | NetworkPromise;

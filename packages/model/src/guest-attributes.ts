@@ -1,42 +1,44 @@
 import { environmentStates, guestTypes, networkTypes } from "./environment-type.ts";
 
 /**
- * The one table of what a `guest_environments` promise may say. Checks, completion, the manual and the types of an evaluated
- * promise all come from here: a new row does not compile until it is read.
+ * A row in the table of `guest_environments` attributes. Validation, editor completion, the manual and the types of
+ * evaluated promises all derive from this table, so a new row fails to compile until the evaluator reads it.
  */
 export interface GuestAttribute {
   readonly name: string;
-  /** Its name in the evaluated promise. */
+  /** Name of the field in the evaluated promise. */
   readonly field: string;
-  /** Where it stands: in the promise itself, or in the body that the promise names. */
+  /** Where the attribute is written: in the promise itself, or in a body of this type. */
   readonly place: "promise" | "environment_resources" | "environment_interface" | "action" | "classes";
   readonly type: GuestAttributeType;
   /** For `int`: the lowest and highest value, inclusive. */
   readonly range?: readonly [min: number, max: number];
-  /** For `option`: the words that it takes. */
+  /** For `option`: the allowed values. */
   readonly options?: readonly string[];
-  /** What counts when it is left out, in words. */
+  /** Description of the default value, for the manual. */
   readonly default: string;
   readonly doc: string;
 }
 
 /**
- * `class`: a class name, or as our extension a class expression. `option`: one word of a few. `int`: a whole number with
- * CFEngine's suffixes. `path`: an absolute path, or the id of a cloud's image. `spec`: libvirt XML, JSON for a
- * cloud, or the absolute path of a file that holds it.
+ * - `class`: a class name or, as a Berth extension, a class expression.
+ * - `option`: one of a fixed set of values.
+ * - `int`: an integer, optionally with a CFEngine suffix.
+ * - `path`: an absolute path, or the ID of a cloud image.
+ * - `spec`: libvirt XML, JSON for a cloud, or the absolute path of a file that contains either.
  */
 export type GuestAttributeType = "class" | "option" | "int" | "path" | "spec" | "text" | "list" | "body";
 
-/** QEMU's own bound for one guest. */
+/** QEMU's limit on the vCPUs of one guest. */
 const cpusMax = 4096;
-/** 64 TiB in KiB: no host has more; a number above it is a suffix too many. */
+/** 64 TiB in KiB. No host has more, so a larger value indicates a mistaken suffix. */
 const memoryKibMax = 64 * 1024 ** 3;
 /** 1 PiB in MiB. */
 const diskMbMax = 1024 ** 3;
-/** CFEngine's bound for minutes. */
+/** CFEngine's upper limit for attributes in minutes. */
 export const minutesMax = 99_999_999_999;
 
-/** Below this a guest of any system will hardly boot: most likely the number was meant in MiB. */
+/** Hardly any operating system boots with less memory, so a smaller value was probably meant in MiB. */
 export const memoryKibSuspicious = 16 * 1024;
 
 const rows = [
@@ -186,10 +188,10 @@ const rows = [
   },
 ] as const satisfies readonly GuestAttribute[];
 
-/** All attributes, those of the promise first. */
+/** All attributes of `guest_environments` promises, followed by the attributes of their bodies. */
 export const guestAttributes: readonly GuestAttribute[] = rows;
 
-/** The rows of one place, as types. */
+/** Union of the types of the table rows with the given `place`. */
 export type GuestAttributeAt<Place> = Extract<(typeof rows)[number], { readonly place: Place }>;
 
 const byPlace = new Map<string, Map<string, GuestAttribute>>();
@@ -198,7 +200,6 @@ for (const attribute of guestAttributes) {
   byPlace.set(attribute.place, names.set(attribute.name, attribute));
 }
 
-/** The row of the table, or undefined. */
 export function guestAttribute(place: GuestAttribute["place"], name: string): GuestAttribute | undefined {
   return byPlace.get(place)?.get(name);
 }

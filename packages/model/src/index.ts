@@ -1,4 +1,4 @@
-/** Words that every package shares. Shapes, tables, and how they are printed. */
+/** Types, tables and formatting functions shared by all packages. */
 export * from "./diagnostic.ts";
 export * from "./doctor-domains.ts";
 export * from "./environment-promise.ts";

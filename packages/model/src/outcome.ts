@@ -1,6 +1,9 @@
 /**
- * What became of a promise in one pass, in CFEngine's words.
- * `kept`: nothing to do. `repaired`: changed to what was promised. `failed`: tried, or could not be tried.
- * `denied`: refused for safety. `skipped`: not evaluated now (`ifelapsed`, `depends_on`, dry run, warn only).
+ * Result of a promise in one convergence run, in CFEngine's terms.
+ * - `kept`: no change was needed.
+ * - `repaired`: changed to the promised state.
+ * - `failed`: the repair failed or could not be attempted.
+ * - `denied`: refused for safety.
+ * - `skipped`: not evaluated in this run (`ifelapsed`, `depends_on`, dry run, warn only).
  */
 export type Outcome = "kept" | "repaired" | "failed" | "denied" | "skipped";

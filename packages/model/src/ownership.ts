@@ -1,7 +1,8 @@
 /**
- * What this host knows of its right to run one guest, as the planner needs it.
- * `sole`: there are no peers, so the host owns what its class matches.
- * `holds`: a claim at a majority and a live lease. `elsewhere`: another host's, or no host's yet.
+ * This host's right to run one guest, as input to the planner.
+ * - `sole`: there are no peers, so the host owns every guest whose class it matches.
+ * - `holds`: the host has a claim at a quorum and a valid lease.
+ * - `elsewhere`: another host owns the guest, or no host does yet.
  */
 export type Ownership =
   | { readonly kind: "sole" }
@@ -9,7 +10,10 @@ export type Ownership =
       readonly kind: "holds";
       readonly epoch: number;
       readonly validUntilMs: number;
-      /** It may have data somewhere, so a missing disk is not created. @default from the second epoch on */
+      /**
+       * Whether the guest may already have data somewhere. If so, a missing disk is not created.
+       * @default true from the second epoch on
+       */
       readonly mayHaveData?: boolean;
     }
   | { readonly kind: "elsewhere"; readonly owner?: string; readonly reason: string };

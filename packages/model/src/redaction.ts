@@ -3,12 +3,14 @@
 export const hiddenSecret = "***";
 
 const name = "(?:pass(?:wd|word|phrase)|secret(?:_?access_?key)?|token|api[_-]?key|userdata)";
-/** Escaped too: XML and JSON also occur inside JSON and policy strings. */
+/** Also matches escaped quotes, because XML and JSON occur inside JSON and policy strings. */
 const quote = String.raw`\\{0,7}["']|&quot;|&apos;`;
 const bareValue = String.raw`[^\s&"'\`\\<]+`;
 const absolutePath = String.raw`(?:^|[\s"'=(>])/[^\s"'?&,;:]{0,1024}`;
 
-/** Each keeps its first group and hides the rest of its match. A value that is cut off is hidden to the end of the text. */
+/**
+ * A rule keeps its first group and hides the rest of its match. A truncated value is hidden up to the end of the text.
+ */
 const rule = (source: string): RegExp => new RegExp(source, "gis");
 /** A join token is a JSON array in base64url, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret. */
 const joinToken = rule(String.raw`(\bberth1-)Wy[IJ][\w-]{80,}`);
@@ -29,7 +31,7 @@ const rules = [
 /** Also matches prose such as "no token: create one", which is acceptable only in text that leaves the site. */
 const thoroughRules = [...rules, rule(String.raw`(${name}: *["']?)[^\s"'\\,]+`)];
 
-/** Most text fails this test, and so costs one scan. */
+/** Prefilter for the rules. Most text does not match, and so costs only one scan. */
 const suspect = new RegExp(String.raw`${name}|<cookie|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
 const secretKey = /^(?:pass(?:wd|word|phrase)|UserData|SecretAccessKey|SessionToken)$/i;
 

@@ -1,15 +1,20 @@
-/** Names in commands that a message suggests: pasted into a shell, each arrives as one argument and never as an option. */
+/**
+ * Quotes a string, if necessary, so that a shell passes it as one argument. Used for commands that messages suggest.
+ */
 
 export function shellWord(text: string): string {
   return /^[\p{L}\p{N}_@%+=:,./-]+$/u.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
 
-/** The last arguments of another program's command. */
+/** Formats the trailing operands of another program's command, with `--` first if a name looks like an option. */
 export function operands(...names: readonly string[]): string {
   return [...(names.some((name) => name.startsWith("-")) ? ["--"] : []), ...names.map(shellWord)].join(" ");
 }
 
-/** A guest's name for `berth` or a fence command, where options may follow and `--` is thus no help. */
+/**
+ * Formats a guest name for `berth` or a fence command so that it is not parsed as an option. `--` cannot be used there,
+ * because options may follow.
+ */
 export function guestArgument(name: string): string {
   return name.startsWith("-") ? `guest/${name}` : name;
 }

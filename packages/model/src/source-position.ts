@@ -1,4 +1,4 @@
-/** A place in a policy or XML text that a person can open in an editor. */
+/** A position in a policy or XML file. */
 export interface SourcePosition {
   /** Path as the user gave it, or as `inputs` named it. */
   readonly file: string;
@@ -8,7 +8,7 @@ export interface SourcePosition {
   readonly column: number;
 }
 
-/** `file:line:column`, the form that editors and compilers share. */
+/** Formats a position as `file:line:column`, as editors and compilers do. */
 export function formatPosition(position: SourcePosition): string {
   return `${position.file}:${position.line}:${position.column}`;
 }

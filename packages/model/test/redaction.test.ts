@@ -33,7 +33,7 @@ it.each(texts)("hides the secret in %s", (text) => {
   expect(JSON.parse(redactJson(JSON.stringify({ nested: [text] })))).toEqual({ nested: [redact(text)] });
 });
 
-it("keeps what surrounds a secret", () => {
+it("keeps the text around a secret", () => {
   expect(redact("<graphics passwd='a b' port='5900'/>")).toBe("<graphics passwd='***' port='5900'/>");
   expect(redactJson('{"password":"a","tokens":3}')).toBe('{"password":"***","tokens":3}');
 });
@@ -50,11 +50,11 @@ it.each([
   "guest/token=7",
   "<source file='/srv/berth1-images-of-the-second-rack/token=7/web.qcow2'/>",
   "/srv/api-key=old/web.qcow2 is missing",
-])("leaves %s alone", (text) => {
+])("leaves %s unchanged", (text) => {
   expect(redact(text)).toBe(text);
 });
 
-it("also hides what only looks like a secret, if asked to be thorough", () => {
+it("also hides prose that resembles a secret in thorough mode", () => {
   expect(redactJson('["fence","password=hunter2"]', { thorough: true })).toBe('["fence","password=***"]');
   expect(redact("password: hunter2, port: 1", { thorough: true })).toBe("password: ***, port: 1");
 });

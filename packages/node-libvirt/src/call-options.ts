@@ -1,7 +1,6 @@
-/** What a caller may say of one call. */
 export interface CallOptions {
-  /** Gives up waiting. The daemon is not told: a call that was sent goes on there. */
+  /** Cancels the wait. The daemon is not notified, so a call that was already sent continues there. */
   readonly signal?: AbortSignal | undefined;
-  /** How long to wait for the answer, the time in the queue included. `Infinity` waits for ever. */
+  /** Timeout for the reply, including time in the queue. `Infinity` disables it. */
   readonly deadlineMs?: number | undefined;
 }

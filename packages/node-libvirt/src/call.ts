@@ -1,9 +1,9 @@
 /**
- * Calls that wait, calls that are out, and their answers.
+ * Queues calls and matches replies to them.
  *
- * The daemon stops reading from a client that has five calls running (`max_client_requests`), and a stuck guest can
- * hold a call for seconds. So at most four are out; the others wait here in order. A call that its caller gave up
- * (deadline, abort) still runs in the daemon: it keeps its place until the daemon answers, and the answer is dropped.
+ * The daemon stops reading from a client that has five calls in progress (`max_client_requests`), and a stuck guest can
+ * block a call for seconds. At most four calls are therefore in flight, and the others wait in order. A call that timed
+ * out or was aborted still runs in the daemon, so it keeps its slot until the reply arrives, which is then dropped.
  */
 import type { CallOptions } from "./call-options.ts";
 import { decodeWhole, int32, nullable, struct, text, uuid } from "./codec.ts";
@@ -13,13 +13,13 @@ import { whenGivenUp } from "./give-up.ts";
 import type { AnyProcedure, Procedure } from "./procedure.ts";
 import type { XdrReader } from "./xdr.ts";
 
-/** Calls out at once. @default 4: the daemon's `max_client_requests` is 5, and one place is left for keepalive. */
+/** Maximum number of calls in flight. The daemon's `max_client_requests` is 5, and one slot is left for keepalive. */
 export const callsInFlightMaximum = 4;
 
 const domainReference = nullable(struct({ name: text, uuid, id: int32 }));
 const networkReference = nullable(struct({ name: text, uuid }));
 
-/** virNetMessageError */
+/** libvirt's `virNetMessageError`. */
 export const errorReply = struct({
   code: int32,
   domain: int32,
@@ -40,15 +40,15 @@ interface PendingCall {
   readonly procedure: AnyProcedure;
   readonly frame: Buffer;
   sent: boolean;
-  /** The first outcome counts; later ones are dropped. */
+  /** Settles the call. Only the first outcome has an effect. */
   settle: (outcome: Outcome) => void;
 }
 
-/** The calls of one connection. */
+/** The pending calls of one connection. */
 export class CallQueue {
   readonly #write: (frame: Buffer) => void;
   readonly #deadlineMs: number;
-  /** In order of submission. */
+  /** Calls not sent yet, in order of submission. */
   readonly #waiting = new Set<PendingCall>();
   readonly #inFlight = new Map<number, PendingCall>();
   #lastSerial = 0;
@@ -59,14 +59,15 @@ export class CallQueue {
     this.#deadlineMs = deadlineMs;
   }
 
-  /** True when a call would be sent at once. */
+  /** Whether a new call would be sent immediately. */
   get free(): boolean {
     return this.#failure === undefined && this.#inFlight.size < callsInFlightMaximum;
   }
 
   /**
-   * Sends the call when its turn comes. `onResult` sees the result before any later frame is looked at.
-   * @throws LibvirtError as rejection: libvirt's own, `DEADLINE`, `ABORTED`, `DECODE`, `ENCODE`, or why the connection ended
+   * Queues a call and sends it when a slot is free. `onResult` runs before any later frame is processed.
+   * @throws LibvirtError as a rejection: libvirt's own error, `DEADLINE`, `ABORTED`, `DECODE`, `ENCODE`, or the reason
+   * why the connection ended
    */
   submit<Args extends readonly unknown[], Result>(
     procedure: Procedure<Args, Result>,
@@ -100,7 +101,7 @@ export class CallQueue {
 
   /**
    * Settles the call that a reply frame belongs to.
-   * @throws LibvirtError `PROTOCOL` when no call waits for it: the stream can then not be trusted any more
+   * @throws LibvirtError `PROTOCOL` if no such call is in flight, since the stream can then no longer be trusted
    */
   reply(header: FrameHeader, reader: XdrReader): void {
     const call = this.#inFlight.get(header.serial);
@@ -115,7 +116,7 @@ export class CallQueue {
     this.#sendNext();
   }
 
-  /** Settles all calls with `error`, and every later one too. */
+  /** Rejects all pending and future calls with `error`. */
   fail(error: LibvirtError): void {
     this.#failure ??= error;
     const calls = [...this.#inFlight.values(), ...this.#waiting];
@@ -161,7 +162,7 @@ function decodeReply(procedure: AnyProcedure, header: FrameHeader, reader: XdrRe
   }
 }
 
-/** The same failure, told of one procedure. */
+/** Copies an error and attributes it to one procedure. */
 function toldOf(error: LibvirtError, procedure: string, sent: boolean): LibvirtError {
   return new LibvirtError(error.code, `${procedure}: ${error.message}`, { cause: error, procedure, sent });
 }

@@ -1,7 +1,6 @@
 /**
- * One unix socket to a daemon: bytes become frames, frames go to the call, the event listener or the keepalive they
- * belong to. Anything that does not fit the protocol ends the connection: after it, nothing on the stream means what
- * it seems to.
+ * One Unix socket to a daemon. Splits the input into frames and dispatches them to calls, event listeners and
+ * keepalive. Any protocol violation ends the connection, because the rest of the stream cannot be trusted.
  */
 import { connect, type Socket } from "node:net";
 import { CallQueue } from "./call.ts";
@@ -25,15 +24,20 @@ import type { Caller, Procedure } from "./procedure.ts";
 import { CallStream } from "./stream.ts";
 import { XdrReader } from "./xdr.ts";
 
-/** Sees the payload of each event of one procedure number. @throws LibvirtError `DECODE` when it cannot be read */
+/**
+ * Receives the payload of each event with one procedure number. @throws LibvirtError `DECODE` if the payload is
+ * malformed
+ */
 export type EventHandler = (reader: XdrReader) => void;
 
-/** Unsent bytes above which keepalive says nothing: more than a socket holds means that the daemon does not read. */
+/**
+ * Keepalive messages are dropped above this many unsent bytes, since such a backlog means that the daemon is not
+ * reading.
+ */
 const pongsBytesMaximum = 64 << 10;
 
-/** Frames in, frames out. */
 export class Channel implements Caller {
-  /** Resolves when the connection has ended: with the reason, or with undefined after {@link close}. Never rejects. */
+  /** Resolves when the connection ends: with the error, or with undefined after {@link close}. Never rejects. */
   readonly closed: Promise<LibvirtError | undefined>;
   readonly #socket: Socket;
   readonly #splitter = new FrameSplitter();
@@ -44,12 +48,12 @@ export class Channel implements Caller {
   #lastReply: FrameHeader | undefined;
   #stream: CallStream | undefined;
 
-  /** Takes over a connected socket. */
+  /** Takes ownership of a connected socket. */
   constructor(socket: Socket, deadlineMs: number) {
     this.#socket = socket;
     const write = (frame: Buffer) => void socket.write(frame);
     this.#calls = new CallQueue(write, deadlineMs);
-    // A pong that the daemon is not reading is of no use to it, and must not pile up here.
+    // Pongs must not accumulate while the daemon is not reading.
     const writeIfRead = (frame: Buffer) => void (socket.writableLength < pongsBytesMaximum && socket.write(frame));
     this.#keepAlive = new KeepAlive(writeIfRead, (error) => this.#end(error));
     socket.on("data", (chunk) => this.#receive(chunk));
@@ -63,17 +67,17 @@ export class Channel implements Caller {
     });
   }
 
-  /** True when a call would be sent at once. */
+  /** Whether a new call would be sent immediately. */
   get free(): boolean {
     return this.#calls.free;
   }
 
-  /** True when nothing can be called any more. */
+  /** Whether the connection has ended, so that all calls fail. */
   get ended(): boolean {
     return this.#failure !== undefined;
   }
 
-  /** As {@link CallQueue.submit}. */
+  /** See {@link CallQueue.submit}. */
   call<Args extends readonly unknown[], Result>(
     procedure: Procedure<Args, Result>,
     args: Args,
@@ -83,7 +87,7 @@ export class Channel implements Caller {
     return this.#calls.submit(procedure, args, options, onResult);
   }
 
-  /** Makes a call that opens a stream. The connection then belongs to the stream, and ends with it. */
+  /** Makes a call that opens a stream. The stream then owns the connection and closes it when it is destroyed. */
   async openStream<Args extends readonly unknown[]>(
     procedure: Procedure<Args, unknown>,
     args: Args,
@@ -96,7 +100,7 @@ export class Channel implements Caller {
     return this.#stream as unknown as CallStream;
   }
 
-  /** Sends the events of a procedure number to `handler`. Those without a handler are dropped. */
+  /** Routes the events with this procedure number to `handler`. Events without a handler are dropped. */
   onEvent(procedureNumber: number, handler: EventHandler): void {
     this.#events.set(procedureNumber, handler);
   }
@@ -105,14 +109,14 @@ export class Channel implements Caller {
     this.#keepAlive.start(init);
   }
 
-  /** Ends the connection; what is still waiting is rejected with `CONNECTION_CLOSED`. */
+  /** Ends the connection and rejects pending calls with `CONNECTION_CLOSED`. */
   close(): void {
     this.#end(clientError("CONNECTION_CLOSED", "the connection was closed by this side"));
   }
 
   #receive(chunk: Buffer): void {
     this.#keepAlive.heard();
-    // The calls that these replies make room for leave in one write.
+    // Batch the queued calls that these replies release into one write.
     this.#socket.cork();
     try {
       for (const frame of this.#splitter.push(chunk)) {
@@ -141,7 +145,7 @@ export class Channel implements Caller {
       this.#lastReply = header;
       this.#calls.reply(header, reader);
     } else if (type === messageType.message && status === messageStatus.ok) {
-      // An event that cannot be read ends the connection: its listener would otherwise miss it and never know.
+      // A malformed event ends the connection, because its listener would otherwise miss it silently.
       this.#events.get(procedure)?.(reader);
     } else {
       throw clientError("PROTOCOL", `libvirt sent an unexpected frame of type ${type} and status ${status}`);

@@ -1,23 +1,29 @@
-/** Checkpoints, on which incremental backups are based. Numbers: libvirt's `src/remote/remote_protocol.x`. */
+/**
+ * Checkpoints, on which incremental backups are based. Procedure numbers are from libvirt's
+ * `src/remote/remote_protocol.x`.
+ */
 import { bit, flags, nothing, struct, text, type Value } from "./codec.ts";
 import { domainHandle as domain, listed, listFilter } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
-/** remote_nonnull_domain_checkpoint */
+/** libvirt's `remote_nonnull_domain_checkpoint`. */
 const checkpoint = struct({ name: text, domain });
 
 export type Checkpoint = Value<typeof checkpoint>;
 
 /** The methods of `connection.checkpoints`. */
 export const checkpointProcedures = {
-  /** With `topological`, parents come before their children. */
+  /** Lists a domain's checkpoints. With `topological`, parents come before their children. */
   list: procedure(
     "DOMAIN_LIST_ALL_CHECKPOINTS",
     413,
     [domain, listFilter({ roots: bit(0), topological: bit(1), leaves: bit(2), noLeaves: bit(3) })],
     listed(checkpoint),
   ),
-  /** `redefine` restores only the metadata of an earlier checkpoint; with `validate` its bitmaps must be intact. */
+  /**
+   * Creates a checkpoint. `redefine` only restores the metadata of an earlier one, and `validate` then requires intact
+   * bitmaps.
+   */
   create: procedure(
     "DOMAIN_CHECKPOINT_CREATE_XML",
     411,
@@ -30,7 +36,7 @@ export const checkpointProcedures = {
     [checkpoint, flags({ secure: bit(0), noDomain: bit(1), size: bit(2) })],
     text,
   ),
-  /** `metadataOnly` leaves the bitmaps in the images, and works on a domain that is off. */
+  /** Deletes a checkpoint. `metadataOnly` leaves the bitmaps in the images, and also works on an inactive domain. */
   delete: procedure(
     "DOMAIN_CHECKPOINT_DELETE",
     417,

@@ -1,19 +1,19 @@
 /**
- * Small codecs that are put together to describe a message once, for both directions and for the compiler: the types
- * of every procedure's arguments and result follow from them.
+ * Composable XDR codecs. Each message is described once, for both encoding and decoding, and the TypeScript types of a
+ * procedure's arguments and result are inferred from its codecs.
  */
 import { clientError } from "./errors.ts";
 import type { XdrReader, XdrWriter } from "./xdr.ts";
 
-/** How one value goes onto the wire and comes back. */
+/** Encodes and decodes one type of value. */
 export interface Codec<T> {
-  /** The fewest bytes any value takes, which bounds how many of them a frame can hold. */
+  /** Minimum encoded size, which bounds the number of values that a frame can hold. */
   readonly bytesMinimum: number;
   encode(writer: XdrWriter, value: T): void;
   decode(reader: XdrReader): T;
 }
 
-/** The value that a codec carries. */
+/** The value type of a codec. */
 export type Value<C> = C extends Codec<infer T> ? T : never;
 
 /** XDR `int`. */
@@ -30,34 +30,34 @@ export const uint32: Codec<number> = {
   decode: (reader) => reader.uint32(),
 };
 
-/** Sizes, times and versions. Above 2^53 the nearest double. */
+/** XDR `unsigned hyper`, for sizes, times and versions. Values above 2^53 are rounded to the nearest double. */
 export const uint64: Codec<number> = {
   bytesMinimum: 8,
   encode: (writer, value) => writer.uint64(value),
   decode: (reader) => reader.uint64(),
 };
 
-/** An answer that libvirt sends as an `int`: 0 is no, anything else yes. */
+/** A Boolean that libvirt sends as an `int`, where any nonzero value is true. */
 export const truth: Codec<boolean> = {
   bytesMinimum: 4,
   encode: (writer, value) => writer.int32(value ? 1 : 0),
   decode: (reader) => reader.int32() !== 0,
 };
 
-/** A procedure without result. */
+/** XDR `void`, for procedures without a result. */
 export const nothing: Codec<void> = { bytesMinimum: 0, encode: () => {}, decode: () => {} };
 
-/** REMOTE_STRING_MAX */
+/** libvirt's `REMOTE_STRING_MAX`. */
 const textBytesMaximum = 4 << 20;
 
-/** A text which is always there, at most 4 MiB of UTF-8. */
+/** A non-null string of at most 4 MiB of UTF-8. */
 export const text: Codec<string> = {
   bytesMinimum: 4,
   encode: (writer, value) => writer.string(value, textBytesMaximum),
   decode: (reader) => reader.string(textBytesMaximum),
 };
 
-/** 16 bytes, written as libvirt writes them: lower-case hexadecimal with dashes. */
+/** A 16-byte UUID, formatted as libvirt does: lowercase hexadecimal with dashes. */
 export const uuid: Codec<string> = {
   bytesMinimum: 16,
   encode: (writer, value) => writer.fixedHex(value.replaceAll("-", ""), 16),
@@ -79,11 +79,11 @@ export function opaque(bytesMaximum: number): Codec<Uint8Array> {
   };
 }
 
-/** Some of the host's processors, each one bit. */
+/** A set of host CPUs, encoded as a bitmap. */
 export const processorMap: Codec<readonly number[]> = {
   bytesMinimum: 4,
   encode: (writer, processors) => {
-    // Whole words, which need no padding.
+    // Round up to whole 32-bit words, so that no padding is needed.
     const bytes = Buffer.alloc(4 * Math.ceil((Math.max(0, ...processors) + 1) / 32));
     for (const processor of processors) bytes[processor >> 3] = (bytes[processor >> 3] ?? 0) | (1 << (processor & 7));
     writer.uint32(bytes.length);
@@ -97,11 +97,11 @@ export const processorMap: Codec<readonly number[]> = {
   },
 };
 
-/** REMOTE_CPUMAP_MAX */
+/** libvirt's `REMOTE_CPUMAP_MAX`. */
 const mapBytesMaximum = 2048;
 const range8 = [0, 1, 2, 3, 4, 5, 6, 7];
 
-/** `char name[length]` of C: one unit for each character, ended by a zero where it is shorter. */
+/** A C array `char name[length]`: one XDR unit per character, NUL-terminated if the string is shorter. */
 export function characters(length: number): Codec<string> {
   return {
     bytesMinimum: 4 * length,
@@ -116,7 +116,7 @@ export function characters(length: number): Codec<string> {
   };
 }
 
-/** A value which may be missing; `undefined` is taken for null. */
+/** An optional value. `undefined` is encoded like null. */
 export function nullable<T>(item: Codec<T>): Codec<T | null | undefined> {
   return {
     bytesMinimum: 4,
@@ -128,7 +128,7 @@ export function nullable<T>(item: Codec<T>): Codec<T | null | undefined> {
   };
 }
 
-/** As many items as the protocol allows at most. */
+/** A variable-length array with at most `itemsMaximum` items. */
 export function array<T>(item: Codec<T>, itemsMaximum: number): Codec<readonly T[]> {
   return {
     bytesMinimum: 4,
@@ -147,12 +147,12 @@ export function array<T>(item: Codec<T>, itemsMaximum: number): Codec<readonly T
   };
 }
 
-/** Fields one after the other, in the order of their names here. */
+/** A struct whose fields are encoded in the key order of `fields`. */
 export function struct<Fields extends Readonly<Record<string, Codec<unknown>>>>(
   fields: Fields,
 ): Codec<{ readonly [Name in keyof Fields]: Value<Fields[Name]> }> {
   type Struct = { readonly [Name in keyof Fields]: Value<Fields[Name]> };
-  // The mapped type above says for each name what this list cannot: which value belongs to which codec.
+  // `Object.entries` loses the association between field and codec types, which `Struct` restores.
   const entries = Object.entries<Codec<unknown>>(fields).map(([name, codec]) => ({ name, codec }));
   return {
     bytesMinimum: entries.reduce((sum, { codec }) => sum + codec.bytesMinimum, 0),
@@ -167,7 +167,7 @@ export function struct<Fields extends Readonly<Record<string, Codec<unknown>>>>(
   };
 }
 
-/** The same bytes seen as another type. */
+/** Adapts a codec to another TypeScript type with the same encoding. */
 export function mapped<Wire, T>(wire: Codec<Wire>, toWire: (value: T) => Wire, fromWire: (wire: Wire) => T): Codec<T> {
   return {
     bytesMinimum: wire.bytesMinimum,
@@ -176,10 +176,10 @@ export function mapped<Wire, T>(wire: Codec<Wire>, toWire: (value: T) => Wire, f
   };
 }
 
-/** Options of a call by name. What is left out is false. */
+/** Named flags of a call. An omitted flag is false. */
 export type Flags<Name extends string> = { readonly [N in Name]?: boolean | undefined };
 
-/** Options by name, sent as the bits of one number. */
+/** Encodes named flags as a bit mask. */
 export function flags<Name extends string>(bits: Readonly<Record<Name, number>>): Codec<Flags<Name> | undefined> {
   const names = Object.keys(bits) as Name[];
   const toWire = (chosen: Flags<Name> | undefined) => {
@@ -195,12 +195,12 @@ export function flags<Name extends string>(bits: Readonly<Record<Name, number>>)
   return mapped(uint32, toWire, fromWire);
 }
 
-/** The bit that `1 << index` of libvirt's headers names; also right for bit 31. */
+/** Returns `1 << index` as in libvirt's headers, but unsigned, so that it is also correct for bit 31. */
 export function bit(index: number): number {
   return 2 ** index;
 }
 
-/** A number with names, from 0 on. A number newer than the list reads as `unknown`. */
+/** An enum numbered from 0. A number beyond `names`, from a newer libvirt, decodes as `unknown`. */
 export function enumeration<Name extends string>(names: readonly Name[], unknown: NoInfer<Name>): Codec<Name> {
   const toWire = (name: Name) => {
     const number = names.indexOf(name);
@@ -210,7 +210,7 @@ export function enumeration<Name extends string>(names: readonly Name[], unknown
   return mapped(int32, toWire, (number) => names[number] ?? unknown);
 }
 
-/** Decodes a value that must fill the payload. @throws LibvirtError `DECODE` */
+/** Decodes a value that must span the whole payload. @throws LibvirtError `DECODE` */
 export function decodeWhole<T>(codec: Codec<T>, reader: XdrReader): T {
   const value = codec.decode(reader);
   reader.end();

@@ -1,4 +1,4 @@
-/** Opening a connection: socket, authentication, keepalive, then the URI; and what can be done with it. */
+/** Opens a connection (socket, authentication, keepalive, then the URI) and builds its public API. */
 
 import { existsSync } from "node:fs";
 import type { Duplex } from "node:stream";
@@ -22,28 +22,27 @@ import { parseUri, type Target } from "./sockets.ts";
 import { poolProcedures, volumeProcedures } from "./storage.ts";
 import { openConsoleProcedure } from "./stream.ts";
 
-/** Settings of a connection. */
 export interface ConnectOptions {
-  /** Opens the read-only socket: the daemon refuses what would change anything. @default false */
+  /** Uses the read-only socket, on which the daemon rejects all changes. @default false */
   readonly readOnly?: boolean;
   /**
-   * How long a call waits for its answer unless it says otherwise, and how long connecting takes at most, in all.
-   * @default 30_000: destroying a frozen guest takes libvirt 10 s, and another such call may be ahead in the queue
+   * Default timeout of each call, and the total timeout for connecting.
+   * @default 30_000: libvirt takes 10 s to destroy a frozen guest, and another such call may be ahead in the queue
    */
   readonly deadlineMs?: number;
-  /** @default every 5 s, given up after 5 unanswered; `false` for none */
+  /** Keepalive settings, or `false` to send no pings. @default a ping every 5 s, failing after 5 unanswered pings */
   readonly keepAlive?: KeepAliveInit | false;
-  /** Gives up connecting. */
+  /** Aborts the connection attempt. */
   readonly signal?: AbortSignal;
 }
 
 const deadlineDefaultMs = 30_000;
-/** Telling the daemon that we go is a courtesy; it sees the socket close in any case. */
+/** Timeout for `CONNECT_CLOSE`. The call is optional, since the daemon sees the socket close anyway. */
 const goodbyeMs = 1_000;
 
-/** Domains: every procedure of {@link domainProcedures} as a method, and events. */
+/** A method for each procedure in {@link domainProcedures}, and domain events. */
 export interface Domains extends Methods<typeof domainProcedures> {
-  /** Calls `listener` at each lifecycle event: of `domain`, or of all. */
+  /** Calls `listener` for each lifecycle event of `domain`, or of all domains. */
   onLifecycle(listener: (event: DomainLifecycleEvent) => void, domain?: Domain): Promise<Subscription>;
   /** Calls `listener` when a domain reboots or is reset. */
   onReboot(listener: (event: { readonly domain: Domain }) => void): Promise<Subscription>;
@@ -53,9 +52,9 @@ export interface Domains extends Methods<typeof domainProcedures> {
   ): Promise<Subscription>;
 }
 
-/** An open connection. It decides nothing: each method is one call of libvirt's. */
+/** An open connection to libvirt. Each method maps to one remote procedure. */
 export interface Connection {
-  /** The URI that was asked for. */
+  /** The URI that was passed to {@link connect}. */
   readonly uri: string;
   readonly socketPath: string;
   readonly host: Methods<typeof hostProcedures>;
@@ -67,11 +66,11 @@ export interface Connection {
   readonly pools: Methods<typeof poolProcedures>;
   readonly volumes: Methods<typeof volumeProcedures>;
   readonly secrets: Methods<typeof secretProcedures>;
-  /** Guests' own monitors, where the connection is to QEMU's driver. */
+  /** Access to the QMP monitors of guests. Requires the QEMU driver. */
   readonly monitor: QemuMonitor;
   /**
-   * The console with this alias, or the first one. Use a connection of its own, without keepalive: output that is not read stalls
-   * the connection, and destroying the stream closes it.
+   * Opens the console with this alias, or the first console. Use a dedicated connection without keepalive: unread
+   * output stalls the connection, and destroying the stream closes it.
    */
   openConsole(
     domain: Domain,
@@ -79,16 +78,17 @@ export interface Connection {
     flags?: { readonly force?: boolean },
     options?: CallOptions,
   ): Promise<Duplex>;
-  /** Resolves when the connection has ended: with the reason, or with undefined after {@link close}. Never rejects. */
+  /** Resolves when the connection ends: with the error, or with undefined after {@link close}. Never rejects. */
   readonly closed: Promise<LibvirtError | undefined>;
-  /** Ends the connection; calls still waiting are rejected with `CONNECTION_CLOSED`. */
+  /** Ends the connection and rejects pending calls with `CONNECTION_CLOSED`. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Connects to the daemon of a URI (see {@link parseUri}) and opens the URI there.
- * @throws LibvirtError `INVALID_URI`, `CONNECT_FAILED`, `AUTH_UNSUPPORTED`, `DEADLINE`, `ABORTED`, or why libvirt cannot open it
+ * Connects to the daemon that serves a URI (see {@link parseUri}) and opens the URI.
+ * @throws LibvirtError `INVALID_URI`, `CONNECT_FAILED`, `AUTH_UNSUPPORTED`, `DEADLINE`, `ABORTED`, or libvirt's own
+ * error
  */
 export async function connect(uri: string, options: ConnectOptions = {}): Promise<Connection> {
   const target = targetOf(uri, options);
@@ -118,16 +118,18 @@ async function openChannel(
   return channel;
 }
 
-/** Where {@link connect} will go, as this process. @throws LibvirtError `INVALID_URI` */
+/** Resolves a URI to its candidate sockets for the current process. @throws LibvirtError `INVALID_URI` */
 export function targetOf(uri: string, options: ConnectOptions): Target {
   const runtimeDirectory = process.env.XDG_RUNTIME_DIR;
   return parseUri(uri, options.readOnly ?? false, { uid: process.geteuid?.() ?? 0, runtimeDirectory });
 }
 
-/** VIR_DRV_FEATURE_PROGRAM_KEEPALIVE; asking also lets the daemon begin to ping us. */
+/**
+ * libvirt's `VIR_DRV_FEATURE_PROGRAM_KEEPALIVE`. Querying this feature also lets the daemon start pinging the client.
+ */
 const featureKeepAlive = 10;
 
-/** remote_auth_type by number */
+/** Names of libvirt's `remote_auth_type`, indexed by number. */
 const authTypes = ["none", "sasl", "polkit"];
 
 async function authenticate(channel: Channel, socketPath: string, options: CallOptions): Promise<void> {
@@ -153,7 +155,7 @@ function openConnection(
   const storage = new SecondaryDriver(channel, { open });
   const close = async () => {
     if (channel.free) {
-      // The daemon closes the socket itself after this; a failure means that it is gone already.
+      // The daemon closes the socket after this call. A failure only means that it is already gone.
       await channel.call(connectionProcedures.close, [], { deadlineMs: goodbyeMs }).catch(() => {});
     }
     channel.close();

@@ -12,10 +12,10 @@ export const domainStates = [
   "pm-suspended",
 ] as const;
 
-/** State of a domain. `no-state` also stands for one that is newer than this list. */
+/** State of a domain. A state from a newer libvirt is reported as `no-state`. */
 export type DomainState = (typeof domainStates)[number];
 
-/** A state and why it came about; `unknown` also stands for a reason newer than this list. */
+/** A domain's state and the reason for it. A reason from a newer libvirt is reported as `unknown`. */
 export interface DomainStateReason {
   readonly state: DomainState;
   readonly reason: string;
@@ -61,18 +61,18 @@ const reasons: Readonly<Record<DomainState, readonly string[]>> = {
   "pm-suspended": ["unknown"],
 };
 
-/** Names for the two numbers of a state. */
+/** Converts libvirt's numeric state and reason to names. */
 export function domainStateReason(state: number, reason: number): DomainStateReason {
   const name = domainStates[state] ?? "no-state";
   return { state: name, reason: reasons[name][reason] ?? "unknown" };
 }
 
-/** The numbers of a state. */
+/** Converts a named state and reason to libvirt's numbers. */
 export function domainStateNumbers({ state, reason }: DomainStateReason): { state: number; reason: number } {
   return { state: domainStates.indexOf(state), reason: Math.max(0, reasons[state].indexOf(reason)) };
 }
 
-/** `virDomainEventType` by number, each with its details by number. */
+/** Names of `virDomainEventType` in numeric order, each with the names of its detail codes. */
 const lifecycleEvents = {
   defined: ["added", "updated", "renamed", "from-snapshot"],
   undefined: ["removed", "renamed"],
@@ -95,12 +95,12 @@ const lifecycleEvents = {
   crashed: ["panicked", "crashloaded"],
 } as const satisfies Readonly<Record<string, readonly string[]>>;
 
-/** What happened to a domain; `unknown` is newer than this list. */
+/** Type of a domain lifecycle event. An event from a newer libvirt is reported as `unknown`. */
 export type LifecycleEventName = keyof typeof lifecycleEvents | "unknown";
 
 const lifecycleEventNames = Object.keys(lifecycleEvents) as (keyof typeof lifecycleEvents)[];
 
-/** Names for the two numbers of a lifecycle event. */
+/** Converts libvirt's numeric event and detail to names. */
 export function lifecycleNames(event: number, detail: number): { event: LifecycleEventName; detail: string } {
   const name = lifecycleEventNames[event];
   if (name === undefined) return { event: "unknown", detail: "unknown" };

@@ -1,28 +1,31 @@
-/** Bulk statistics: libvirt sends a list of named values for each domain; the ones every pass needs get types. */
+/**
+ * Bulk domain statistics. libvirt sends typed parameters for each domain, and the most common ones are also exposed as
+ * fields.
+ */
 import { array, type Codec, mapped, struct, text } from "./codec.ts";
 import { type DomainStateReason, domainStateReason } from "./domain-state.ts";
 import { clientError } from "./errors.ts";
 import { type Domain, domainHandle } from "./handle.ts";
 import type { XdrReader, XdrWriter } from "./xdr.ts";
 
-/** A value of libvirt's typed parameters. Whole numbers above 2^53 are the nearest double. */
+/** Value of a libvirt typed parameter. Integers above 2^53 are rounded to the nearest double. */
 export type TypedValue = number | boolean | string;
 
-/** What libvirt said of one domain. A group that was not asked for, or that the driver does not know, is missing. */
+/** Statistics of one domain. A group is absent if it was not requested or the driver does not support it. */
 export interface DomainStats {
   readonly domain: Domain;
   readonly state?: DomainStateReason;
-  /** Virtual processors: of a running domain as it runs, else as configured. */
+  /** Number of vCPUs: live values for a running domain, otherwise the configured ones. */
   readonly vcpu?: { readonly current: number; readonly maximum: number };
   readonly balloon?: { readonly currentKib: number; readonly maximumKib: number };
   /** All values under libvirt's own names, such as `cpu.time`. */
   readonly params: ReadonlyMap<string, TypedValue>;
 }
 
-/** VIR_TYPED_PARAM_ */
+/** libvirt's `VIR_TYPED_PARAM_*` constants. */
 const kind = { int: 1, uint: 2, llong: 3, ullong: 4, double: 5, boolean: 6, string: 7 } as const;
 
-/** The fewest bytes of a value with its kind. */
+/** Minimum encoded size of a value with its type tag. */
 const valueBytesMinimum = 8;
 
 function encodeTypedValue(writer: XdrWriter, value: TypedValue, isSigned: boolean): void {
@@ -63,17 +66,21 @@ function decodeTypedValue(reader: XdrReader): TypedValue {
   }
 }
 
-/** REMOTE_CONNECT_GET_ALL_DOMAIN_STATS_MAX */
+/** libvirt's `REMOTE_CONNECT_GET_ALL_DOMAIN_STATS_MAX`. */
 const paramsMaximum = 262_144;
 
-/** libvirt's typed parameters: a list of names and values. Written out, for a pass over 1000 domains reads 8000 of them. */
+/**
+ * A list of libvirt's typed parameters. The codec is inlined for speed, because polling 1000 domains decodes 8000
+ * parameters.
+ */
 export const typedParameters: Codec<ReadonlyMap<string, TypedValue>> = {
   bytesMinimum: 4,
   encode: (writer, params) => {
     writer.uint32(params.size);
     for (const [name, value] of params) {
       text.encode(writer, name);
-      // libvirt takes no other kind than its own: a quota is signed, for -1 is none, and no other whole number that can be set is.
+      // libvirt requires the exact type. Quotas are signed because -1 means unlimited; all other settable integers are
+      // unsigned.
       encodeTypedValue(writer, value, name.endsWith("_quota"));
     }
   },
@@ -86,13 +93,13 @@ export const typedParameters: Codec<ReadonlyMap<string, TypedValue>> = {
   },
 };
 
-/** Typed parameters among which a name may stand more than once. */
+/** Typed parameters in which a name may be repeated. */
 export const repeatedParameters = array<readonly [string, TypedValue]>(
   {
     bytesMinimum: text.bytesMinimum + valueBytesMinimum,
     encode: (writer, [name, value]) => {
       text.encode(writer, name);
-      // libvirt takes no other kind than its own.
+      // libvirt requires the exact type, which is `int` for this parameter.
       if (name === "parallel.connections" && typeof value === "number") {
         writer.uint32(kind.int);
         writer.int32(value);
@@ -103,7 +110,7 @@ export const repeatedParameters = array<readonly [string, TypedValue]>(
   paramsMaximum,
 );
 
-/** remote_domain_stats_record */
+/** libvirt's `remote_domain_stats_record`. */
 export const domainStats: Codec<DomainStats> = mapped(
   struct({ domain: domainHandle, params: typedParameters }),
   ({ domain, params }) => ({ domain, params }),

@@ -1,6 +1,6 @@
 import { libvirtErrorNames } from "./error-names.ts";
 
-/** What goes wrong on this side of the socket; everything else carries libvirt's own `VIR_ERR_...` name. */
+/** Codes of errors that the client detects. Errors from the daemon have libvirt's `VIR_ERR_...` names. */
 export type ClientErrorCode =
   | "INVALID_URI"
   | "CONNECT_FAILED"
@@ -15,17 +15,16 @@ export type ClientErrorCode =
   | "ENCODE"
   | "QEMU_REFUSED";
 
-/** The numbers libvirt sent with an error, as in its `virterror.h`. */
+/** The numeric fields of a libvirt error, as defined in `virterror.h`. */
 export interface LibvirtErrorNumbers {
-  /** `virErrorNumber` */
+  /** The `virErrorNumber`. */
   readonly code: number;
-  /** `virErrorDomain`: which part of libvirt raised it. */
+  /** The `virErrorDomain`, which is the libvirt subsystem that raised the error. */
   readonly domain: number;
-  /** `virErrorLevel`: 1 warning, 2 error. */
+  /** The `virErrorLevel`: 1 for a warning, 2 for an error. */
   readonly level: number;
 }
 
-/** What is known of an error beside its code and text. */
 export interface LibvirtErrorInit {
   readonly cause?: unknown;
   readonly libvirt?: LibvirtErrorNumbers;
@@ -33,16 +32,16 @@ export interface LibvirtErrorInit {
   readonly sent?: boolean;
 }
 
-/** The only error that this package throws for what happens outside of it. Misuse is a `TypeError`. */
+/** The error type for all runtime failures in this package. Invalid arguments cause a `TypeError` instead. */
 export class LibvirtError extends Error {
   override readonly name = "LibvirtError";
-  /** Stable. libvirt's own name such as `VIR_ERR_NO_DOMAIN` when libvirt answered, else a {@link ClientErrorCode}. */
+  /** Stable error code: libvirt's name, such as `VIR_ERR_NO_DOMAIN`, or a {@link ClientErrorCode}. */
   readonly code: string;
-  /** Present when libvirt answered with this error. */
+  /** Set if the error came from the daemon. */
   readonly libvirt: LibvirtErrorNumbers | undefined;
   /** The remote procedure, such as `DOMAIN_CREATE_WITH_FLAGS`. */
   readonly procedure: string | undefined;
-  /** True when the request had been handed to the socket: unless libvirt answered, its effect is unknown. */
+  /** Whether the request was written to the socket. If so, and libvirt did not reply, its effect is unknown. */
   readonly sent: boolean;
 
   constructor(code: string, message: string, init: LibvirtErrorInit = {}) {
@@ -54,12 +53,12 @@ export class LibvirtError extends Error {
   }
 }
 
-/** Makes an error of this side, so that its code is checked by the compiler. */
+/** Creates a client-side error with a type-checked code. */
 export function clientError(code: ClientErrorCode, message: string, init?: LibvirtErrorInit): LibvirtError {
   return new LibvirtError(code, message, init);
 }
 
-/** Makes the error for an answer of libvirt. A number newer than this table becomes `VIR_ERR_<number>`. */
+/** Creates the error for an error reply. A number that is not in the table becomes `VIR_ERR_<number>`. */
 export function errorFromLibvirt(numbers: LibvirtErrorNumbers, message: string, procedure: string): LibvirtError {
   const code = libvirtErrorNames[numbers.code] ?? `VIR_ERR_${numbers.code}`;
   return new LibvirtError(code, message, { libvirt: numbers, procedure, sent: true });

@@ -1,35 +1,36 @@
 /**
- * Subscriptions. The daemon gives each a number and puts it into every event. An event may arrive before the answer
- * that names the number; it is kept until then, so that a subscriber misses nothing.
+ * Event subscriptions. The daemon assigns each a callback ID and includes it in every event. An event can arrive before
+ * the reply with its ID, and is buffered until then so that the subscriber does not miss it.
  */
 import type { Channel } from "./channel.ts";
 import { type Codec, decodeWhole, int32, nothing } from "./codec.ts";
 import { type Procedure, procedure } from "./procedure.ts";
 
-/** VIR_DOMAIN_EVENT_ID_LIFECYCLE and VIR_NETWORK_EVENT_ID_LIFECYCLE */
+/** libvirt's `VIR_DOMAIN_EVENT_ID_LIFECYCLE` and `VIR_NETWORK_EVENT_ID_LIFECYCLE`. */
 export const eventLifecycle = 0;
 
-/** A running subscription. */
 export interface Subscription {
-  /** Ends it: the listener is not called any more from now on. Resolves when the daemon knows too, or is gone. */
+  /**
+   * Stops calling the listener immediately. Resolves when the daemon has deregistered it, or the connection has ended.
+   */
   unsubscribe(): Promise<void>;
 }
 
-/** The procedures of one kind of event. */
+/** Procedures and message format of one kind of event. */
 export interface EventKind<Args extends readonly unknown[], Message extends { readonly callbackId: number }> {
   readonly register: Procedure<Args, number>;
   readonly deregister: Procedure<[callbackId: number], void>;
-  /** Procedure number of the events. */
+  /** Procedure number of the event messages. */
   readonly number: number;
   readonly message: Codec<Message>;
 }
 
-/** A deregistration, which looks the same for all kinds. */
+/** Declares a deregistration procedure, whose signature is the same for all kinds of event. */
 export function deregistration(name: string, number: number): Procedure<[callbackId: number], void> {
   return procedure(name, number, [int32], nothing);
 }
 
-/** Events kept for registrations that are not answered yet. 1024 take the daemon far less time than one answer. */
+/** Maximum number of events buffered while registrations await their replies. */
 const earlyMaximum = 1024;
 
 /** The subscriptions of one kind on one connection. */
@@ -46,7 +47,7 @@ export class EventHub<Args extends readonly unknown[], Message extends { readonl
     channel.onEvent(kind.number, (reader) => this.#receive(decodeWhole(kind.message, reader)));
   }
 
-  /** Registers with the daemon. @throws LibvirtError as any call */
+  /** Registers a listener with the daemon. @throws LibvirtError like any call */
   async subscribe(args: Args, listener: (message: Message) => void): Promise<Subscription> {
     this.#registering++;
     try {
@@ -78,7 +79,9 @@ export class EventHub<Args extends readonly unknown[], Message extends { readonl
   }
 }
 
-/** A listener that throws is a bug of its owner: it surfaces as an uncaught exception, not as a broken connection. */
+/**
+ * Calls a listener. If it throws, the error is rethrown as an uncaught exception instead of breaking the connection.
+ */
 function notify<Message>(listener: (message: Message) => void, message: Message): void {
   try {
     listener(message);

@@ -1,7 +1,7 @@
 /**
- * A frame is its length (the length's own four bytes counted), six words of header, and the payload. The splitter cuts
- * the byte stream into frames wherever the chunks happen to break, and holds only bytes that really arrived: a length
- * is a claim, not a reason to allocate.
+ * libvirt's RPC framing. A frame consists of a four-byte length that includes itself, six header words, and the
+ * payload. The splitter reassembles frames from arbitrary chunks. It allocates only for bytes that have arrived,
+ * because the declared length is untrusted.
  *
  * Source: libvirt `src/rpc/virnetprotocol.x`.
  */
@@ -9,27 +9,27 @@ import { clientError } from "./errors.ts";
 import { XdrWriter } from "./xdr.ts";
 
 const lengthBytes = 4;
-/** Length and header: the shortest frame. */
+/** Size of the length word and header, which is the minimum frame size. */
 export const headerBytes = 28;
-/** VIR_NET_MESSAGE_MAX, to which the length word is not counted. */
+/** libvirt's `VIR_NET_MESSAGE_MAX`, plus the length word that it excludes. */
 export const frameBytesMaximum = (32 << 20) + lengthBytes;
 const serialOffset = 20;
 
-/** REMOTE_PROGRAM: libvirt's calls and events. */
+/** `REMOTE_PROGRAM`, for libvirt's general calls and events. */
 export const remoteProgram = 0x20008086;
-/** QEMU_PROGRAM: what only the QEMU driver has. */
+/** `QEMU_PROGRAM`, for calls that are specific to the QEMU driver. */
 export const qemuProgram = 0x20008087;
-/** KEEPALIVE_PROGRAM: pings, on the same socket. */
+/** `KEEPALIVE_PROGRAM`, for pings on the same socket. */
 export const keepAliveProgram = 0x6b656570;
-/** All of them are at version 1. */
+/** Protocol version of all three programs. */
 export const programVersion = 1;
 
-/** virNetMessageType, as far as this client speaks it. */
+/** The values of `virNetMessageType` that this client supports. */
 export const messageType = { call: 0, reply: 1, message: 2, stream: 3 } as const;
-/** virNetMessageStatus, as far as this client speaks it. */
+/** The values of `virNetMessageStatus` that this client supports. */
 export const messageStatus = { ok: 0, error: 1, continue: 2 } as const;
 
-/** The six words in front of a payload. */
+/** The six header words between the length and the payload. */
 export interface FrameHeader {
   readonly program: number;
   readonly version: number;
@@ -39,7 +39,7 @@ export interface FrameHeader {
   readonly status: number;
 }
 
-/** Makes a frame; `payload` writes what follows the header. @throws LibvirtError `ENCODE` when it gets too large */
+/** Builds a frame. `payload` writes what follows the header. @throws LibvirtError `ENCODE` if the frame is too large */
 export function encodeFrame(header: FrameHeader, payload: (writer: XdrWriter) => void): Buffer {
   const writer = new XdrWriter();
   writer.uint32(0);
@@ -57,12 +57,11 @@ export function encodeFrame(header: FrameHeader, payload: (writer: XdrWriter) =>
   return writer.bytes();
 }
 
-/** Sets the serial of a frame made before: a call gets its serial when it is sent. */
+/** Sets the serial of an encoded frame, since a call gets its serial only when it is sent. */
 export function setSerial(frame: Buffer, serial: number): void {
   frame.writeUInt32BE(serial, serialOffset);
 }
 
-/** Reads the header of a whole frame. */
 export function decodeHeader(frame: Buffer): FrameHeader {
   return {
     program: frame.readUInt32BE(4),
@@ -74,24 +73,25 @@ export function decodeHeader(frame: Buffer): FrameHeader {
   };
 }
 
-/** Cuts a stream of bytes into frames. */
+/** Splits a byte stream into frames. */
 export class FrameSplitter {
   #partial = Buffer.alloc(0);
   #filled = 0;
 
-  /** True when the stream may not end here. */
+  /** Whether a partial frame is buffered. */
   get insideFrame(): boolean {
     return this.#filled > 0;
   }
 
-  /** Bytes set aside for an unfinished frame: at most twice what arrived of it, and never more than it claims. */
+  /** Bytes allocated for the partial frame: at most twice what has arrived, and never more than its declared length. */
   get bytesHeld(): number {
     return this.#partial.length;
   }
 
   /**
-   * The frames which `chunk` completes. Each shares its memory: read it before the next one is asked for.
-   * @throws LibvirtError `PROTOCOL` when a frame claims a length outside 28 bytes to 32 MiB
+   * Yields the frames that `chunk` completes. A frame may share memory with the chunk, so consume it before requesting
+   * the next.
+   * @throws LibvirtError `PROTOCOL` if a frame's declared length is outside 28 bytes to 32 MiB
    */
   *push(chunk: Buffer): Generator<Buffer, void> {
     let offset = 0;
@@ -111,7 +111,7 @@ export class FrameSplitter {
     }
   }
 
-  /** Takes what the unfinished frame, or its length word, still needs; returns how many bytes that were. */
+  /** Copies the bytes that the partial frame or its length word still needs, and returns their number. */
   #collect(chunk: Buffer, offset: number): number {
     const goal = this.#filled < lengthBytes ? lengthBytes : frameLength(this.#partial);
     const taken = Math.min(goal - this.#filled, chunk.length - offset);
@@ -127,7 +127,7 @@ export class FrameSplitter {
   }
 }
 
-/** The common case: a frame lies whole in the chunk, and nothing has to be copied. */
+/** Fast path for a frame that is entirely within the chunk and needs no copy. */
 function wholeFrameAt(chunk: Buffer, offset: number): Buffer | undefined {
   if (chunk.length - offset < lengthBytes) return undefined;
   const length = frameLength(chunk, offset);

@@ -1,19 +1,19 @@
-/** How long a caller waits: a deadline, an abort signal, whichever comes first. */
+/** Timeouts and cancellation for waiting callers. */
 
-/** What a waiter may say. */
+/** Limits on a wait, which ends at the deadline or on abort, whichever comes first. */
 export interface Patience {
   readonly signal?: AbortSignal | undefined;
-  /** `Infinity` or missing: for ever. */
+  /** Timeout in milliseconds. `Infinity` or undefined means no timeout. */
   readonly deadlineMs?: number | undefined;
 }
 
-/** setTimeout's own limit, 24 days: what is longer would fire at once. */
+/** Largest delay that `setTimeout` supports, about 24 days. A longer delay would fire immediately. */
 const timerMaximumMs = 2 ** 31 - 1;
 
 /**
- * Calls `giveUp` once, later, unless disarmed before. A signal which is aborted already must be looked at by the
- * caller: it gives no event any more.
- * @returns disarms both
+ * Calls `giveUp` asynchronously on timeout or abort. The caller must itself check for a signal that is already aborted,
+ * since that fires no event.
+ * @returns a function that cancels both the timer and the abort listener
  */
 export function whenGivenUp(patience: Patience, giveUp: (code: "ABORTED" | "DEADLINE") => void): () => void {
   const { signal, deadlineMs = Number.POSITIVE_INFINITY } = patience;

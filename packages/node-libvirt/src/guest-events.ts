@@ -1,16 +1,16 @@
-/** Events from inside a running domain. They share their registration with the lifecycle events. */
+/** Reboot and watchdog events of running domains. They use the same registration procedure as lifecycle events. */
 import { enumeration, int32, struct } from "./codec.ts";
 import { domainLifecycle } from "./domain.ts";
 import { domainHandle as domain } from "./handle.ts";
 
-/** VIR_DOMAIN_EVENT_ID_REBOOT */
+/** libvirt's `VIR_DOMAIN_EVENT_ID_REBOOT`. */
 export const eventReboot = 1;
-/** VIR_DOMAIN_EVENT_ID_WATCHDOG */
+/** libvirt's `VIR_DOMAIN_EVENT_ID_WATCHDOG`. */
 export const eventWatchdog = 3;
 
 const watchdogActions = ["none", "pause", "reset", "poweroff", "shutdown", "debug", "inject-nmi"] as const;
 
-/** What the hypervisor does about a watchdog device that has expired. */
+/** The action that the hypervisor takes when a guest's watchdog device expires. */
 export type WatchdogAction = (typeof watchdogActions)[number] | "unknown";
 
 export const domainReboot = { ...domainLifecycle, number: 319, message: struct({ callbackId: int32, domain }) };

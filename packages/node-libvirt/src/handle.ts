@@ -1,6 +1,6 @@
 /**
- * Handles: how libvirt names its objects on the wire. They are plain data, hold nothing open, and stay meaningful
- * after a reconnect.
+ * Handles identify libvirt objects on the wire. They are plain data, hold no resources, and stay valid after a
+ * reconnect.
  */
 import {
   array,
@@ -17,33 +17,34 @@ import {
   type Value,
 } from "./codec.ts";
 
-/** REMOTE_DOMAIN_LIST_MAX, and the same number for networks, pools and volumes. */
+/** libvirt's `REMOTE_DOMAIN_LIST_MAX`. Networks, pools and volumes have the same limit. */
 export const listMaximum = 16_384;
 
-/** remote_nonnull_domain */
+/** libvirt's `remote_nonnull_domain`. */
 export const domainHandle = struct({ name: text, uuid, id: int32 });
-/** remote_nonnull_network */
+/** libvirt's `remote_nonnull_network`. */
 export const networkHandle = struct({ name: text, uuid });
-/** remote_nonnull_storage_pool */
+/** libvirt's `remote_nonnull_storage_pool`. */
 export const poolHandle = struct({ name: text, uuid });
-/** remote_nonnull_storage_vol */
+/** libvirt's `remote_nonnull_storage_vol`. */
 export const volumeHandle = struct({ pool: text, name: text, key: text });
 
-/** A domain. `uuid` is lower-case with dashes; `id` is -1 while it is not active. */
+/** Handle of a domain. `uuid` is lowercase with dashes, and `id` is -1 while the domain is inactive. */
 export type Domain = Value<typeof domainHandle>;
-/** A virtual network. */
 export type Network = Value<typeof networkHandle>;
-/** A storage pool. */
 export type StoragePool = Value<typeof poolHandle>;
-/** A volume: the name of its pool, its name there, and its key, for files the path. */
+/** Handle of a volume: the name of its pool, its name, and its key, which for a file is the path. */
 export type StorageVolume = Value<typeof volumeHandle>;
 
-/** remote_domain */
+/** libvirt's `remote_domain`. */
 export const nullableDomain = nullable(domainHandle);
-/** remote_network */
+/** libvirt's `remote_network`. */
 export const nullableNetwork = nullable(networkHandle);
 
-/** Arguments of a list call: that the items are wanted and not only their number, then the filter. */
+/**
+ * Arguments of a list call: `need_results`, which requests the items rather than only their count, and the filter
+ * flags.
+ */
 export function listFilter<Name extends string>(bits: Readonly<Record<Name, number>>): Codec<Flags<Name> | undefined> {
   const wire = struct({ needResults: int32, filter: flags(bits) });
   return mapped(
@@ -53,7 +54,7 @@ export function listFilter<Name extends string>(bits: Readonly<Record<Name, numb
   );
 }
 
-/** Result of a list call: the items, then their number once more. */
+/** Result of a list call: the items, followed by a redundant count. */
 export function listed<T>(item: Codec<T>): Codec<readonly T[]> {
   const wire = struct({ items: array(item, listMaximum), count: uint32 });
   return mapped(
@@ -63,7 +64,7 @@ export function listed<T>(item: Codec<T>): Codec<readonly T[]> {
   );
 }
 
-/** An argument followed by a flags word which libvirt keeps for later: always zero. */
+/** An argument followed by a reserved flags word, which is always zero. */
 export function withoutFlags<T>(codec: Codec<T>): Codec<T> {
   const wire = struct({ value: codec, flags: uint32 });
   return mapped(

@@ -1,4 +1,4 @@
-/** The host and the connection itself. Numbers: libvirt's `src/remote/remote_protocol.x`. */
+/** Procedures for the host and the connection. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
 import {
   array,
   characters,
@@ -16,10 +16,10 @@ import {
 import { withoutFlags } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
-/** REMOTE_AUTH_TYPE_LIST_MAX */
+/** libvirt's `REMOTE_AUTH_TYPE_LIST_MAX`. */
 const authTypesMaximum = 20;
 
-/** How a connection is opened and closed. */
+/** Procedures that open and close a connection. */
 export const connectionProcedures = {
   authList: procedure("AUTH_LIST", 66, [], array(int32, authTypesMaximum)),
   supportsFeature: procedure("CONNECT_SUPPORTS_FEATURE", 60, [int32], truth),
@@ -29,7 +29,7 @@ export const connectionProcedures = {
 
 const kind = struct({ emulator: nullable(text), arch: nullable(text), machine: nullable(text), type: nullable(text) });
 
-/** What to tell the capabilities of; the driver chooses what is left out. */
+/** Selects the kind of domain whose capabilities are queried. The driver chooses defaults for omitted fields. */
 export interface DomainCapabilitiesRequest {
   /** Path of the emulator. */
   readonly emulator?: string | undefined;
@@ -65,30 +65,33 @@ const nodeInfo = struct({
 export const hostProcedures = {
   /** Name of the driver, such as `QEMU`. */
   type: procedure("CONNECT_GET_TYPE", 3, [], text),
-  /** Of libvirt on the daemon's side: 1,000,000 x major + 1,000 x minor + release. */
+  /** Version of the daemon's libvirt, as 1,000,000 x major + 1,000 x minor + release. */
   libvirtVersion: procedure("CONNECT_GET_LIB_VERSION", 157, [], uint64),
-  /** As {@link libvirtVersion}, of the hypervisor. */
+  /** Version of the hypervisor, encoded like {@link libvirtVersion}. */
   hypervisorVersion: procedure("CONNECT_GET_VERSION", 4, [], uint64),
   hostname: procedure("CONNECT_GET_HOSTNAME", 59, [], text),
   /** The URI as the daemon sees it. */
   uri: procedure("CONNECT_GET_URI", 110, [], text),
-  /** XML. */
+  /** Returns the host's capabilities XML. */
   capabilities: procedure("CONNECT_GET_CAPABILITIES", 7, [], text),
-  /** XML: what domains of one kind can have here. */
+  /** Returns the domain capabilities XML for one kind of domain. */
   domainCapabilities: procedure(
     "CONNECT_GET_DOMAIN_CAPABILITIES",
     342,
     [withoutFlags(domainCapabilitiesRequest)],
     text,
   ),
-  /** Whether domains of one kind can have this `<cpu>` here. With `failIncompatible` the error says what is missing. */
+  /**
+   * Checks whether the hypervisor can provide this `<cpu>`. With `failIncompatible`, an error names the missing
+   * features.
+   */
   compareHypervisorCpu: procedure(
     "CONNECT_COMPARE_HYPERVISOR_CPU",
     393,
     [domainCapabilitiesRequest, text, flags({ failIncompatible: 1 })],
     enumeration(["incompatible", "identical", "superset"], "incompatible"),
   ),
-  /** Format, such as `qemu-argv`, and domain XML: how the hypervisor would be started. Defines nothing. */
+  /** Converts domain XML to a native format such as `qemu-argv`, without defining the domain. */
   nativeConfig: procedure("CONNECT_DOMAIN_XML_TO_NATIVE", 136, [text, withoutFlags(text)], text),
   nodeInfo: procedure("NODE_GET_INFO", 6, [], nodeInfo),
   freeMemoryBytes: procedure("NODE_GET_FREE_MEMORY", 102, [], uint64),

@@ -1,44 +1,53 @@
 /**
- * A connection that comes back. libvirtd restarts (updates, crashes) while guests live on, and a program that watches them
- * must reconnect rather than end. This opens a new connection whenever the last one ended, waiting longer after each
- * failure. It repeats no call and decides nothing about guests: what happened to a call that was out is for its caller.
+ * Automatic reconnection. Guests survive restarts of libvirtd, so a program that watches them must reconnect. A new
+ * connection is opened whenever the previous one ends, with exponential backoff. Calls are never retried: the caller
+ * must handle a call that was in flight.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Connection, type ConnectOptions, connect, targetOf } from "./connection.ts";
 import { clientError, LibvirtError } from "./errors.ts";
 import { type Patience, whenGivenUp } from "./give-up.ts";
 
-/** Settings of {@link keepConnected}. */
 export interface KeepConnectedOptions extends Omit<ConnectOptions, "signal"> {
-  /** Called for each new connection, before any waiting caller gets it: the place to subscribe to events again. */
+  /** Called for each new connection before waiting callers receive it. Use it to resubscribe to events. */
   readonly onConnected?: (connection: Connection) => void;
   /** Called when a connection ended or could not be opened, with the time until the next attempt. */
   readonly onLost?: (error: LibvirtError, retryInMs: number) => void;
-  /** Wait after the first failure. @default 100: a restart of libvirtd takes about half a second */
+  /** Delay after the first failure. @default 100, since libvirtd restarts in about half a second */
   readonly delayMinimumMs?: number;
-  /** The wait doubles up to this. @default 10_000: no load, and a host is back within 10 s of its daemon */
+  /**
+   * Upper limit of the doubling delay. @default 10_000, which causes no load and reconnects within 10 s of the daemon's
+   * return
+   */
   readonly delayMaximumMs?: number;
-  /** From 0 to 1; the wait is between half of its value and the whole, so that many clients do not come at once. */
+  /**
+   * Source of jitter, from 0 to 1. Each delay is scaled to between half and all of its value, so that clients do not
+   * reconnect together.
+   */
   readonly random?: () => number;
 }
 
-/** A connection that comes back. */
+/** Maintains a connection by reconnecting whenever it is lost. */
 export interface ConnectionKeeper {
   /** The open connection, or undefined while there is none. */
   readonly current: Connection | undefined;
-  /** The open connection, or the next one. @throws LibvirtError `ABORTED`, `DEADLINE`, `CONNECTION_CLOSED` */
+  /**
+   * Returns the open connection, or waits for the next. @throws LibvirtError `ABORTED`, `DEADLINE`, `CONNECTION_CLOSED`
+   */
   connection(patience?: Patience): Promise<Connection>;
-  /** Ends the connection and opens no other. */
+  /** Closes the connection and stops reconnecting. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 const delayMinimumDefaultMs = 100;
 const delayMaximumDefaultMs = 10_000;
-/** Past this many the wait is at its maximum in any case, and 2 to the power would overflow. */
+/** Caps the backoff exponent to prevent overflow. The delay has reached its maximum long before. */
 const doublingsMaximum = 32;
 
-/** Connects at once and again after each loss, until closed. @throws LibvirtError `INVALID_URI` at once */
+/**
+ * Connects immediately, and reconnects after each loss until closed. @throws LibvirtError `INVALID_URI`, synchronously
+ */
 export function keepConnected(uri: string, options: KeepConnectedOptions = {}): ConnectionKeeper {
   targetOf(uri, options);
   const keeper = new Keeper(uri, options);
@@ -116,7 +125,7 @@ class Keeper implements ConnectionKeeper {
     while (!this.#stopping.signal.aborted) {
       const { error, livedMs } = await this.#connectOnce();
       if (this.#stopping.signal.aborted) return;
-      // A daemon that dies at once again and again is a failure too, although each connection succeeds.
+      // A short-lived connection counts as a failure, so that a crash-looping daemon also causes backoff.
       failures = livedMs > delayMaximumMs ? 1 : failures + 1;
       const retryInMs = this.#delay(failures);
       onLost?.(error, retryInMs);
@@ -124,7 +133,7 @@ class Keeper implements ConnectionKeeper {
     }
   }
 
-  /** One connection from its opening to its end; returns why it ended, and how long it was usable. */
+  /** Opens a connection and waits until it ends. Returns the reason and how long it was open. */
   async #connectOnce(): Promise<{ error: LibvirtError; livedMs: number }> {
     let connection: Connection;
     try {

@@ -1,7 +1,7 @@
 /**
- * Both sides of libvirt's keepalive: a ping is answered at once; where nothing was heard for an interval a ping is
- * sent, and after too many unanswered ones the daemon counts as gone. A daemon that hangs would otherwise hold every
- * call until its deadline.
+ * libvirt's keepalive protocol. The daemon's pings are answered immediately. The client pings after each interval
+ * without input, and gives up after too many unanswered pings. A hung daemon would otherwise block every call until its
+ * deadline.
  *
  * Source: libvirt `src/rpc/virkeepaliveprotocol.x` and `virkeepalive.c`.
  */
@@ -15,21 +15,20 @@ import {
   programVersion,
 } from "./frame.ts";
 
-/** How long a silent daemon is believed to live: `intervalMs` times (`count` + 1). */
+/** Keepalive settings. The connection fails after `intervalMs` times (`count` + 1) without input from the daemon. */
 export interface KeepAliveInit {
-  /** @default 5000: what libvirtd itself uses towards its clients */
+  /** Interval between pings. @default 5000, as in libvirtd */
   readonly intervalMs: number;
-  /** Pings without an answer. @default 5: as libvirtd */
+  /** Number of unanswered pings to tolerate. @default 5, as in libvirtd */
   readonly count: number;
 }
 
-/** What a connection uses unless told otherwise. */
 export const keepAliveDefault: KeepAliveInit = { intervalMs: 5_000, count: 5 };
 
 const ping = 1;
 const pong = 2;
 
-/** Watches one connection once {@link KeepAlive.start} was called; answers pings from the beginning. */
+/** Answers the daemon's pings, and monitors the connection once {@link KeepAlive.start} is called. */
 export class KeepAlive {
   readonly #write: (frame: Buffer) => void;
   readonly #lost: (error: LibvirtError) => void;
@@ -42,7 +41,6 @@ export class KeepAlive {
     this.#lost = lost;
   }
 
-  /** Begins to ping. */
   start(init: KeepAliveInit): void {
     this.stop();
     this.#timer = setInterval(() => this.#tick(init), init.intervalMs);
@@ -53,13 +51,13 @@ export class KeepAlive {
     clearInterval(this.#timer);
   }
 
-  /** Anything that arrived shows that the daemon lives. */
+  /** Records input from the daemon, any of which proves that it is alive. */
   heard(): void {
     this.#heard = true;
     this.#unanswered = 0;
   }
 
-  /** Takes a frame of the keepalive program. @throws LibvirtError `PROTOCOL` when it is none of the two */
+  /** Handles a keepalive frame. @throws LibvirtError `PROTOCOL` if it is neither a ping nor a pong */
   receive(header: FrameHeader): void {
     if (header.procedure === ping) this.#write(keepAliveFrame(pong));
     else if (header.procedure !== pong) {

@@ -1,13 +1,14 @@
 /**
- * Migration in its five phases: `begin`, `perform` and `confirm` at the source, `prepare` and `finish` at the destination. Each hands the next a
- * cookie. Whoever calls them carries the cookies, so the two daemons need not reach each other. Numbers: libvirt's `src/remote/remote_protocol.x`.
+ * The five phases of migration: `begin`, `perform` and `confirm` on the source, and `prepare` and `finish` on the
+ * destination. Each phase returns a cookie for the next. The caller carries the cookies, so the two daemons need no
+ * connection to each other. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`.
  */
 import { bit, type Codec, flags, mapped, nothing, nullable, struct, text, truth, uint64, type Value } from "./codec.ts";
 import { repeatedParameters, type TypedValue } from "./domain-stats.ts";
 import { domainHandle as domain, withoutFlags } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
-/** virDomainMigrateFlags */
+/** libvirt's `virDomainMigrateFlags`. */
 const migrationFlags = flags({
   live: bit(0),
   peerToPeer: bit(1),
@@ -25,13 +26,16 @@ const migrationFlags = flags({
   synchronousWrites: bit(18),
 });
 
-/** Every phase of one migration gets the same. */
+/** Flags of a migration. All of its phases must get the same flags. */
 export type MigrationFlags = Value<typeof migrationFlags>;
 
-/** By libvirt's names, such as `migrate_uri` and `bandwidth` (MiB/s). `migrate_disks` stands once for each disk. */
+/**
+ * Migration parameters under libvirt's names, such as `migrate_uri` and `bandwidth` (MiB/s). `migrate_disks` is
+ * repeated for each disk.
+ */
 export type MigrationParameters = readonly (readonly [name: string, value: TypedValue])[];
 
-/** XML that ends with a zero byte, or no byte at all. */
+/** A migration cookie: NUL-terminated XML, or zero bytes if empty. */
 const cookie: Codec<string> = mapped<string, string>(
   {
     bytesMinimum: 4,
@@ -48,7 +52,7 @@ const cookie: Codec<string> = mapped<string, string>(
   (hex) => Buffer.from(hex, "hex").subarray(0, -1).toString(),
 );
 
-/** REMOTE_MIGRATE_COOKIE_MAX */
+/** libvirt's `REMOTE_MIGRATE_COOKIE_MAX`. */
 const cookieBytesMaximum = 4 << 20;
 
 function padded(length: number): number {
@@ -57,43 +61,55 @@ function padded(length: number): number {
 
 /** The methods of `connection.migration`. */
 export const migrationProcedures = {
-  /** Checks that the domain can migrate. With `changeProtection` it is held until `confirm`, or until this connection ends. */
+  /**
+   * Checks that the domain can migrate. With `changeProtection`, the domain is locked against changes until `confirm`
+   * or the end of this connection.
+   */
   begin: procedure(
     "DOMAIN_MIGRATE_BEGIN3_PARAMS",
     302,
     [domain, repeatedParameters, migrationFlags],
     struct({ cookie, xml: text }),
   ),
-  /** Starts the process that waits for the domain. Until `finish` it ends with this connection. */
+  /** Starts the process that receives the domain. Before `finish`, it is killed if this connection ends. */
   prepare: procedure(
     "DOMAIN_MIGRATE_PREPARE3_PARAMS",
     303,
     [repeatedParameters, cookie, migrationFlags],
     struct({ cookie, uri: nullable(text) }),
   ),
-  /** Sends disks and memory, and leaves the domain paused. With `peerToPeer` and the destination's URI it is the whole migration. */
+  /**
+   * Transfers disks and memory, and leaves the source domain paused. With `peerToPeer` and the destination's URI, runs
+   * the whole migration.
+   */
   perform: procedure(
     "DOMAIN_MIGRATE_PERFORM3_PARAMS",
     305,
     [domain, nullable(text), repeatedParameters, cookie, migrationFlags],
     cookie,
   ),
-  /** Waits until all has arrived, and resumes the domain unless `paused`. The last argument cancels. */
+  /**
+   * Waits for the transfer to complete, and resumes the domain unless `paused` is set. A true last argument cancels the
+   * migration.
+   */
   finish: procedure(
     "DOMAIN_MIGRATE_FINISH3_PARAMS",
     306,
     [repeatedParameters, cookie, migrationFlags, truth],
     struct({ domain, cookie }),
   ),
-  /** Ends the source's process; where the last argument cancels, resumes it instead. */
+  /** Terminates the source's process. A true last argument cancels the migration and resumes the source instead. */
   confirm: procedure(
     "DOMAIN_MIGRATE_CONFIRM3_PARAMS",
     307,
     [domain, repeatedParameters, cookie, migrationFlags, truth],
     nothing,
   ),
-  /** How long the domain may stand still for the last of its memory. */
+  /** Sets how long the domain may be paused while its last memory pages are transferred. */
   setMaxDowntimeMs: procedure("DOMAIN_MIGRATE_SET_MAX_DOWNTIME", 166, [domain, withoutFlags(uint64)], nothing),
-  /** Of a migration with `postCopy`: the source stops for good, and the destination fetches the rest while it runs. */
+  /**
+   * Switches a `postCopy` migration to post-copy: the source stops permanently, and the destination runs while it
+   * fetches the remaining memory.
+   */
   startPostCopy: procedure("DOMAIN_MIGRATE_START_POST_COPY", 364, [withoutFlags(domain)], nothing),
 } as const;

@@ -1,4 +1,4 @@
-/** Network calls and events that outlast a restart of `virtnetworkd`. */
+/** Network calls and events that survive a restart of `virtnetworkd`. */
 import type { Channel } from "./channel.ts";
 import { EventHub, eventLifecycle, type Subscription } from "./events.ts";
 import type { Network } from "./handle.ts";
@@ -6,11 +6,11 @@ import { type NetworkLifecycleEvent, networkLifecycle, networkLifecycleEvent, ne
 import { bind, type Methods } from "./procedure.ts";
 import { SecondaryDriver, type SecondaryDriverInit } from "./secondary-driver.ts";
 
-/** Networks: every procedure of {@link networkProcedures} as a method, and events. */
+/** A method for each procedure in {@link networkProcedures}, and network events. */
 export interface Networks extends Methods<typeof networkProcedures> {
   /**
-   * Calls `listener` at each lifecycle event: of `network`, or of all. Events stop when the network daemon restarts; the next
-   * network call renews the subscription and calls `onGap`.
+   * Calls `listener` for each lifecycle event of `network`, or of all networks. Events stop when the network daemon
+   * restarts; the next network call then renews the subscription and calls `onGap`.
    */
   onLifecycle(
     listener: (event: NetworkLifecycleEvent) => void,

@@ -1,10 +1,10 @@
-/** Virtual networks. Numbers: libvirt's `src/remote/remote_protocol.x`. */
+/** Virtual network procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
 import { bit, enumeration, flags, int32, nothing, struct, text, truth, uuid, type Value } from "./codec.ts";
 import { deregistration } from "./events.ts";
 import { listed, listFilter, type Network, networkHandle as network, nullableNetwork } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
-/** virConnectListAllNetworksFlags */
+/** libvirt's `virConnectListAllNetworksFlags`. */
 const filter = listFilter({
   inactive: bit(0),
   active: bit(1),
@@ -14,10 +14,10 @@ const filter = listFilter({
   noAutostart: bit(5),
 });
 
-/** virNetworkUpdateCommand */
+/** libvirt's `virNetworkUpdateCommand`. */
 const updateCommand = enumeration(["none", "modify", "delete", "add-last", "add-first"], "none");
 
-/** virNetworkUpdateSection */
+/** libvirt's `virNetworkUpdateSection`. */
 const updateSection = enumeration(
   [
     "none",
@@ -37,7 +37,7 @@ const updateSection = enumeration(
   "none",
 );
 
-/** virNetworkUpdateFlags */
+/** libvirt's `virNetworkUpdateFlags`. */
 const impact = flags({ live: bit(0), config: bit(1) });
 
 /** The methods of `connection.networks`. */
@@ -47,7 +47,7 @@ export const networkProcedures = {
   lookupByName: procedure("NETWORK_LOOKUP_BY_NAME", 46, [text], network),
   /** @throws LibvirtError `VIR_ERR_NO_NETWORK` */
   lookupByUuid: procedure("NETWORK_LOOKUP_BY_UUID", 47, [uuid], network),
-  /** The XML of an active network as it runs; with `inactive`, as its next start would be. */
+  /** Returns a network's live XML or, with `inactive`, the XML for its next start. */
   xml: procedure("NETWORK_GET_XML_DESC", 43, [network, flags({ inactive: bit(0) })], text),
   define: procedure("NETWORK_DEFINE_XML", 41, [text], network),
   /** Starts a transient network from XML. */
@@ -55,8 +55,8 @@ export const networkProcedures = {
   create: procedure("NETWORK_CREATE", 39, [network], nothing),
   destroy: procedure("NETWORK_DESTROY", 42, [network], nothing),
   /**
-   * Changes one entry of a section, such as a host of the DHCP server. `parent` is the number of the `<ip>` that it is in, -1 for the first
-   * that fits. libvirt before 7.2 takes command and section the other way round.
+   * Changes one entry of a section, such as a DHCP host. The numeric argument is the index of the parent `<ip>`
+   * element, or -1 for the first match. libvirt before 7.2 expects command and section in the opposite order.
    */
   update: procedure("NETWORK_UPDATE", 291, [network, updateCommand, updateSection, int32, text, impact], nothing),
   undefine: procedure("NETWORK_UNDEFINE", 49, [network], nothing),
@@ -70,14 +70,13 @@ export const networkProcedures = {
 /** `virNetworkEventLifecycleType` by number. */
 const eventNames = ["defined", "undefined", "started", "stopped"] as const;
 
-/** Something that happened to a network. */
 export interface NetworkLifecycleEvent {
   readonly network: Network;
-  /** `unknown` is newer than this list. */
+  /** Type of the event. An event from a newer libvirt is reported as `unknown`. */
   readonly event: (typeof eventNames)[number] | "unknown";
 }
 
-/** The lifecycle events of networks. */
+/** Procedures and message format of network lifecycle events. */
 export const networkLifecycle = {
   register: procedure("CONNECT_NETWORK_EVENT_REGISTER_ANY", 313, [int32, nullableNetwork], int32),
   deregister: deregistration("CONNECT_NETWORK_EVENT_DEREGISTER_ANY", 314),
@@ -85,7 +84,7 @@ export const networkLifecycle = {
   message: struct({ callbackId: int32, network, event: int32, detail: int32 }),
 } as const;
 
-/** The name for the number of an event. */
+/** Converts an event message from numbers to names. */
 export function networkLifecycleEvent(message: Value<typeof networkLifecycle.message>): NetworkLifecycleEvent {
   return { network: message.network, event: eventNames[message.event] ?? "unknown" };
 }

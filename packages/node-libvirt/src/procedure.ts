@@ -1,23 +1,22 @@
 /**
- * A remote procedure is a name, a number, codecs for its arguments and one for its result: data, in the tables of
- * `domain.ts`, `network.ts`, `storage.ts` and `host.ts`. {@link bind} makes typed methods of such a table.
+ * Remote procedures are described as data: a name, a number, and codecs for the arguments and the result. {@link bind}
+ * turns a table of them, such as the one in `domain.ts`, into typed methods.
  */
 import type { CallOptions } from "./call-options.ts";
 import type { Codec, Value } from "./codec.ts";
 import { remoteProgram } from "./frame.ts";
 
-/** One entry of a procedure table. The numbers are those of libvirt's `remote_protocol.x`. */
+/** An entry of a procedure table. Procedure numbers are from libvirt's `remote_protocol.x`. */
 export interface Procedure<Args extends readonly unknown[], Result> {
-  /** `REMOTE_PROC_` name, for messages. */
+  /** The name without `REMOTE_PROC_`, for error messages. */
   readonly name: string;
   readonly number: number;
-  /** Which of libvirt's programs has it. */
+  /** The RPC program that the procedure belongs to. */
   readonly program: number;
   readonly args: { readonly [Index in keyof Args]: Codec<Args[Index]> };
   readonly result: Codec<Result>;
 }
 
-/** Any procedure, where only its shape matters. */
 export type AnyProcedure = Procedure<readonly unknown[], unknown>;
 
 /** Describes a procedure; argument and result types are inferred from the codecs. */
@@ -31,14 +30,14 @@ export function procedure<const Codecs extends readonly Codec<unknown>[], Result
   return { name, number, program, args: args as never, result };
 }
 
-/** Trailing arguments which may be `undefined` may be left out. */
+/** Makes trailing arguments optional if they accept `undefined`. */
 type OptionalTail<Args extends readonly unknown[]> = Args extends readonly [...infer Init, infer Last]
   ? undefined extends Last
     ? [...OptionalTail<Init>, Last?]
     : [...Args]
   : [];
 
-/** The method of a procedure: its arguments, then the options of the call. */
+/** Method type of a procedure: its arguments, followed by the call options. */
 export type Method<P> =
   P extends Procedure<infer Args, infer Result>
     ? (...args: [...OptionalTail<Args>, options?: CallOptions]) => Promise<Result>
@@ -47,7 +46,7 @@ export type Method<P> =
 /** One method for each procedure of a table. */
 export type Methods<Table> = { readonly [Name in keyof Table]: Method<Table[Name]> };
 
-/** What can carry out a call. */
+/** Executes remote procedure calls. */
 export interface Caller {
   call<Args extends readonly unknown[], Result>(
     procedure: Procedure<Args, Result>,
@@ -56,7 +55,7 @@ export interface Caller {
   ): Promise<Result>;
 }
 
-/** The methods of a table, carried out by `caller`. */
+/** Builds a method for each procedure in `table` that calls it through `caller`. */
 export function bind<Table extends Readonly<Record<string, AnyProcedure>>>(
   caller: Caller,
   table: Table,

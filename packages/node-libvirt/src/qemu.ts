@@ -1,6 +1,6 @@
 /**
- * The program of libvirt's QEMU driver: commands for the monitor of a guest's own QEMU (QMP). libvirt passes them on unread, and marks
- * the guest as tainted from then on. Numbers: libvirt's `src/remote/qemu_protocol.x`.
+ * libvirt's QEMU program, which passes commands to a guest's QEMU monitor (QMP). libvirt forwards them unchanged, and
+ * marks the guest as tainted. Procedure numbers are from libvirt's `src/remote/qemu_protocol.x`.
  */
 import type { CallOptions } from "./call-options.ts";
 import { flags, int32, nullable, text } from "./codec.ts";
@@ -9,10 +9,10 @@ import { qemuProgram } from "./frame.ts";
 import { type Domain, domainHandle } from "./handle.ts";
 import { type Caller, procedure } from "./procedure.ts";
 
-/** No flag: with one, the command would be for people's monitor, not for programs'. */
+/** No flags are exposed, because the only one selects the human monitor (HMP) instead of QMP. */
 const monitorFlags = flags({});
 
-/** Takes the command as JSON, and returns QEMU's answer as it stands. */
+/** Takes a QMP command as JSON, and returns QEMU's raw response. */
 export const monitorProcedure = procedure(
   "QEMU_DOMAIN_MONITOR_COMMAND",
   1,
@@ -23,7 +23,7 @@ export const monitorProcedure = procedure(
 
 /** The methods of `connection.guestAgent`. */
 export const guestAgentProcedures = {
-  /** Takes a command as JSON and the seconds to wait, and returns the guest agent's answer as it stands. */
+  /** Takes a command as JSON and a timeout in seconds, and returns the guest agent's raw response. */
   command: procedure(
     "QEMU_DOMAIN_AGENT_COMMAND",
     3,
@@ -33,16 +33,17 @@ export const guestAgentProcedures = {
   ),
 } as const;
 
-/** What can be asked of one guest's QEMU. */
+/** Runs QMP commands on a guest's QEMU process. */
 export interface QemuMonitor {
   /**
-   * One command of QMP, such as `query-status`; the value that it returns.
-   * @throws LibvirtError `QEMU_REFUSED` with QEMU's own reason; `DECODE` when the answer is no JSON; what any call throws
+   * Runs a QMP command, such as `query-status`, and returns its result.
+   * @throws LibvirtError `QEMU_REFUSED` with QEMU's reason, `DECODE` if the response is not JSON, or any error of a
+   * call
    */
   execute(domain: Domain, command: string, args?: object, options?: CallOptions): Promise<unknown>;
 }
 
-/** The monitors of the guests of one connection. Only connections to `qemu:///` have them. */
+/** Creates the QMP interface of a connection. Only `qemu:///` connections support it. */
 export function qemuMonitor(caller: Caller): QemuMonitor {
   return {
     async execute(domain, command, args, options) {

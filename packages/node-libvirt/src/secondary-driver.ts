@@ -1,7 +1,8 @@
 /**
- * Calls to the network, storage or secret driver. With modular daemons each of these is a process of its own, to which `virtqemud` opens one
- * connection per client and never reopens it: after that process restarts, every such call of the client fails. So these calls move to a new
- * channel. The first one stays open, with its domain events, starts and migrations.
+ * Routes calls to the network, storage or secret driver. With modular daemons, each driver is a separate process, to
+ * which `virtqemud` opens one connection per client and never reopens it. After that process restarts, all such calls
+ * of the client fail, so they are moved to a new channel. The primary channel stays open for domain events, starts and
+ * migrations.
  */
 import type { CallOptions } from "./call-options.ts";
 import type { Channel } from "./channel.ts";
@@ -11,7 +12,7 @@ import type { Caller, Procedure } from "./procedure.ts";
 export interface SecondaryDriverInit {
   /** Opens another channel to the same URI. */
   readonly open: (options?: CallOptions) => Promise<Channel>;
-  /** Awaited before a new channel carries calls. */
+  /** Awaited before a new channel is used for calls. */
   readonly onReopened?: (channel: Channel) => Promise<void>;
 }
 
@@ -36,7 +37,7 @@ export class SecondaryDriver implements Caller {
     return this.use((channel) => channel.call(procedure, args, options), options);
   }
 
-  /** Runs `work`, and once more on a new channel if it did not reach the driver. */
+  /** Runs `work`, and retries it once on a new channel if the call did not reach the driver. */
   async use<Result>(work: (channel: Channel) => Promise<Result>, options?: CallOptions): Promise<Result> {
     const channel = this.#current;
     try {
@@ -82,10 +83,13 @@ export class SecondaryDriver implements Caller {
   }
 }
 
-/** VIR_FROM_RPC */
+/** libvirt's `VIR_FROM_RPC`. */
 const fromRpc = 7;
 
-/** libvirt says "client socket is closed", but in the daemon's language, so the numbers decide. */
+/**
+ * Whether a call failed before it reached the driver. libvirt's message "client socket is closed" is localized, so the
+ * numeric codes are compared.
+ */
 function missedDriver(error: unknown, channel: Channel): boolean {
   if (!(error instanceof LibvirtError)) return false;
   if (error.libvirt === undefined) return channel.ended && !error.sent;

@@ -1,9 +1,9 @@
-/** Secrets. Numbers: libvirt's `src/remote/remote_protocol.x`. */
+/** Secret procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
 import { bit, enumeration, flags, opaque, struct, text, uuid, type Value } from "./codec.ts";
 import { listed, listFilter } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
-/** remote_nonnull_secret */
+/** libvirt's `remote_nonnull_secret`. */
 const secret = struct({
   uuid,
   usageType: enumeration(["none", "volume", "ceph", "iscsi", "tls", "vtpm", "unknown"], "unknown"),
@@ -12,7 +12,7 @@ const secret = struct({
 
 export type Secret = Value<typeof secret>;
 
-/** REMOTE_SECRET_VALUE_MAX */
+/** libvirt's `REMOTE_SECRET_VALUE_MAX`. */
 const valueBytesMaximum = 65_536;
 
 /** The methods of `connection.secrets`. */
@@ -23,6 +23,6 @@ export const secretProcedures = {
     [listFilter({ ephemeral: bit(0), noEphemeral: bit(1), private: bit(2), noPrivate: bit(3) })],
     listed(secret),
   ),
-  /** libvirt refuses this for a private secret, and on a read-only connection. */
+  /** Returns a secret's value. libvirt rejects the call for a private secret, and on a read-only connection. */
   value: procedure("SECRET_GET_VALUE", 145, [secret, flags({})], opaque(valueBytesMaximum)),
 } as const;

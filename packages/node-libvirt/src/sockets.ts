@@ -1,40 +1,40 @@
 /**
- * From a URI to the daemon's socket. libvirt has two layouts: one `libvirtd` for everything, or a daemon for each
- * driver (`virtqemud`, `virtnetworkd`...). Which one a host has shows in which sockets exist; the driver's own wins,
- * as in libvirt's `src/remote/remote_sockets.c`. The rest of the URI goes to the daemon untouched.
+ * Resolves a URI to the daemon's socket. A host runs either the monolithic `libvirtd` or modular daemons (`virtqemud`,
+ * `virtnetworkd`, ...). The sockets that exist show which, and the modular daemon takes precedence, as in libvirt's
+ * `src/remote/remote_sockets.c`. The rest of the URI is passed to the daemon unchanged.
  */
 import { clientError, type LibvirtError } from "./errors.ts";
 
-/** Where sockets are looked for. */
+/** Process properties that determine the socket locations. */
 export interface SocketDependencies {
   /** Effective user id of this process. */
   readonly uid: number;
-  /** `$XDG_RUNTIME_DIR`, where session daemons of a user other than root listen. */
+  /** `$XDG_RUNTIME_DIR`, where the session daemons of non-root users listen. */
   readonly runtimeDirectory?: string | undefined;
   /** @default "/run/libvirt" */
   readonly systemDirectory?: string;
 }
 
-/** What a URI says about the way to its daemon. */
+/** The socket candidates and connection name that a URI resolves to. */
 export interface Target {
-  /** What CONNECT_OPEN carries: the URI without transport and without what was meant for this client. */
+  /** The argument of `CONNECT_OPEN`: the URI without its transport and client-side parameters. */
   readonly name: string;
-  /** In the order to be tried: the first that exists is the daemon's. */
+  /** Candidate sockets in order of preference. The first that exists is used. */
   readonly socketPaths: readonly [string, ...string[]];
 }
 
-/** Drivers which reach another machine themselves, from within the daemon. */
+/** Drivers that connect to a remote machine from within the local daemon, so their URIs may name a host. */
 const hostedDrivers: ReadonlySet<string> = new Set(["esx", "gsx", "vpx", "hyperv"]);
 
 const uriPattern =
   /^(?<driver>[a-z][a-z0-9-]*)(?:\+(?<transport>[a-z0-9]+))?:\/\/(?<authority>[^/?#]*)(?<path>[^?#]*)(?:\?(?<query>[^#]*))?$/i;
-/** Parameters meant for the client; the daemon never sees them. */
+/** Client-side URI parameters, which are not sent to the daemon. */
 const ownParameters: ReadonlySet<string> = new Set(["socket", "mode", "name"]);
 
 /**
- * Reads a connection URI, such as `qemu:///system`, `test+unix:///default?socket=/tmp/sock` or `esx://host/`. An
- * empty one lets the daemon choose. Parameters: `socket` names the socket; `mode` is `auto`, `legacy` (libvirtd) or
- * `direct` (the driver's daemon); `name` replaces what the daemon is asked to open.
+ * Parses a connection URI, such as `qemu:///system`, `test+unix:///default?socket=/tmp/sock` or `esx://host/`. An empty
+ * URI lets the daemon choose. Parameters: `socket` is the socket path; `mode` is `auto`, `legacy` (libvirtd) or
+ * `direct` (the modular daemon); `name` overrides the URI that the daemon opens.
  * @throws LibvirtError `INVALID_URI`
  */
 export function parseUri(uri: string, readOnly: boolean, deps: SocketDependencies): Target {

@@ -1,4 +1,4 @@
-/** Storage pools and their volumes. Numbers: libvirt's `src/remote/remote_protocol.x`. */
+/** Storage pool and volume procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
 import { bit, enumeration, flags, int32, mapped, nothing, struct, text, truth, uint64, uuid } from "./codec.ts";
 import {
   listed,
@@ -10,7 +10,7 @@ import {
 } from "./handle.ts";
 import { procedure } from "./procedure.ts";
 
-/** virConnectListAllStoragePoolsFlags */
+/** libvirt's `virConnectListAllStoragePoolsFlags`. */
 const poolFilter = listFilter({
   inactive: bit(0),
   active: bit(1),
@@ -34,13 +34,13 @@ const poolFilter = listFilter({
   iscsiDirect: bit(19),
 });
 
-/** virStoragePoolCreateFlags */
+/** libvirt's `virStoragePoolCreateFlags`. */
 const startFlags = flags({ build: bit(0), buildOverwrite: bit(1), buildNoOverwrite: bit(2) });
 
-/** virStoragePoolState by number */
+/** libvirt's `virStoragePoolState`. */
 const poolState = enumeration(["inactive", "building", "running", "degraded", "inaccessible", "unknown"], "unknown");
 
-/** virStorageVolType by number */
+/** libvirt's `virStorageVolType`. */
 const volumeType = enumeration(["file", "block", "dir", "network", "netdir", "ploop", "unknown"], "unknown");
 
 /** The methods of `connection.pools`. */
@@ -50,13 +50,13 @@ export const poolProcedures = {
   lookupByName: procedure("STORAGE_POOL_LOOKUP_BY_NAME", 84, [text], pool),
   /** @throws LibvirtError `VIR_ERR_NO_STORAGE_POOL` */
   lookupByUuid: procedure("STORAGE_POOL_LOOKUP_BY_UUID", 85, [uuid], pool),
-  /** The pool that a volume lies in. */
+  /** Returns the pool that contains a volume. */
   lookupByVolume: procedure("STORAGE_POOL_LOOKUP_BY_VOLUME", 86, [volume], pool),
   xml: procedure("STORAGE_POOL_GET_XML_DESC", 88, [pool, flags({ inactive: bit(0) })], text),
   define: procedure("STORAGE_POOL_DEFINE_XML", 77, [text, flags({ validate: bit(0) })], pool),
   /** Starts a transient pool from XML. */
   createXml: procedure("STORAGE_POOL_CREATE_XML", 76, [text, startFlags], pool),
-  /** Makes what the pool stands on: the directory, the volume group, the file system. */
+  /** Creates the pool's underlying storage, such as its directory, volume group or file system. */
   build: procedure(
     "STORAGE_POOL_BUILD",
     79,
@@ -65,11 +65,11 @@ export const poolProcedures = {
   ),
   /** Starts a defined pool. */
   create: procedure("STORAGE_POOL_CREATE", 78, [pool, startFlags], nothing),
-  /** Looks again which volumes there are. */
+  /** Rescans the pool for volumes. */
   refresh: procedure("STORAGE_POOL_REFRESH", 83, [withoutFlags(pool)], nothing),
-  /** Stops the pool; its volumes stay. */
+  /** Stops the pool without deleting its volumes. */
   destroy: procedure("STORAGE_POOL_DESTROY", 80, [pool], nothing),
-  /** Removes what the pool stands on. */
+  /** Deletes the pool's underlying storage. */
   delete: procedure("STORAGE_POOL_DELETE", 81, [pool, flags({ zeroed: bit(0) })], nothing),
   undefine: procedure("STORAGE_POOL_UNDEFINE", 82, [pool], nothing),
   info: procedure(
@@ -84,7 +84,7 @@ export const poolProcedures = {
   isPersistent: procedure("STORAGE_POOL_IS_PERSISTENT", 155, [pool], truth),
 } as const;
 
-/** A pool, that its volumes are wanted and not only their number, and no filter, for there is none yet. */
+/** Arguments for listing volumes: the pool, `need_results`, and a reserved flags word. */
 const volumesOf = mapped(
   withoutFlags(struct({ pool, needResults: int32 })),
   (of: StoragePool) => ({ pool: of, needResults: 1 }),
@@ -113,7 +113,7 @@ export const volumeProcedures = {
     [volume],
     struct({ type: volumeType, capacityBytes: uint64, allocationBytes: uint64 }),
   ),
-  /** To that many bytes. Not for a disk that a running guest uses: that is `domains.blockResize`. */
+  /** Resizes a volume to the given number of bytes. For a disk of a running guest, use `domains.blockResize`. */
   resize: procedure(
     "STORAGE_VOL_RESIZE",
     260,

@@ -1,4 +1,4 @@
-/** The byte stream that follows a call such as `DOMAIN_OPEN_CONSOLE`. Its frames carry that call's procedure and serial. */
+/** Opens a console stream. The stream's frames carry the procedure and serial of this call. */
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { bit, flags, nothing, nullable, text } from "./codec.ts";
@@ -13,13 +13,13 @@ export const openConsoleProcedure = procedure(
   nothing,
 );
 
-/** libvirt's streams have no flow control of their own, so a reader that falls behind pauses the whole socket. */
+/** The byte stream of a call. libvirt's streams have no flow control, so a slow reader pauses the whole socket. */
 export class CallStream extends Duplex {
   readonly #socket: Socket;
   readonly #header: FrameHeader;
   #hasEnded = false;
 
-  /** @param reply the header of the reply that opened it */
+  /** @param reply the header of the reply that opened the stream */
   constructor(socket: Socket, reply: FrameHeader) {
     super();
     this.#socket = socket;
@@ -31,7 +31,10 @@ export class CallStream extends Duplex {
     return type === messageType.stream && serial === this.#header.serial;
   }
 
-  /** libvirt reports a console that hangs up as an error. That is an ordinary end here, so that the last output is still read. */
+  /**
+   * Handles a stream frame. libvirt reports a console hangup as an error, which is treated as a normal end so that the
+   * last output can still be read.
+   */
   receive({ status }: FrameHeader, frame: Buffer): void {
     if (this.#hasEnded) return;
     if (status !== messageStatus.continue || frame.length === headerBytes) this.#finish();

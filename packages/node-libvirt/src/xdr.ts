@@ -1,9 +1,9 @@
 /**
- * XDR (RFC 4506), the byte order of libvirt's protocol: everything is big-endian in units of four bytes, a text is its
- * length, its bytes and zeros up to the next unit.
+ * XDR (RFC 4506), the encoding of libvirt's protocol. Values are big-endian in four-byte units. A string is its length,
+ * its bytes, and zero padding.
  *
- * The reader trusts nothing. It sees one frame, never reads past its end, and compares every length with what is left
- * and with the protocol's own limit before it touches a byte, so that no frame makes it allocate more than it holds.
+ * The reader treats its input as untrusted. It never reads past the end of its frame, and checks every length against
+ * the remaining bytes and the protocol's limit first, so a frame cannot make it allocate more than the frame's size.
  */
 import { clientError, type LibvirtError } from "./errors.ts";
 
@@ -25,7 +25,7 @@ export class XdrReader {
     this.#offset = offset;
   }
 
-  /** Bytes not read yet. */
+  /** Number of unread bytes. */
   get left(): number {
     return this.#bytes.length - this.#offset;
   }
@@ -38,13 +38,13 @@ export class XdrReader {
     return this.#bytes.readInt32BE(this.#take(unit));
   }
 
-  /** Above 2^53 the nearest number that a double can hold: sizes and times, where that is exact enough. */
+  /** Reads an unsigned 64-bit integer. Values above 2^53 are rounded, which is precise enough for sizes and times. */
   uint64(): number {
     const at = this.#take(2 * unit);
     return this.#bytes.readUInt32BE(at) * twoTo32 + this.#bytes.readUInt32BE(at + unit);
   }
 
-  /** As {@link uint64}, signed. */
+  /** Signed variant of {@link uint64}. */
   int64(): number {
     const at = this.#take(2 * unit);
     return this.#bytes.readInt32BE(at) * twoTo32 + this.#bytes.readUInt32BE(at + unit);
@@ -54,7 +54,7 @@ export class XdrReader {
     return this.#bytes.readDoubleBE(this.#take(2 * unit));
   }
 
-  /** An XDR boolean: only 0 and 1 exist. */
+  /** Reads an XDR Boolean, which must be 0 or 1. */
   bool(): boolean {
     const value = this.uint32();
     if (value > 1) throw this.#error(`a boolean is ${value}`);
@@ -67,13 +67,13 @@ export class XdrReader {
     return this.#bytes.toString("utf8", at, at + length);
   }
 
-  /** Bytes of a length both sides know, as lower-case hexadecimal. */
+  /** Reads fixed-length opaque data as lowercase hexadecimal. */
   fixedHex(length: number): string {
     const at = this.#take(padded(length));
     return this.#bytes.toString("hex", at, at + length);
   }
 
-  /** The count in front of an array whose items need `itemBytes` at least. */
+  /** Reads an array's length, and checks that the frame can hold that many items of at least `itemBytes`. */
   count(maximum: number, itemBytes: number): number {
     const count = this.uint32();
     if (count > maximum) throw this.#error(`a list has ${count} items, more than the ${maximum} allowed`);
@@ -85,7 +85,7 @@ export class XdrReader {
     return count;
   }
 
-  /** Asserts that the frame holds nothing more. */
+  /** Asserts that the whole frame has been read. */
   end(): void {
     if (this.left !== 0) throw this.#error(`${this.left} bytes are left over`);
   }
@@ -108,7 +108,7 @@ export class XdrReader {
   }
 }
 
-/** Collects one frame. */
+/** Writes one frame into a growing buffer. */
 export class XdrWriter {
   #bytes = Buffer.allocUnsafe(initialCapacity);
   #length = 0;
@@ -145,9 +145,9 @@ export class XdrWriter {
     this.uint32(value ? 1 : 0);
   }
 
-  /** @throws LibvirtError `ENCODE` when the text is longer than the protocol allows */
+  /** @throws LibvirtError `ENCODE` if the string exceeds the protocol's limit */
   string(value: string, maximumBytes: number): void {
-    // libvirt reads C strings: it would cut at the zero and act on half of what was meant.
+    // libvirt uses C strings, so it would truncate the value at the NUL and act on the prefix.
     if (value.includes("\0")) throw new TypeError("a string for libvirt cannot contain a NUL character");
     const length = Buffer.byteLength(value);
     if (length > maximumBytes) {
@@ -159,7 +159,7 @@ export class XdrWriter {
     this.#bytes.write(value, at, length, "utf8");
   }
 
-  /** Bytes of a length both sides know, given as hexadecimal. */
+  /** Writes fixed-length opaque data that is given as hexadecimal. */
   fixedHex(value: string, length: number): void {
     const at = this.#grow(padded(length));
     this.#clearPadding(length);
@@ -168,7 +168,7 @@ export class XdrWriter {
     }
   }
 
-  /** Overwrites a number written before: a frame's length is known last. */
+  /** Overwrites an earlier value, such as a frame's length, which is known last. */
   patchUint32(offset: number, value: number): void {
     this.#put(offset, value);
   }
@@ -177,12 +177,15 @@ export class XdrWriter {
     return this.#length;
   }
 
-  /** What was written, without a copy: use it before writing on. */
+  /** Returns the written bytes without copying. Use the result before writing more. */
   bytes(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** A checked value, signed or not. Buffer's methods would check it again, which costs more than the rest of a short call. */
+  /**
+   * Writes an already validated 32-bit value. Buffer's methods would validate it again, which would dominate the cost
+   * of a short call.
+   */
   #put(at: number, value: number): void {
     const bytes = this.#bytes;
     bytes[at] = value >>> 24;
@@ -191,12 +194,14 @@ export class XdrWriter {
     bytes[at + 3] = value;
   }
 
-  /** Before the last field, of this length, is written. */
+  /** Zeroes the padding of the last reserved field. Must be called before the field is written. */
   #clearPadding(length: number): void {
     if (length % unit !== 0) this.#put(this.#length - unit, 0);
   }
 
-  /** Makes room and returns where it begins. It may replace the buffer: call it before `#bytes` is looked at. */
+  /**
+   * Reserves `length` bytes and returns their offset. It may replace `#bytes`, so call it before reading that field.
+   */
   #grow(length: number): number {
     const at = this.#length;
     this.#length += length;

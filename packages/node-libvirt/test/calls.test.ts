@@ -8,8 +8,8 @@ import { goodReply as good, type ReceivedCall, ScriptedServer } from "./scripted
 
 const domain = { name: "web1", uuid: "6695eb01-f6a4-8304-79aa-97f2502e193f", id: 7 };
 
-describe("a server that does not answer", () => {
-  it("costs a call its deadline, and the error says whether the call had been sent", async () => {
+describe("calls to an unresponsive server", () => {
+  it("time out with an error that shows whether the call was sent", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri);
     const stuck = Array.from({ length: 5 }, () =>
@@ -20,7 +20,7 @@ describe("a server that does not answer", () => {
     expect(errors.map((error) => (error as LibvirtError).sent)).toEqual([true, true, true, true, false]);
   });
 
-  it("never gets more than four calls at once, also when their callers have given up", async () => {
+  it("are limited to four in flight, even after their callers time out", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri);
     const given = Array.from({ length: 6 }, () => connection.host.hostname({ deadlineMs: 20 }).catch(() => "gave up"));
@@ -33,7 +33,7 @@ describe("a server that does not answer", () => {
     await expect(late).resolves.toBe("h1");
   });
 
-  it("gets the calls that waited in the order in which they were made", async () => {
+  it("are sent from the queue in submission order", async () => {
     let out = 0;
     let outMaximum = 0;
     await using server = await ScriptedServer.start(async (call, peer) => {
@@ -50,7 +50,7 @@ describe("a server that does not answer", () => {
     expect(outMaximum).toBe(4);
   });
 
-  it("lets a caller abort, before and after the call was sent", async () => {
+  it("can be aborted before and after they are sent", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri);
     await expect(connection.host.hostname({ signal: AbortSignal.abort() })).rejects.toMatchObject({
@@ -65,7 +65,7 @@ describe("a server that does not answer", () => {
     expect(server.peer.calls).toHaveLength(1);
   });
 
-  it("leaves nothing behind on the caller's signal once it has answered", async () => {
+  it("remove their abort listeners once they are answered", async () => {
     await using server = await ScriptedServer.start((call, peer) => peer.socket.write(good(call)));
     await using connection = await connect(server.uri);
     const { signal } = new AbortController();
@@ -73,7 +73,7 @@ describe("a server that does not answer", () => {
     expect(getEventListeners(signal, "abort")).toEqual([]);
   });
 
-  it("is given up when it does not answer pings either", async () => {
+  it("fail with KEEPALIVE_TIMEOUT if pings go unanswered too", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri, { keepAlive: { intervalMs: 10, count: 3 } });
     await expect(connection.host.hostname()).rejects.toMatchObject({ code: "KEEPALIVE_TIMEOUT" });
@@ -81,7 +81,7 @@ describe("a server that does not answer", () => {
     await expect(connection.closed).resolves.toMatchObject({ code: "KEEPALIVE_TIMEOUT" });
   });
 
-  it("is not pinged when it does not know keepalive", async () => {
+  it("trigger no pings if the server does not support keepalive", async () => {
     await using server = await ScriptedServer.start(() => {}, { keepAlive: false });
     await using connection = await connect(server.uri, { keepAlive: { intervalMs: 1, count: 1 } });
     await expect(connection.host.hostname({ deadlineMs: 50 })).rejects.toMatchObject({ code: "DEADLINE" });
@@ -90,14 +90,14 @@ describe("a server that does not answer", () => {
 });
 
 describe("keepalive", () => {
-  it("is answered at once", async () => {
+  it("answers the daemon's ping with a pong", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using _connection = await connect(server.uri, { keepAlive: false });
     server.peer.keepAlive(1);
     await expect.poll(() => server.peer.keepAlives.map(({ procedure }) => procedure)).toEqual([2]);
   });
 
-  it("does not pile up answers for a daemon which pings without reading them", async () => {
+  it("does not accumulate pongs for a daemon that pings without reading", async () => {
     await using server = await ScriptedServer.start((call, peer) => peer.socket.write(good(call)));
     await using connection = await connect(server.uri, { keepAlive: false });
     const { peer } = server;
@@ -113,11 +113,11 @@ describe("keepalive", () => {
     expect(peer.keepAlives.length).toBeLessThan(pings / 2);
   });
 
-  it("keeps a connection on which nothing else is said", async () => {
+  it("keeps an idle connection open", async () => {
     await using server = await ScriptedServer.start((call, peer) => peer.socket.write(good(call)), {
       answerPings: true,
     });
-    // An answer takes two turns of the event loop, and on a busy machine the timer fires in each.
+    // A pong takes two event loop iterations, and on a busy machine the timer fires in each.
     await using connection = await connect(server.uri, { keepAlive: { intervalMs: 5, count: 3 } });
     await expect.poll(() => server.peer.keepAlives.length).toBeGreaterThan(5);
     await expect(connection.host.hostname()).resolves.toBe("h1");

@@ -10,7 +10,7 @@ describe("connecting", () => {
     [[1, 2], "sasl or polkit"],
     [[77], "type 77"],
     [[], "an unspecified method"],
-  ])("is refused when the daemon offers only %j, and says what to do", async (authTypes, named) => {
+  ])("fails with advice if the daemon offers only the authentication types %j", async (authTypes, named) => {
     await using server = await ScriptedServer.start(() => {}, { authTypes });
     await expect(connect(server.uri)).rejects.toMatchObject({
       code: "AUTH_UNSUPPORTED",
@@ -18,7 +18,7 @@ describe("connecting", () => {
     });
   });
 
-  it("tells why there is no daemon to speak to", async () => {
+  it("fails with the socket path if no daemon is listening", async () => {
     await using server = await ScriptedServer.start(() => {});
     await server.close();
     await expect(connect(server.uri)).rejects.toMatchObject({
@@ -27,7 +27,7 @@ describe("connecting", () => {
     });
   });
 
-  it("takes no longer than its deadline, in all", async () => {
+  it("fails at its deadline if the daemon does not respond", async () => {
     await using server = await ScriptedServer.start(() => {}, { silent: true });
     const attempt = connect(server.uri, { deadlineMs: 2_000 });
     await expect(attempt).rejects.toMatchObject({ code: "DEADLINE", procedure: "AUTH_LIST" });
@@ -38,7 +38,7 @@ describe("connecting", () => {
     await expect(connect(server.uri, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: "ABORTED" });
   });
 
-  it("carries the URI to the daemon, and whether only reading is wanted", async () => {
+  it("opens a read-only connection, and rejects calls after it is closed", async () => {
     await using server = await ScriptedServer.start((call, peer) => peer.socket.write(good(call)));
     await using connection = await connect(server.uri, { readOnly: true });
     expect(connection.socketPath).toBe(server.socketPath);
@@ -47,7 +47,7 @@ describe("connecting", () => {
     await expect(connection.host.hostname()).rejects.toMatchObject({ code: "CONNECTION_CLOSED", sent: false });
   });
 
-  it("rejects the calls that are out when it is closed, and says that their effect is unknown", async () => {
+  it("rejects pending calls on close, and reports which were sent", async () => {
     await using server = await ScriptedServer.start(() => {});
     const connection = await connect(server.uri);
     const calls = Array.from({ length: 5 }, () => connection.host.hostname().catch((error: unknown) => error));
@@ -58,8 +58,8 @@ describe("connecting", () => {
   });
 });
 
-describe("misuse", () => {
-  it("is a TypeError, and nothing is sent", async () => {
+describe("invalid arguments", () => {
+  it("cause a TypeError and send nothing", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri);
     // @ts-expect-error there is no such flag
@@ -72,7 +72,7 @@ describe("misuse", () => {
     expect(server.peer.calls).toEqual([]);
   });
 
-  it("of size is an error with a code: XML longer than libvirt takes", async () => {
+  it("cause an ENCODE error for XML that exceeds libvirt's limit", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using connection = await connect(server.uri);
     await expect(connection.domains.define("x".repeat((4 << 20) + 1))).rejects.toMatchObject({ code: "ENCODE" });

@@ -14,7 +14,7 @@ const print = (uri: string) =>
    await using connection = await connect(${JSON.stringify(uri)});
    console.log(connection.socketPath, await connection.host.hostname());`;
 
-/** Opens a connection as far as the daemon begins to ping, answers nothing, and resolves when the daemon has enough. */
+/** Connects far enough for the daemon to start pinging, ignores the pings, and resolves when the daemon disconnects. */
 async function untilCutOff(socketPath: string): Promise<void> {
   const socket = createConnection(socketPath);
   const { authList, supportsFeature } = connectionProcedures;
@@ -25,8 +25,8 @@ async function untilCutOff(socketPath: string): Promise<void> {
   await once(socket, "close");
 }
 
-describe("libvirt's daemon", () => {
-  it("restarts under running guests, and a kept connection finds them again", async () => {
+describe("a real libvirtd", () => {
+  it("keepConnected reconnects after a daemon restart and finds the running guests", async () => {
     await using host = await startLibvirtd();
     const events: string[] = [];
     await using keeper = keepConnected(host.qemuUri(), {
@@ -46,7 +46,7 @@ describe("libvirt's daemon", () => {
     await expect.poll(() => events).toContain("stopped");
   });
 
-  it("that hangs is noticed by keepalive, long before the deadlines of the calls", async () => {
+  it("keepalive detects a hung daemon long before calls time out", async () => {
     await using host = await startTestDriverLibvirtd();
     await using connection = await connect(host.testUri(), { keepAlive: { intervalMs: 1_000, count: 3 } });
     await host.stopDaemon("SIGSTOP");
@@ -56,7 +56,7 @@ describe("libvirt's daemon", () => {
     expect(await again.host.hostname()).toBe(host.hostname);
   });
 
-  it("cuts off a client that does not answer its pings, and keeps this one, which does", async () => {
+  it("the daemon drops a client that ignores pings, but keeps this client", async () => {
     await using host = await startTestDriverLibvirtd({
       daemonSettings: ["keepalive_interval = 1", "keepalive_count = 1"],
     });
@@ -65,7 +65,7 @@ describe("libvirt's daemon", () => {
     expect(await connection.host.hostname()).toBe(host.hostname);
   });
 
-  it("is found by its URI alone: libvirtd's socket, or the one of the driver's own daemon", async () => {
+  it("connect finds libvirtd's or the modular daemon's socket from the URI alone", async () => {
     await using host = await startLibvirtd({ hostname: "found" });
     const node = async () =>
       (await host.run(process.execPath, "--input-type=module", "-e", print("qemu:///system"))).stdout;
@@ -74,7 +74,7 @@ describe("libvirt's daemon", () => {
     expect(await node()).toBe("/run/libvirt/virtqemud-sock found\n");
   });
 
-  it("is driven by the example of the README, as it stands there", async () => {
+  it("the README's example runs unchanged", async () => {
     await using host = await startLibvirtd();
     await using connection = await connect(host.qemuUri());
     const web1 = await connection.domains.define(tinyGuestXml({ name: "web1" }));
@@ -87,7 +87,7 @@ describe("libvirt's daemon", () => {
     expect(await connection.domains.state(web1)).toEqual({ state: "running", reason: "unpaused" });
   });
 
-  it("refuses a URI that it cannot open, with its own reason", async () => {
+  it("connect fails with libvirt's error for a URI that the daemon cannot open", async () => {
     await using host = await startLibvirtd();
     await expect(connect(host.uri("xen:///system"))).rejects.toMatchObject({
       code: expect.stringMatching(/^VIR_ERR_/),
@@ -108,7 +108,7 @@ describe("the test driver behind libvirtd", () => {
     expect(await other.domains.state(domain)).toEqual({ state: "shutoff", reason: "shutdown" });
   });
 
-  it("serves 1000 domains: one bulk call tells of all, and a thousand pipelined calls come back in order", async () => {
+  it("returns 1000 domains in one bulk call, and answers 1000 pipelined calls correctly", async () => {
     await using host = await startTestDriverLibvirtd();
     await using connection = await connect(host.testUri());
     const names = Array.from({ length: 1000 }, (_, index) => `g${index}`);

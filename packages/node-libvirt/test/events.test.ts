@@ -10,7 +10,7 @@ describe("events", () => {
   const register = domainLifecycle.register;
   const started = { callbackId: 5, domain, event: 2, detail: 0 };
 
-  it("reach their listener also when they come before the answer to the registration", async () => {
+  it("reach their listener even if they arrive before the registration reply", async () => {
     await using server = await ScriptedServer.start((call, peer) => {
       const event = eventFrame(domainLifecycle.number, domainLifecycle.message, started);
       peer.socket.write(Buffer.concat([event, replyFrame(call.header, register.result, 5), event]));
@@ -22,7 +22,7 @@ describe("events", () => {
     expect(seen[0]).toEqual({ domain, event: "started", detail: "booted" });
   });
 
-  it("without a subscriber are dropped, and so are those of a subscription that ended", async () => {
+  it("are dropped if they have no subscriber, or after unsubscribing", async () => {
     await using server = await ScriptedServer.start((call, peer) => {
       if (call.header.procedure === register.number) peer.reply(call, register.result, 5);
       else if (call.header.procedure === hostname.number) peer.socket.write(good(call));
@@ -43,7 +43,7 @@ describe("events", () => {
     ).toHaveLength(1);
   });
 
-  it("newer than this client have the name unknown", async () => {
+  it("from a newer libvirt are reported as unknown", async () => {
     await using server = await ScriptedServer.start((call, peer) => peer.reply(call, register.result, 5));
     await using connection = await connect(server.uri);
     const seen: unknown[] = [];
@@ -57,7 +57,7 @@ describe("events", () => {
     ]);
   });
 
-  it("that cannot be read end the connection: their listener must know that it missed something", async () => {
+  it("end the connection if they are malformed, so that none is missed silently", async () => {
     await using server = await ScriptedServer.start((call, peer) => peer.reply(call, register.result, 5));
     await using connection = await connect(server.uri);
     await connection.domains.onLifecycle(() => {});

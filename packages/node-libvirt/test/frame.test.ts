@@ -9,7 +9,7 @@ function frameOf(payload: string): Buffer {
 }
 
 describe("a frame", () => {
-  it("is its length, six words, and the payload", () => {
+  it("consists of a length, six header words and the payload", () => {
     const frame = frameOf("ab");
     expect(frame.toString("hex")).toBe("000000242000808600000001fffffffd000000010000000900000000" + "0000000261620000");
     expect(decodeHeader(frame)).toEqual(header);
@@ -17,7 +17,7 @@ describe("a frame", () => {
     expect(decodeHeader(frame).serial).toBe(0xffff_ffff);
   });
 
-  it("cannot be made larger than libvirt takes", () => {
+  it("is rejected if it exceeds libvirt's size limit", () => {
     const megabyte = "x".repeat(1 << 20);
     const make = () =>
       encodeFrame(header, (writer) => Array.from({ length: 32 }, () => writer.string(megabyte, 1 << 20)));
@@ -25,8 +25,8 @@ describe("a frame", () => {
   });
 });
 
-describe("a splitter", () => {
-  it("finds the same frames wherever the stream is cut", () => {
+describe("FrameSplitter", () => {
+  it("finds the same frames for any chunking of the stream", () => {
     const payloads = fc.array(
       fc.string({ maxLength: 200 }).filter((text) => !text.includes("\0")),
       { minLength: 1, maxLength: 6 },
@@ -51,7 +51,7 @@ describe("a splitter", () => {
   });
 
   it.each([0, 27, frameBytesMaximum + 1, 0xffff_ffff])(
-    "refuses a frame that claims %d bytes, as soon as its length is there",
+    "rejects a declared length of %d bytes as soon as the length word arrives",
     (length) => {
       const claim = Buffer.alloc(4);
       claim.writeUInt32BE(length);
@@ -62,7 +62,7 @@ describe("a splitter", () => {
     },
   );
 
-  it("holds what arrived, not what was claimed: 32 MiB claimed and 1000 bytes sent cost 2000", () => {
+  it("allocates for the bytes received, not for the declared length", () => {
     const claim = Buffer.alloc(4);
     claim.writeUInt32BE(frameBytesMaximum);
     const splitter = new FrameSplitter();
@@ -72,7 +72,7 @@ describe("a splitter", () => {
     expect(splitter.insideFrame).toBe(true);
   });
 
-  it("never throws anything but a LibvirtError, whatever arrives", () => {
+  it("throws only LibvirtError on arbitrary input", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 100 })), (chunks) => {
         const splitter = new FrameSplitter();

@@ -16,11 +16,11 @@ import {
 const uuid = "6695eb01-f6a4-8304-79aa-97f2502e193f";
 const domain = { name: "web1", uuid, id: 7 };
 
-/** What the call for the host's name ends with when the server answers it like this. */
+/** Returns the outcome of a `hostname` call to a server that runs `script`. */
 async function outcomeOf(answer: Script): Promise<{ value: string } | { code: string; message: string }> {
   await using server = await ScriptedServer.start(answer);
   await using connection = await connect(server.uri, { deadlineMs: 2_000 });
-  // `return` alone would close the connection before the answer.
+  // Without `await`, the connection would be disposed before the reply arrives.
   return await connection.host.hostname().then(
     (value) => ({ value }),
     (error: unknown) => {
@@ -31,14 +31,14 @@ async function outcomeOf(answer: Script): Promise<{ value: string } | { code: st
   );
 }
 
-/** The good reply with one of its 32-bit words replaced. */
+/** Returns the valid reply with one 32-bit word replaced. */
 function spoilt(call: ReceivedCall, offset: number, word: number): Buffer {
   const frame = good(call);
   frame.writeUInt32BE(word, offset);
   return frame;
 }
 
-describe("a reply that is not what was asked for", () => {
+describe("an invalid reply", () => {
   const cases: readonly [
     title: string,
     answer: (call: ReceivedCall, peer: Peer) => void,
@@ -59,55 +59,55 @@ describe("a reply that is not what was asked for", () => {
     ],
     ["an unknown program", (call, peer) => peer.socket.write(spoilt(call, 4, 0x20008099)), "PROTOCOL", /0x20008099/],
     [
-      "the same number of another program",
+      "the same procedure number in another program",
       (call, peer) => peer.socket.write(spoilt(call, 4, 0x20008087)),
       "PROTOCOL",
       /another procedure/,
     ],
-    ["a version from the future", (call, peer) => peer.socket.write(spoilt(call, 8, 2)), "PROTOCOL", /version 2/],
+    ["an unknown protocol version", (call, peer) => peer.socket.write(spoilt(call, 8, 2)), "PROTOCOL", /version 2/],
     ["another procedure", (call, peer) => peer.socket.write(spoilt(call, 12, 7)), "PROTOCOL", /another procedure, 7/],
     ["a stream that was not opened", (call, peer) => peer.socket.write(spoilt(call, 16, 3)), "PROTOCOL", /type 3/],
     [
-      "a serial that is not waited for",
+      "an unexpected serial",
       (call, peer) => peer.socket.write(spoilt(call, 20, 4711)),
       "PROTOCOL",
       /call 4711/,
     ],
     ["an unknown status", (call, peer) => peer.socket.write(spoilt(call, 24, 9)), "PROTOCOL", /status 9/],
-    ["a keepalive that does not exist", (_, peer) => peer.keepAlive(3), "PROTOCOL", /keepalive message 3/],
+    ["an unknown keepalive message", (_, peer) => peer.keepAlive(3), "PROTOCOL", /keepalive message 3/],
     [
-      "a text longer than the frame",
+      "a string longer than the frame",
       (call, peer) => peer.socket.write(spoilt(call, 28, 100)),
       "DECODE",
       /100 bytes are needed/,
     ],
     [
-      "a text longer than 4 MiB",
+      "a string longer than 4 MiB",
       (call, peer) => peer.socket.write(spoilt(call, 28, 0xffff_ffff)),
       "DECODE",
       /more than/,
     ],
     [
-      "a text shorter than the frame",
+      "trailing bytes after the string",
       (call, peer) => peer.socket.write(lengthened(call)),
       "DECODE",
       /4 bytes are left over/,
     ],
     [
-      "half a frame and then the end",
+      "a truncated frame",
       (call, peer) => peer.socket.end(good(call).subarray(0, 30)),
       "CONNECTION_LOST",
       /middle of a frame/,
     ],
-    ["nothing but the end", (_, peer) => peer.socket.end(), "CONNECTION_LOST", /closed the connection$/],
+    ["only an end of stream", (_, peer) => peer.socket.end(), "CONNECTION_LOST", /closed the connection$/],
     [
-      "an error that cannot be read",
+      "a malformed error",
       (call, peer) => peer.socket.write(spoilt(call, 24, 1)),
       "DECODE",
       /cannot be read/,
     ],
   ];
-  it.each(cases)("is refused when it is %s", async (_title, answer, code, message) => {
+  it.each(cases)("fails the call for %s", async (_title, answer, code, message) => {
     const outcome = await outcomeOf(answer);
     expect(outcome).toMatchObject({ code, message: expect.stringMatching(message) });
     expect(outcome).toMatchObject({ message: expect.stringContaining("CONNECT_GET_HOSTNAME") });
@@ -119,7 +119,7 @@ describe("a reply that is not what was asked for", () => {
     return frame;
   }
 
-  it("ends the connection when it comes twice, for nothing after it can be trusted", async () => {
+  it("ends the connection if the same reply arrives twice", async () => {
     await using server = await ScriptedServer.start((call, peer) =>
       peer.socket.write(Buffer.concat([good(call), good(call)])),
     );
@@ -129,7 +129,7 @@ describe("a reply that is not what was asked for", () => {
     await expect(connection.host.hostname()).rejects.toMatchObject({ code: "PROTOCOL", sent: false });
   });
 
-  it("leaves the connection usable when only its content was unreadable", async () => {
+  it("leaves the connection usable if only the payload is malformed", async () => {
     let spoil = true;
     await using server = await ScriptedServer.start((call, peer) => {
       peer.socket.write(spoil ? spoilt(call, 28, 100) : good(call));
@@ -142,7 +142,7 @@ describe("a reply that is not what was asked for", () => {
 });
 
 describe("the byte stream", () => {
-  it("is put together again when it drips byte by byte", async () => {
+  it("is reassembled when it arrives byte by byte", async () => {
     const outcome = await outcomeOf(async (call, peer) => {
       peer.socket.setNoDelay(true);
       for (const byte of good(call)) {
@@ -153,7 +153,7 @@ describe("the byte stream", () => {
     expect(outcome).toEqual({ value: "h1" });
   });
 
-  it("may hold several replies and events in one piece, in any order of the calls", async () => {
+  it("may have several replies and events in one chunk, with replies out of order", async () => {
     const held: ReceivedCall[] = [];
     await using server = await ScriptedServer.start((call, peer) => {
       held.push(call);
@@ -173,8 +173,8 @@ describe("the byte stream", () => {
   });
 });
 
-describe("an error of libvirt's", () => {
-  it("keeps its number, domain, level and text, and has libvirt's own name as code", async () => {
+describe("a libvirt error", () => {
+  it("keeps its number, domain, level and message, and has libvirt's name as its code", async () => {
     await using server = await ScriptedServer.start((call, peer) => {
       peer.refuse(call, { code: 42, domain: 10, message: "Domain not found: no domain with matching name 'web1'" });
     });
@@ -190,7 +190,7 @@ describe("an error of libvirt's", () => {
     });
   });
 
-  it("is told apart by its number when this client does not know its name, and may have no text", async () => {
+  it("gets a numeric code if its number is unknown, and a default message if it has none", async () => {
     await using server = await ScriptedServer.start((call, peer) =>
       peer.refuse(call, { code: 4711, domain: 0, message: null }),
     );

@@ -6,8 +6,8 @@ import { type Script, ScriptedServer } from "./scripted-server.ts";
 const answer: Script = (call, peer) => peer.reply(call, hostProcedures.hostname.result, "h1");
 const quick = { delayMinimumMs: 1, delayMaximumMs: 4, random: () => 1 };
 
-describe("a kept connection", () => {
-  it("is there once the daemon is, and comes back when the daemon has restarted", async () => {
+describe("keepConnected", () => {
+  it("connects once the daemon is up, and reconnects after a restart", async () => {
     await using server = await ScriptedServer.start(answer);
     await server.close();
     const connected: Connection[] = [];
@@ -30,7 +30,7 @@ describe("a kept connection", () => {
     expect(keeper.current).toBe(connected[1]);
   });
 
-  it("repeats no call: one that was out when the daemon stopped fails, and its caller decides", async () => {
+  it("fails a call that was in flight when the daemon stopped, without retrying it", async () => {
     await using server = await ScriptedServer.start(() => {});
     await using keeper = keepConnected(server.uri, quick);
     const call = (await keeper.connection()).host.hostname();
@@ -43,7 +43,7 @@ describe("a kept connection", () => {
     expect(server.peer.calls).toEqual([]);
   });
 
-  it("waits twice as long after each failure, up to the maximum, and less when the dice say so", async () => {
+  it("doubles the delay after each failure up to the maximum, with jitter", async () => {
     await using server = await ScriptedServer.start(answer);
     await server.close();
     const waits = async (random: () => number) => {
@@ -67,7 +67,7 @@ describe("a kept connection", () => {
     expect(await waits(() => 0)).toEqual([1, 2, 4, 8, 8, 8]);
   });
 
-  it("also waits longer when each connection succeeds and dies at once", async () => {
+  it("also backs off if each connection succeeds but ends immediately", async () => {
     const seen: number[] = [];
     await using server = await ScriptedServer.start(answer);
     await using _keeper = keepConnected(server.uri, {
@@ -80,7 +80,7 @@ describe("a kept connection", () => {
     expect(seen.slice(0, 4)).toEqual([1, 2, 4, 8]);
   });
 
-  it("comes back also when its user closes the connection itself", async () => {
+  it("reconnects if the user closes the current connection", async () => {
     await using server = await ScriptedServer.start(answer);
     await using keeper = keepConnected(server.uri, quick);
     const first = await keeper.connection();
@@ -89,7 +89,7 @@ describe("a kept connection", () => {
     expect(keeper.current).not.toBe(first);
   });
 
-  it("ends with close, and lets no caller wait for ever", async () => {
+  it("rejects waiting callers on close, timeout or abort", async () => {
     await using server = await ScriptedServer.start(answer);
     await server.close();
     const keeper = keepConnected(server.uri, quick);
@@ -101,7 +101,7 @@ describe("a kept connection", () => {
     await expect(keeper.connection()).rejects.toMatchObject({ code: "CONNECTION_CLOSED" });
   });
 
-  it("ends an open connection with close", async () => {
+  it("closes the open connection on close", async () => {
     await using server = await ScriptedServer.start(answer);
     const keeper = keepConnected(server.uri, quick);
     const connection = await keeper.connection();
@@ -111,7 +111,7 @@ describe("a kept connection", () => {
     expect(server.peers).toHaveLength(1);
   });
 
-  it("is refused at once for a URI that can never work", () => {
+  it("throws synchronously for an invalid URI", () => {
     expect(() => keepConnected("qemu+ssh://h1/system")).toThrow(expect.objectContaining({ code: "INVALID_URI" }));
   });
 });

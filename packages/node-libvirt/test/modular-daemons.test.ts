@@ -1,4 +1,7 @@
-/** A `virtqemud` whose connections lose a secondary daemon for good when that restarts, as libvirt 11.3's do. */
+/**
+ * The error that `virtqemud` in libvirt 11.3 returns permanently on a connection after a secondary daemon has
+ * restarted.
+ */
 import { expect, test, vi } from "vitest";
 import { type Connection, connect } from "../src/connection.ts";
 import { domainStateReason } from "../src/domain-state.ts";
@@ -17,7 +20,7 @@ async function startVirtqemud() {
     else if (broken.has(peer)) peer.refuse(call, socketClosed);
     else if (state.refusal !== undefined) peer.refuse(call, state.refusal);
     else if (procedure === networkLifecycle.register.number) peer.reply(call, networkLifecycle.register.result, 1);
-    // Empty lists of all kinds have the same bytes.
+    // Empty lists of all types have the same encoding.
     else peer.reply(call, networkProcedures.list.result, []);
   });
   const restart = () => {
@@ -31,7 +34,7 @@ test.each([
   ["virtnetworkd", ({ networks }: Connection) => networks.list()],
   ["virtstoraged", ({ pools }: Connection) => pools.list()],
   ["virtsecretd", ({ secrets }: Connection) => secrets.list()],
-])("no call fails after restarts of %s, and no socket is left behind", async (_daemon, list) => {
+])("calls succeed after restarts of %s, without leaking sockets", async (_daemon, list) => {
   await using daemon = await startVirtqemud();
   const connection = await connect(daemon.server.uri);
   for (let restarts = 1; restarts <= 3; restarts += 1) {
@@ -46,7 +49,7 @@ test.each([
   await expect.poll(daemon.open).toBe(0);
 });
 
-test("network events arrive again after a restart, also if the daemon was down at first, and the gap is reported", async () => {
+test("network events resume after a restart, even if the daemon was down at first, and onGap is called", async () => {
   await using daemon = await startVirtqemud();
   await using connection = await connect(daemon.server.uri);
   const [listener, onGap] = [vi.fn(), vi.fn()];
@@ -66,7 +69,7 @@ test("network events arrive again after a restart, also if the daemon was down a
   await expect.poll(() => listener.mock.calls).toMatchObject([[{ network }]]);
 });
 
-test("a call that the driver itself refuses is not repeated", async () => {
+test("a call that the driver itself rejects is not retried", async () => {
   await using daemon = await startVirtqemud();
   await using connection = await connect(daemon.server.uri);
   daemon.state.refusal = { code: 1, domain: 19, message: "internal error: dnsmasq failed" };
@@ -74,6 +77,6 @@ test("a call that the driver itself refuses is not repeated", async () => {
   expect(daemon.server.peers.flatMap(({ calls }) => calls)).toHaveLength(1);
 });
 
-test("the pause reason of libvirt 9.2 has its name", () => {
+test("names the pause reason api-error from libvirt 9.2", () => {
   expect(domainStateReason(3, 14)).toEqual({ state: "paused", reason: "api-error" });
 });

@@ -20,7 +20,7 @@ const networkXml = `<network><name>lan</name><forward mode='nat'/><bridge name='
 </network>`;
 
 describe("a network", () => {
-  it("is defined, started with its bridge, stopped and undefined, and its events say so", async () => {
+  it("is defined, started with its bridge, stopped and undefined, with an event for each", async () => {
     const { networks } = connection;
     const events: string[] = [];
     const subscription = await networks.onLifecycle(({ network, event }) => events.push(`${network.name} ${event}`));
@@ -50,7 +50,7 @@ describe("a network", () => {
     await subscription.unsubscribe();
   });
 
-  it("without a definition is transient", async () => {
+  it("is transient if created from XML without a definition", async () => {
     const network = await connection.networks.createXml(
       "<network><name>passing</name><bridge name='virbr8'/></network>",
     );
@@ -62,7 +62,7 @@ describe("a network", () => {
 });
 
 describe("a storage pool", () => {
-  it("is defined, built, started, holds volumes, and is taken down again", async () => {
+  it("is defined, built and started, holds volumes, and is removed again", async () => {
     const { pools, volumes } = connection;
     const directory = "/var/lib/libvirt/images/pool1";
     await host.run("mkdir", "-p", "/var/lib/libvirt/images");
@@ -109,7 +109,7 @@ describe("a storage pool", () => {
     await expect(pools.lookupByName("pool1")).rejects.toMatchObject({ code: "VIR_ERR_NO_STORAGE_POOL" });
   });
 
-  it("without a definition is transient", async () => {
+  it("is transient if created from XML without a definition", async () => {
     const pool = await connection.pools.createXml(
       "<pool type='dir'><name>passing</name><target><path>/var/lib/libvirt/images/passing</path></target></pool>",
       { build: true },

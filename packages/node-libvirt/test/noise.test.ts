@@ -15,7 +15,7 @@ const stats = [
   },
 ];
 
-/** What is done to the bytes of a conversation that began well. */
+/** A corruption to apply to the server's otherwise valid output. */
 interface Damage {
   readonly at: number;
   readonly kind: "flip" | "insert" | "remove" | "end";
@@ -50,7 +50,7 @@ function damaged(good: Buffer, { at, kind, bytes }: Damage): Buffer {
   }
 }
 
-/** One conversation of three calls whose answers, and an event before them, arrive damaged. */
+/** Makes three calls to a server that corrupts their replies and a preceding event. */
 async function converse(list: readonly Damage[], hangUp: boolean): Promise<void> {
   await using server = await ScriptedServer.start((_call, peer) => {
     if (peer.calls.length < 3) return;
@@ -67,9 +67,9 @@ async function converse(list: readonly Damage[], hangUp: boolean): Promise<void>
   }
 }
 
-describe("a conversation with damaged bytes", () => {
-  it("ends each call with its answer or a LibvirtError, in time, and never breaks the process", async () => {
-    // Side by side, for many of them only end with their deadline.
+describe("corrupted server output", () => {
+  it("settles each call with a result or a LibvirtError, and never crashes the process", async () => {
+    // The sessions run concurrently, because many end only at their deadline.
     const conversations = fc.array(fc.tuple(damages, fc.boolean()), { minLength: 40, maxLength: 40 });
     await fc.assert(
       fc.asyncProperty(conversations, async (all) => {

@@ -36,7 +36,7 @@ function names(handles: readonly { name: string }[]): string[] {
 }
 
 describe("a QEMU host", () => {
-  it("tells what it is and what it can do", async () => {
+  it("reports its type, versions, capabilities and node info", async () => {
     expect(await connection.host.type()).toBe("QEMU");
     expect(await connection.host.uri()).toBe("qemu:///system");
     expect(await connection.host.hostname()).toBe("qemu-host");
@@ -55,7 +55,7 @@ describe("a QEMU host", () => {
 });
 
 describe("a QEMU guest", () => {
-  it("is defined, started, paused, resumed, reset and destroyed, and its events say so", async () => {
+  it("is defined, started, paused, resumed, reset and destroyed, with the matching events", async () => {
     const events: string[] = [];
     const subscription = await connection.domains.onLifecycle(({ domain, event, detail }) =>
       events.push(`${domain.name} ${event} ${detail}`),
@@ -86,7 +86,7 @@ describe("a QEMU guest", () => {
 
     await expect.poll(() => events.at(-1)).toBe("g1 undefined removed");
     expect(events).toContain("g1 resumed unpaused");
-    // QEMU may add a "resumed" of its own to the start, and a "shutdown" to the end where it has the time to.
+    // QEMU may emit an extra "resumed" at the start, and a "shutdown" at the end if it has time.
     expect(events.filter((event) => !/ (resumed|shutdown) /.test(event))).toEqual([
       "g1 defined added",
       "g1 started booted",
@@ -99,19 +99,19 @@ describe("a QEMU guest", () => {
     expect(events.at(-1)).toBe("g1 undefined removed");
   });
 
-  it("starts paused when asked to, and runs after resume", async () => {
+  it("starts paused with the paused flag, and runs after resume", async () => {
     const domain = await connection.domains.create(await define(), { paused: true });
     expect(await stateOf(domain)).toBe("paused user");
     await connection.domains.resume(domain);
     expect(await stateOf(domain)).toBe("running unpaused");
   });
 
-  it("really runs: its ROM writes to the serial port", async () => {
+  it("executes its ROM, which writes to the serial port", async () => {
     await connection.domains.create(await define({ serialFile: "/run/g1.log" }));
     await expect.poll(async () => (await host.run("cat", "/run/g1.log")).stdout).toContain("rom up");
   });
 
-  it("without a definition is transient: it vanishes when it stops", async () => {
+  it("is transient if created from XML, and disappears when it stops", async () => {
     const domain = await connection.domains.createXml(tinyGuestXml({ name: "passing" }));
     expect(await connection.domains.isPersistent(domain)).toBe(false);
     expect(names(await connection.domains.list({ transient: true }))).toEqual(["passing"]);
@@ -119,11 +119,11 @@ describe("a QEMU guest", () => {
     await expect(connection.domains.state(domain)).rejects.toMatchObject({ code: "VIR_ERR_NO_DOMAIN" });
   });
 
-  it("is asked to stop or to restart, which this one does not hear", async () => {
+  it("stays active after shutdown and reboot requests that it ignores", async () => {
     const domain = await connection.domains.create(await define());
     await connection.domains.shutdown(domain, { acpi: true });
     await connection.domains.reboot(domain);
-    // It does not sleep, and cannot be woken.
+    // The guest is not suspended, so waking it fails.
     await expect(connection.domains.wake(domain)).rejects.toMatchObject({
       procedure: "DOMAIN_PM_WAKEUP",
       libvirt: { level: 2 },
@@ -131,7 +131,7 @@ describe("a QEMU guest", () => {
     expect(await connection.domains.isActive(domain)).toBe(true);
   });
 
-  it("is saved with its memory and comes back as it was, unless a fresh boot is forced", async () => {
+  it("is restored from a managed save, unless forceBoot is set", async () => {
     const domain = await connection.domains.create(await define());
     expect(await connection.domains.hasManagedSave(domain)).toBe(false);
     await connection.domains.managedSave(domain);
@@ -152,7 +152,7 @@ describe("a QEMU guest", () => {
     await connection.domains.undefine(domain);
   });
 
-  it("has its processors and memory changed now, at the next start, or both", async () => {
+  it("accepts live and persistent changes to its vCPUs and memory", async () => {
     const domain = await connection.domains.create(await define({ vcpus: 1, vcpusMaximum: 4 }));
     await connection.domains.setVcpus(domain, 2, { live: true });
     await connection.domains.setVcpus(domain, 3, { config: true });
@@ -175,7 +175,7 @@ describe("a QEMU guest", () => {
     });
   });
 
-  it("keeps a title, a description and elements of others", async () => {
+  it("stores a title, a description and custom metadata elements", async () => {
     const domain = await define();
     const namespace = "urn:berth:test";
     await connection.domains.setMetadata(domain, "title", "Web server");
@@ -189,7 +189,7 @@ describe("a QEMU guest", () => {
     await expect(gone).rejects.toMatchObject({ code: "VIR_ERR_NO_DOMAIN_METADATA" });
   });
 
-  it("starts with the host when it is marked so, can be found by that, and can be renamed", async () => {
+  it("can be marked for autostart, listed by that flag, and renamed", async () => {
     const domain = await define();
     expect(await connection.domains.autostart(domain)).toBe(false);
     await connection.domains.setAutostart(domain, true);
@@ -200,7 +200,7 @@ describe("a QEMU guest", () => {
     expect(await connection.domains.lookupByUuid(domain.uuid)).toMatchObject({ name: "g2", uuid: domain.uuid });
   });
 
-  it("is found by every filter that fits, and by none that does not", async () => {
+  it("is listed by exactly the filters that match it", async () => {
     await define({ name: "off" });
     await connection.domains.create(await define({ name: "on" }));
     await connection.domains.create(await define({ name: "held" }), { paused: true });
@@ -218,7 +218,7 @@ describe("a QEMU guest", () => {
     expect(names(await list({ transient: true }))).toEqual([]);
   });
 
-  it("is told of in bulk with state, processors and memory, running or not", async () => {
+  it("appears in bulk statistics with state, vCPUs and memory, whether running or not", async () => {
     await define({ name: "off", vcpusMaximum: 2 });
     await connection.domains.create(await define({ name: "on", vcpusMaximum: 2 }));
     const stats = await connection.domains.allStats({ state: true, vcpu: true, balloon: true });
@@ -233,7 +233,7 @@ describe("a QEMU guest", () => {
     expect(on?.params.get("state.state")).toBe(1);
   });
 
-  it("is refused with libvirt's reason when its XML is wrong, and by the schema when that is asked for", async () => {
+  it("is rejected with libvirt's error for invalid XML, and checked against the schema with validate", async () => {
     await expect(connection.domains.define("<domain/>")).rejects.toMatchObject({ code: "VIR_ERR_NO_NAME" });
     const xml = tinyGuestXml({ name: "g1", extra: "<nonsense/>" });
     await expect(connection.domains.define(xml, { validate: true })).rejects.toMatchObject({

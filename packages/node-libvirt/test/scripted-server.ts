@@ -1,4 +1,4 @@
-/** A server that says to a client exactly what a test wants it to hear: also what no libvirt ever would. */
+/** A fake libvirt daemon that sends exactly what a test scripts, including invalid messages. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -19,7 +19,6 @@ import {
 import { connectionProcedures, hostProcedures } from "../src/host.ts";
 import { XdrReader } from "../src/xdr.ts";
 
-/** One call that arrived. */
 export interface ReceivedCall {
   readonly header: FrameHeader;
   readonly payload: XdrReader;
@@ -35,12 +34,11 @@ export class Peer {
     this.socket = socket;
   }
 
-  /** Sends the frame of a successful reply. */
   reply<T>(call: ReceivedCall, codec: Codec<T>, value: T): void {
     this.socket.write(replyFrame(call.header, codec, value));
   }
 
-  /** Sends an error as libvirt would. */
+  /** Sends an error reply in libvirt's format. */
   refuse(call: ReceivedCall, error: { code: number; domain: number; message: string | null; level?: number }): void {
     this.socket.write(
       encodeFrame({ ...call.header, type: messageType.reply, status: messageStatus.error }, (writer) => {
@@ -57,12 +55,11 @@ export class Peer {
     );
   }
 
-  /** Sends an event. */
   event<T>(procedure: number, codec: Codec<T>, value: T): void {
     this.socket.write(eventFrame(procedure, codec, value));
   }
 
-  /** Sends a keepalive message. */
+  /** Sends a ping (1) or pong (2). */
   keepAlive(procedure: number): void {
     this.socket.write(
       encodeFrame(
@@ -73,21 +70,20 @@ export class Peer {
   }
 }
 
-/** The frame of a successful reply to `header`. */
+/** Builds a successful reply to `header`. */
 export function replyFrame<T>(header: FrameHeader, codec: Codec<T>, value: T): Buffer {
   const reply = { ...header, type: messageType.reply, status: messageStatus.ok };
   return encodeFrame(reply, (writer) => codec.encode(writer, value));
 }
 
-/** The call that most tests make, because its result is only a text. */
+/** The procedure that most tests call, because its result is a single string. */
 export const hostname = hostProcedures.hostname;
 
-/** The right answer to that call. */
+/** Builds a valid reply to a `hostname` call. */
 export function goodReply(call: ReceivedCall): Buffer {
   return replyFrame(call.header, hostname.result, "h1");
 }
 
-/** The frame of an event. */
 export function eventFrame<T>(procedure: number, codec: Codec<T>, value: T): Buffer {
   const header = {
     program: remoteProgram,
@@ -100,22 +96,22 @@ export function eventFrame<T>(procedure: number, codec: Codec<T>, value: T): Buf
   return encodeFrame(header, (writer) => codec.encode(writer, value));
 }
 
-/** What the server does with a call, once the connection is open. */
+/** Handles each call that arrives after the handshake. */
 export type Script = (call: ReceivedCall, peer: Peer) => void;
 
-/** What opening a connection is answered with. */
+/** Controls how the server responds to the handshake and to pings. */
 export interface Opening {
   /** @default [0], no authentication */
   readonly authTypes?: readonly number[];
   /** @default true */
   readonly keepAlive?: boolean;
-  /** @default false: the test looks at the pings itself */
+  /** @default false: the test inspects the pings itself */
   readonly answerPings?: boolean;
-  /** Answers nothing at all, not even the opening. @default false */
+  /** Ignores all calls, including the handshake. @default false */
   readonly silent?: boolean;
 }
 
-/** A listening server; `await using` ends it. */
+/** A listening fake daemon, disposable with `await using`. */
 export class ScriptedServer {
   readonly peers: Peer[] = [];
   readonly #server: Server;
@@ -156,7 +152,7 @@ export class ScriptedServer {
     return new Promise((resolve) => this.#server.listen(this.socketPath, resolve));
   }
 
-  /** Closes the socket and every connection, as a daemon that stops. */
+  /** Closes the listener and every connection, like a daemon that stops. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     for (const peer of this.peers) peer.socket.destroy();

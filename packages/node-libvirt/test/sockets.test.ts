@@ -21,32 +21,32 @@ describe("a connection URI", () => {
     ],
     ["remote:///", "", ["libvirt-sock"]],
     ["", "", ["libvirt-sock"]],
-  ])("%j opens %j at the driver's daemon, else at libvirtd", (uri, name, sockets) => {
+  ])("%j opens %j through the modular daemon or libvirtd", (uri, name, sockets) => {
     expect(parseUri(uri, false, root)).toEqual({
       name,
       socketPaths: sockets.map((socket) => `/run/libvirt/${socket}`),
     });
   });
 
-  it("may name its socket, which the daemon never sees", () => {
+  it("may set the socket path, which is not sent to the daemon", () => {
     expect(parseUri("test+unix:///default?a=b&socket=/tmp/a%20b/sock&c", false, root)).toEqual({
       name: "test:///default?a=b&c",
       socketPaths: ["/tmp/a b/sock"],
     });
   });
 
-  it("may name what the daemon is to open", () => {
+  it("may override the name that the daemon opens", () => {
     expect(parseUri("qemu:///system?name=test:///default&socket=/s", false, root).name).toBe("test:///default");
   });
 
-  it("leads to the read-only sockets when only reading is wanted", () => {
+  it("resolves to the read-only sockets with readOnly", () => {
     expect(parseUri("qemu:///system", true, root).socketPaths).toEqual([
       "/run/libvirt/virtqemud-sock-ro",
       "/run/libvirt/libvirt-sock-ro",
     ]);
   });
 
-  it("of a session leads to the user's own daemon, but root's session is the system", () => {
+  it("resolves a session URI to the user's daemon, but to the system daemon for root", () => {
     const sockets = ["/run/user/1000/libvirt/virtqemud-sock", "/run/user/1000/libvirt/libvirt-sock"];
     expect(parseUri("qemu:///session", false, user).socketPaths).toEqual(sockets);
     expect(parseUri("qemu:///session", true, user).socketPaths).toEqual(sockets);
@@ -64,12 +64,12 @@ describe("a connection URI", () => {
     ["qemu:///system?socket=", /socket is empty/],
     ["qemu:///system?socket=%zz", /not encoded correctly/],
     ["qemu:///system?mode=sideways", /mode is sideways/],
-  ])("%j is refused", (uri, reason) => {
+  ])("rejects %j", (uri, reason) => {
     expect(() => parseUri(uri, false, root)).toThrow(expect.objectContaining({ code: "INVALID_URI" }));
     expect(() => parseUri(uri, false, root)).toThrow(reason);
   });
 
-  it("of a session is refused where there is no place for one", () => {
+  it("rejects a session URI if XDG_RUNTIME_DIR is not set", () => {
     expect(() => parseUri("qemu:///session", false, { uid: 1000 })).toThrow(/XDG_RUNTIME_DIR/);
   });
 });

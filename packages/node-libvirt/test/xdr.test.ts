@@ -50,16 +50,16 @@ const resultCodecs: readonly (readonly [string, Codec<unknown>])[] = [
   ["error", errorReply],
 ];
 
-describe("the wire form", () => {
+describe("XDR encoding", () => {
   it.each<[title: string, bytes: Buffer, hex: string]>([
     ["a negative int", encoded(int32, -1), "ffffffff"],
     ["a large unsigned int", encoded(uint32, 0xffff_fffe), "fffffffe"],
     ["a hyper, high word first", encoded(uint64, 0x1_0000_0002), "0000000100000002"],
-    ["a truth", encoded(truth, true), "00000001"],
-    ["a text, padded to four bytes", encoded(text, "hällo"), "0000000668c3a46c6c6f0000"],
-    ["an empty text", encoded(text, ""), "00000000"],
-    ["a missing text", encoded(nullable(text), null), "00000000"],
-    ["a present text", encoded(nullable(text), "a"), "000000010000000161000000"],
+    ["a Boolean", encoded(truth, true), "00000001"],
+    ["a string, padded to four bytes", encoded(text, "hällo"), "0000000668c3a46c6c6f0000"],
+    ["an empty string", encoded(text, ""), "00000000"],
+    ["a null string", encoded(nullable(text), null), "00000000"],
+    ["a non-null optional string", encoded(nullable(text), "a"), "000000010000000161000000"],
     ["a UUID", encoded(uuid, "6695EB01-f6a4-8304-79aa-97f2502e193f"), "6695eb01f6a4830479aa97f2502e193f"],
     ["a list", encoded(array(int32, 3), [1, 2]), "000000020000000100000002"],
     [
@@ -68,15 +68,15 @@ describe("the wire form", () => {
       "0000000700000001",
     ],
     ["flags, each a bit", encoded(flags({ one: bit(0), high: bit(31) }), { one: true, high: true }), "80000001"],
-    ["flags left out", encoded(flags({ one: bit(0) }), undefined), "00000000"],
-    ["flags said to be false", encoded(flags({ one: bit(0) }), { one: false }), "00000000"],
-    ["a name, by its place", encoded(enumeration(["a", "b"], "a"), "b"), "00000001"],
+    ["omitted flags", encoded(flags({ one: bit(0) }), undefined), "00000000"],
+    ["flags set to false", encoded(flags({ one: bit(0) }), { one: false }), "00000000"],
+    ["an enum, by index", encoded(enumeration(["a", "b"], "a"), "b"), "00000001"],
     ["C characters, one unit each", encoded(characters(3), "ab"), "000000610000006200000000"],
-  ])("of %s is as RFC 4506 and libvirt have it", (_title, bytes, hex) => {
+  ])("encodes %s according to RFC 4506 and libvirt", (_title, bytes, hex) => {
     expect(bytes.toString("hex")).toBe(hex);
   });
 
-  it("holds more than the first buffer of a writer, whatever comes last", () => {
+  it("round-trips values that make the writer's buffer grow", () => {
     const filler = struct({ long: text, int: int32, hyper: uint64, double: domainStats });
     const double = {
       domain: { name: "g", uuid: "6695eb01-f6a4-8304-79aa-97f2502e193f", id: 1 },
@@ -88,7 +88,7 @@ describe("the wire form", () => {
     }
   });
 
-  it("gives back what went in", () => {
+  it("round-trips random values", () => {
     const anyText = fc.string({ unit: "grapheme" }).filter((value) => !value.includes("\0"));
     const anyUuid = fc.uuid();
     fc.assert(
@@ -114,7 +114,7 @@ describe("the wire form", () => {
     );
   });
 
-  it("of statistics gives back every kind of value, and types the known ones", () => {
+  it("round-trips every type of statistic, and exposes the known ones as fields", () => {
     const params = new Map<string, number | boolean | string>([
       ["state.state", 3],
       ["state.reason", 1],
@@ -142,20 +142,20 @@ describe("the wire form", () => {
     expect(decodeWhole(uint64, new XdrReader(Buffer.alloc(8, 0xff)))).toBe(2 ** 64);
   });
 
-  it("reads names newer than the list as the one for unknown", () => {
+  it("decodes an out-of-range enum number as the fallback name", () => {
     expect(decodeWhole(enumeration(["a", "b"], "a"), new XdrReader(encoded(int32, 9)))).toBe("a");
     expect(decodeWhole(enumeration(["a", "b"], "b"), new XdrReader(encoded(int32, -1)))).toBe("b");
   });
 });
 
-describe("a reader", () => {
+describe("XdrReader", () => {
   it.each<[title: string, codec: Codec<unknown>, hex: string, message: RegExp]>([
     ["is too short", uint64, "00000001", /8 bytes are needed, but only 4 are left/],
-    ["has a text longer than what is left", text, "0000000561626364", /8 bytes are needed, but only 4/],
-    ["has a text that only lacks its padding", text, "0000000161", /4 bytes are needed, but only 1/],
-    ["has a text beyond the protocol's limit", text, "00400001", /more than the 4194304/],
+    ["has a string longer than the remaining bytes", text, "0000000561626364", /8 bytes are needed, but only 4/],
+    ["has a string without its padding", text, "0000000161", /4 bytes are needed, but only 1/],
+    ["has a string beyond the protocol's limit", text, "00400001", /more than the 4194304/],
     [
-      "has a list longer than what is left can hold",
+      "has a list longer than the remaining bytes can hold",
       array(uuid, 1000),
       `00000002${"00".repeat(31)}`,
       /claims 2 items of 16 bytes/,
@@ -166,14 +166,14 @@ describe("a reader", () => {
       `00000004${"00".repeat(16)}`,
       /4 items, more than the 3/,
     ],
-    ["has a boolean which is neither", nullable(int32), "00000002", /a boolean is 2/],
-    ["has something left over", int32, "0000000100", /1 bytes are left over/],
-  ])("refuses a payload that %s", (_title, codec, hex, message) => {
+    ["has a Boolean other than 0 or 1", nullable(int32), "00000002", /a boolean is 2/],
+    ["has trailing bytes", int32, "0000000100", /1 bytes are left over/],
+  ])("rejects a payload that %s", (_title, codec, hex, message) => {
     expect(() => decodeWhole(codec, new XdrReader(Buffer.from(hex, "hex")))).toThrow(message);
     expect(() => decodeWhole(codec, new XdrReader(Buffer.from(hex, "hex")))).toThrow(LibvirtError);
   });
 
-  it("refuses a statistic of a type that does not exist", () => {
+  it("rejects a statistic of an unknown type", () => {
     const good = encoded(domainStats, {
       domain: { name: "g", uuid: "6695eb01-f6a4-8304-79aa-97f2502e193f", id: 1 },
       params: new Map([["n", "v"]]),
@@ -182,7 +182,7 @@ describe("a reader", () => {
     expect(() => decodeWhole(domainStats, new XdrReader(good))).toThrow(/no parameter type 8/);
   });
 
-  // Small numbers in most words: lengths and counts which are nearly right lead deeper than random ones.
+  // Most words are small numbers, because plausible lengths and counts reach deeper into a decoder than random ones.
   const words = fc.array(fc.oneof(fc.nat(40), fc.constantFrom(0xffff_ffff, 0x7fff_ffff, 0x8000_0000), fc.nat()), {
     maxLength: 60,
   });
@@ -196,7 +196,7 @@ describe("a reader", () => {
   );
 
   it.each(resultCodecs)(
-    "of %s never throws anything but a LibvirtError, and never claims more than the frame has",
+    "decoding random bytes as %s throws only LibvirtError, and yields a size bounded by the payload",
     (_name, codec) => {
       fc.assert(
         fc.property(payloads, (payload) => {
@@ -215,7 +215,7 @@ describe("a reader", () => {
   );
 });
 
-/** Characters, items and fields in a decoded value: how much a payload was made to grow. */
+/** Counts the characters, items and fields of a decoded value, to measure how much a payload expanded. */
 function textLength(value: unknown): number {
   if (typeof value === "string") return value.length;
   if (value instanceof Map) return textLength([...value]);
@@ -224,21 +224,21 @@ function textLength(value: unknown): number {
   return 0;
 }
 
-describe("a writer", () => {
+describe("XdrWriter", () => {
   it.each<[title: string, write: () => unknown]>([
     ["a fraction for an int", () => encoded(int32, 0.5)],
     ["more than 32 bits", () => encoded(uint32, 2 ** 32)],
     ["a negative size", () => encoded(uint64, -1)],
     ["a size a double cannot hold exactly", () => encoded(uint64, 2 ** 60)],
-    ["a zero character", () => encoded(text, "a\0b")],
-    ["a UUID with a letter too many", () => encoded(uuid, "6695eb01-f6a4-8304-79aa-97f2502e193fa")],
-    ["a UUID that is none", () => encoded(uuid, "zz95eb01-f6a4-8304-79aa-97f2502e193f")],
-    ["a name that does not exist", () => encoded(enumeration<string>(["a"], "a"), "b")],
-  ])("takes %s for misuse", (_title, write) => {
+    ["a NUL character", () => encoded(text, "a\0b")],
+    ["a UUID with an extra digit", () => encoded(uuid, "6695eb01-f6a4-8304-79aa-97f2502e193fa")],
+    ["a UUID that is not hexadecimal", () => encoded(uuid, "zz95eb01-f6a4-8304-79aa-97f2502e193f")],
+    ["an unknown enum name", () => encoded(enumeration<string>(["a"], "a"), "b")],
+  ])("throws a TypeError for %s", (_title, write) => {
     expect(write).toThrow(TypeError);
   });
 
-  it("refuses lists longer than libvirt takes", () => {
+  it("rejects a list that exceeds libvirt's limit", () => {
     expect(() => encoded(array(int32, 2), [1, 2, 3])).toThrow(expect.objectContaining({ code: "ENCODE" }));
   });
 });

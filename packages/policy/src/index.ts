@@ -1,4 +1,4 @@
-/** The CFEngine policy language: text to tree, tree to what one host promises. Pure. */
+/** Parser and evaluator for the CFEngine policy language. The package does no I/O of its own. */
 
 export { type GuestAttribute, guestAttributes } from "@berth/model";
 export {

@@ -1,20 +1,15 @@
 /**
- * A diagnostic as a person reads it in a terminal: where, what, the source line with a caret under the place, and what to
- * write instead. Pure text, no colour: the caller that prints it may add that.
- *
- *     guests.cf:7:41: error: the promise ends at this semicolon, ... [POLICY_PROMISE_ENDED]
- *       7 | environment_host => "myphysicalcomputer";
- *         |                                         ^
- *         = did you mean `,`?
+ * Renders a diagnostic for a terminal: a line `file:line:column: severity: message [CODE]`, the source line with a
+ * caret, and the suggested replacement. The result is plain text; the caller may add color.
  */
 import { type Diagnostic, formatPosition, type SourcePosition } from "@berth/model";
 
-/** Widest piece of a source line that is shown, in UTF-16 code units: a terminal's width, less the gutter. */
+/** Maximum width of the source excerpt in UTF-16 code units: a terminal's width minus the gutter. */
 const widthMax = 110;
 
 /**
- * @param source the text of the file that the diagnostic points into; without it only the message is rendered
- * @returns one or more lines without a newline at the end
+ * @param source the contents of the file that the diagnostic refers to; without it, no source line is shown
+ * @returns one or more lines without a final newline
  */
 export function renderDiagnostic(diagnostic: Diagnostic, source?: string): string {
   const { position, severity, message, code, hint } = diagnostic;
@@ -41,7 +36,10 @@ function renderSourceLine(position: SourcePosition, length: number, source: stri
   return [`  ${gutter} | ${shown}`, `  ${" ".repeat(gutter.length)} | ${before}${carets}`];
 }
 
-/** A line that is too wide is cut so that the caret, and some text before it, stay in sight. */
+/**
+ * Returns the offset at which the excerpt of a long line starts, so that the caret and some preceding text stay
+ * visible.
+ */
 function windowStart(caretAt: number, length: number, lineLength: number): number {
   if (lineLength <= widthMax) return 0;
   const wanted = Math.min(length, widthMax / 2);
@@ -60,7 +58,7 @@ function lineOf(source: string, line: number): string | undefined {
   return text.endsWith("\r") ? text.slice(0, -1) : text;
 }
 
-/** Control characters would move the cursor or worse: shown as a middle dot, one for one. Tabs stay. */
+/** Replaces each control character except tab with a middle dot, because a terminal would interpret it. */
 function printable(text: string): string {
   let result = "";
   for (const unit of text.split("")) result += isControl(unit.charCodeAt(0)) && unit !== "\t" ? "\u00b7" : unit;
@@ -71,12 +69,12 @@ function isControl(code: number): boolean {
   return code < 32 || (code >= 127 && code < 160) || code === 0x2028 || code === 0x2029 || isDirectionMark(code);
 }
 
-/** Marks that reorder text on screen could show another policy than the one that runs. */
+/** Bidirectional control characters reorder text on screen, which could disguise what a policy does. */
 function isDirectionMark(code: number): boolean {
   return (code >= 0x202a && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
 }
 
-/** Blanks as wide as `text`, tabs kept, so that the caret stands under its column however wide a tab is. */
+/** Returns whitespace as wide as `text`. Tabs are kept so that the caret lines up at any tab width. */
 function blanksLike(text: string): string {
   return text.replaceAll(/[^\t]/g, " ");
 }

@@ -14,7 +14,7 @@ import { mutate, randomPolicy } from "./differential/generator.ts";
 import { plainFacts, realWorld } from "./differential/plain-host.ts";
 import { Random } from "./differential/random.ts";
 
-/** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/differential.integration.test.ts`. */
+/** To generate other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/differential.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 
 const seedPolicies = new URL("../../../test/fixtures/seed/", import.meta.url);
@@ -29,13 +29,13 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** The errors that Berth has about a policy on its own. */
+/** Returns the errors from evaluating a single policy file with Berth. */
 function errorsOf(policy: string): readonly Diagnostic[] {
   const { diagnostics } = evaluatePolicy({ entryFile: "p.cf", text: policy, facts: plainFacts, world: realWorld });
   return diagnostics.filter(({ severity }) => severity === "error");
 }
 
-/** What cannot be explained about one policy: undefined where both agree, or disagree for a documented reason. */
+/** Describes an undocumented disagreement between Berth and cf-promises on a policy, or returns undefined. */
 function disagreement(policy: string, verdict: Verdict): string | undefined {
   const errors = errorsOf(policy);
   if (verdict.accepted === (errors.length === 0)) return undefined;
@@ -62,7 +62,7 @@ async function compare(name: string, policies: readonly string[]): Promise<reado
 }
 
 describe("cf-agent and berth", () => {
-  it("come to the same reports, in the same order, on 40 generated policies", async () => {
+  it("print the same reports in the same order for 40 generated policies", async () => {
     const agent = await CfAgent.prepare(await mkdtemp(join(directory, "agent-")));
     const random = new Random(seed + 2_000_000);
     let shown = 0;
@@ -92,17 +92,17 @@ describe("cf-promises and berth", () => {
     expect(verdicts.filter((verdict) => !verdict.accepted).length).toBeGreaterThan(200);
   });
 
-  it("agree on the edge cases, but for the documented differences", async () => {
+  it("agree on the edge cases, except for the documented differences", async () => {
     const verdicts = await compare("edge", edgeCases);
     expect(verdicts.filter((verdict) => verdict.accepted).length).toBeGreaterThan(100);
   });
 
-  it("agree on the seed policies, but for the documented differences", async () => {
+  it("agree on the seed policies, except for the documented differences", async () => {
     const names = (await readdir(seedPolicies)).sort();
     await compare("seed", await Promise.all(names.map((name) => readFile(new URL(name, seedPolicies), "utf8"))));
   });
 
-  it("disagree for every documented reason at least once, and the README lists each", async () => {
+  it("show every documented difference at least once, and the README lists each", async () => {
     const readme = await readFile(new URL("../README.md", import.meta.url), "utf8");
     for (const difference of differences) {
       expect.soft(explained.get(difference) ?? 0, difference.title).toBeGreaterThan(0);

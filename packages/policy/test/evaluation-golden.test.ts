@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { evaluatePolicy, renderDiagnostic } from "../src/index.ts";
 import { facts, worldOf } from "./evaluation-support.ts";
 
-/** What a policy comes to, as a person would retell it. After a change look at the text, then run `npx vitest run -u`. */
+/** Golden tests of evaluation results. After a change, review the diff and run `npx vitest run -u`. */
 
 function read(name: string): string {
   return readFileSync(new URL(`golden/evaluation/${name}`, import.meta.url), "utf8");
@@ -40,11 +40,11 @@ function story(sizes: string): string {
   return `${[...findings, ...evaluation.promises.map(retold), ...reports].join("\n")}\n`;
 }
 
-test("a fleet with one size that is no number is told where, and the other guests are still shown", async () => {
+test("reports the position of a non-numeric size and still lists the other guests", async () => {
   await expect(story(read("sizes.cf"))).toMatchFileSnapshot("golden/evaluation/fleet-with-mistake.txt");
 });
 
-test("a fleet from a table, with sizes by class and a network, comes to these promises", async () => {
+test("evaluates a table-driven fleet with sizes by class and a network", async () => {
   await expect(story(read("sizes.cf").replace("8G_is_wrong_here", "8388608"))).toMatchFileSnapshot(
     "golden/evaluation/fleet.txt",
   );

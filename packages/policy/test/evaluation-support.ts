@@ -9,7 +9,7 @@ import {
 
 const moment = { year: 2026, month: 11, day: 22, weekday: 0, hour: 16, minute: 40, second: 5 };
 
-/** A host in the middle of nowhere: Debian 12 on two processors, one network card. */
+/** Facts of a fictional host: Debian 12 with two CPUs and one active NIC. */
 export const facts: HostFacts = {
   hostName: "KVM-01.dc1.Example.com",
   fqdn: "kvm-01.dc1.example.com",
@@ -35,7 +35,7 @@ export const facts: HostFacts = {
   workDir: "/var/lib/berth",
 };
 
-/** Files that exist only in the test. */
+/** Returns a world with an in-memory file system. */
 export function worldOf(files: Readonly<Record<string, string>>, more: Partial<PolicyWorld> = {}): PolicyWorld {
   return {
     readFile: (path) => {
@@ -52,7 +52,7 @@ export function worldOf(files: Readonly<Record<string, string>>, more: Partial<P
   };
 }
 
-/** Evaluates a text as `/policy/p.cf`. */
+/** Evaluates a policy as `/policy/p.cf`. */
 export function evaluate(
   text: string,
   files: Readonly<Record<string, string>> = {},
@@ -61,17 +61,19 @@ export function evaluate(
   return evaluatePolicy({ entryFile: "/policy/p.cf", text, facts, world: worldOf(files), ...more });
 }
 
-/** Each finding as `severity CODE line:column`. */
+/** Formats each diagnostic as `severity CODE line:column`. */
 export function brief(diagnostics: readonly Diagnostic[]): readonly string[] {
   return diagnostics.map(({ severity, code, position }) => `${severity} ${code} ${position.line}:${position.column}`);
 }
 
-/** Codes of the errors alone. */
 export function errorCodes(evaluation: Evaluation): readonly string[] {
   return evaluation.diagnostics.filter(({ severity }) => severity === "error").map(({ code }) => code);
 }
 
-/** Reports of promises in `bundle agent main`; what tests expect of them was observed with cf-agent 3.21.0. */
+/**
+ * Returns the reports of `promises` in `bundle agent main`. The expected values in tests were observed with cf-agent
+ * 3.21.0.
+ */
 export function reportsOf(promises: string, more = ""): readonly string[] {
   return evaluate(`bundle agent main {\n${promises}\n}\n${more}`).reports;
 }

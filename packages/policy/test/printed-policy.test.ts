@@ -6,7 +6,7 @@ import { randomPolicy } from "./differential/generator.ts";
 import { Random } from "./differential/random.ts";
 import { printedPolicy } from "./printed-policy.ts";
 
-/** A tree without what depends on where and how it was written. */
+/** Returns a policy's syntax tree without positions and raw source text. */
 function shapeOf(text: string): unknown {
   const { ast, diagnostics } = parsePolicy(text, "p.cf");
   expect(diagnostics.filter(({ severity }) => severity === "error")).toEqual([]);
@@ -15,7 +15,7 @@ function shapeOf(text: string): unknown {
 
 const isSound = (text: string) => parsePolicy(text, "p.cf").diagnostics.every(({ severity }) => severity !== "error");
 
-test("a random policy that is written out again from its tree is the same tree", () => {
+test("printing and reparsing a random policy yields the same tree", () => {
   let sound = 0;
   fc.assert(
     fc.property(fc.nat({ max: 1_000_000 }), (seed) => {
@@ -29,7 +29,7 @@ test("a random policy that is written out again from its tree is the same tree",
   expect(sound).toBeGreaterThan(100);
 });
 
-test("so are policies that people wrote", () => {
+test("printing and reparsing each fixture policy yields the same tree", () => {
   const directories = ["../../../test/fixtures/seed/", "fixtures/evaluation/", "golden/evaluation/"];
   const texts = directories.flatMap((directory) => {
     const url = new URL(directory, import.meta.url);

@@ -1,6 +1,6 @@
 import type { Attribute, Block, Guard, Identifier, PolicyFile, PolicyPromise, Value } from "../src/syntax/ast.ts";
 
-/** A tree as a policy text again, one promise or attribute a line. */
+/** Prints a syntax tree as policy, with one promise or attribute per line. */
 export function printedPolicy({ blocks }: PolicyFile): string {
   return blocks.map(printedBlock).join("\n");
 }
@@ -24,7 +24,7 @@ function parameters(names: readonly Identifier[]): string {
   return names.length === 0 ? "" : `(${names.map(({ text }) => text).join(", ")})`;
 }
 
-/** A guard lasts until the next one, so it is written where it changes. */
+/** Prints items with their guards. A guard applies until the next one, so it is printed only when it changes. */
 function underGuards<T extends { readonly guard?: Guard }>(items: readonly T[], print: (item: T) => string): string {
   let last: Guard | undefined;
   return items

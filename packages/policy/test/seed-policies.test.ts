@@ -13,8 +13,8 @@ function evaluateSeed(name: string, files: Readonly<Record<string, string>> = {}
 const oldName = (place: string) => `warning GUEST_RENAMED_ATTRIBUTE ${place}`;
 const path = "/srv/xen/centos5-libvirt-create.xml";
 
-describe("the document's policies", () => {
-  test("example1, which cf-promises rejects for env_spec_file, is accepted with a warning that names env_spec", () => {
+describe("seed policies", () => {
+  test("accepts example1, which cf-promises rejects for env_spec_file, with a warning that suggests env_spec", () => {
     const { promises, diagnostics } = evaluateSeed("example1", { [path]: xenFile });
     expect(brief(diagnostics)).toEqual([oldName("15:1")]);
     expect(diagnostics[0]).toMatchObject({ hint: "env_spec" });
@@ -32,7 +32,7 @@ describe("the document's policies", () => {
     ]);
   });
 
-  test("example1 on a host without the file promises a guest whose definition has a problem", () => {
+  test("promises the guest of example1 with a spec problem if its XML file is missing", () => {
     const { promises, diagnostics } = evaluateSeed("example1");
     expect(brief(diagnostics)).toEqual([oldName("15:1"), "warning GUEST_SPEC_FILE_UNREADABLE 15:18"]);
     expect(promises[0]?.resources.spec).toMatchObject({
@@ -41,20 +41,20 @@ describe("the document's policies", () => {
     });
   });
 
-  test("example1.fixed, which cf-promises accepts, reads the same definition with readfile", () => {
+  test("reads the definition of example1.fixed with readfile", () => {
     const { promises, diagnostics } = evaluateSeed("example1.fixed", { [path]: xenFile });
     expect(diagnostics).toEqual([]);
     expect(promises[0]?.resources.spec?.xml).toBe(xenFile.trimEnd());
   });
 
-  test("example2, which cf-promises rejects, is told on its line that a promise ended there", () => {
+  test("rejects example2 at its premature semicolon, as cf-promises does", () => {
     const { promises, diagnostics } = evaluateSeed("example2");
     expect(promises).toEqual([]);
     expect(diagnostics[0]).toMatchObject({ severity: "error", position: { line: 7 } });
     expect(diagnostics[0]?.message).toContain("ends at this semicolon");
   });
 
-  test("example2.fixed is accepted, its template filled with the guest's name", () => {
+  test("accepts example2.fixed and expands the guest's name in its XML", () => {
     const { promises, diagnostics } = evaluateSeed("example2.fixed");
     expect(diagnostics).toEqual([]);
     expect(promises).toMatchObject([{ name: "myUbuntu", type: "xen", hostClass: "myphysicalcomputer" }]);
@@ -63,7 +63,7 @@ describe("the document's policies", () => {
     expect(xml).toContain("file='/var/lib/xen/images/myUbuntu.img'");
   });
 
-  test("example3, as cf-promises, is accepted with a warning of the removed host_licenses_paid", () => {
+  test("accepts example3 with a warning about the removed host_licenses_paid, as cf-promises does", () => {
     const { promises, diagnostics } = evaluateSeed("example3");
     expect(brief(diagnostics)).toEqual(["warning POLICY_REMOVED_ATTRIBUTE 2:58"]);
     expect(promises.map(({ name, state, hostHolds }) => `${name} ${state} ${hostHolds}`)).toEqual([
@@ -77,7 +77,7 @@ describe("the document's policies", () => {
     expect(promises[0]?.comment).toBe("Keep this vm suspended");
   });
 
-  test("example4, which cf-promises rejects, is told of the stray quotes before <network>", () => {
+  test("rejects example4 at the stray quotes before <network>, as cf-promises does", () => {
     const { promises, diagnostics } = evaluateSeed("example4");
     expect(promises).toEqual([]);
     expect(diagnostics.filter(({ severity }) => severity === "error")).toMatchObject([
@@ -85,7 +85,7 @@ describe("the document's policies", () => {
     ]);
   });
 
-  test("example4.fixed is accepted as a network of the guest's host", () => {
+  test("accepts example4.fixed as a network on this host", () => {
     const { promises, diagnostics } = evaluateSeed("example4.fixed");
     expect(brief(diagnostics)).toEqual(["warning POLICY_REMOVED_ATTRIBUTE 1:58"]);
     expect(promises).toMatchObject([

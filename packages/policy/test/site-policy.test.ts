@@ -1,4 +1,7 @@
-/** What decides on guests in the policy of a whole site. Observed with cf-agent 3.21.0, but for Berth's own warnings. */
+/**
+ * Tests the features of a site-wide policy that affect guests. The expected results were observed with cf-agent 3.21.0,
+ * except for Berth's own warnings.
+ */
 import { describe, expect, test } from "vitest";
 import { evaluate } from "./evaluation-support.ts";
 
@@ -8,7 +11,7 @@ const warnings = ({ diagnostics }: ReturnType<typeof evaluate>) =>
   diagnostics.filter(({ severity }) => severity !== "info").map(({ code }) => code);
 
 describe("bodies", () => {
-  test("of the namespace bodydefault serve the guests that name none", () => {
+  test("in the namespace bodydefault apply to guests that name no body", () => {
     const { promises } = main(
       `guest_environments: "a" ${here}; "b" ${here}, environment_resources => own;`,
       `body environment_resources own { env_cpus => "1"; } body file control { namespace => "bodydefault"; }
@@ -25,7 +28,7 @@ describe("bodies", () => {
     expect(promises).toMatchObject([{ resources: { cpus: 8 } }]);
   });
 
-  test("do not see a class of the calling bundle, which is told", () => {
+  test("do not see the classes of the calling bundle, which causes a warning", () => {
     const result = main(
       `classes: "large" expression => "any"; guest_environments: "a" ${here}, environment_resources => size;`,
       size,
@@ -35,7 +38,7 @@ describe("bodies", () => {
   });
 });
 
-test("a condition that holds in the first pass only makes a guest, but deletes none and contradicts nothing", () => {
+test("a condition that is true only in an early pass creates a guest, but never deletes one or causes a contradiction", () => {
   const result = main(`classes: "late" expression => "early"; "early" expression => "any"; guest_environments:
     !late:: "made" ${here}; "spared" ${here}, environment_state => "delete"; "both" ${here};
     late:: "both" ${here}, environment_state => "down";`);
@@ -46,7 +49,7 @@ test("a condition that holds in the first pass only makes a guest, but deletes n
 test.each([
   ["abortclasses", ["before fix", "within warn", "after warn"]],
   ["abortbundleclasses", ["before fix", "after fix"]],
-])("%s keeps Berth's hands off the guests that cf-agent does not come to", (attribute, expected) => {
+])("%s prevents changes to the guests that cf-agent would not reach", (attribute, expected) => {
   const bundle = (name: string, first = "") =>
     `bundle agent ${name} { ${first} guest_environments: "${name}" ${here}; }`;
   const bundles = [bundle("before"), bundle("within", 'classes: "frozen" expression => "any";'), bundle("after")];
@@ -57,7 +60,7 @@ test.each([
   expect(promises.map(({ name, action }) => `${name} ${action.policy}`)).toEqual(expected);
 });
 
-describe("what Berth cannot know is told at the promise that depends on it", () => {
+describe("uncertain values", () => {
   const command = 'commands: "/bin/prepare" handle => "prepare", classes => done;';
   const rest = `body classes done { promise_repaired => { "web_done" }; } bundle agent guests { guest_environments: "g" ${here}; } bundle agent other { reports: "r"; }`;
   const told = (first: string, second: string) =>
@@ -66,29 +69,29 @@ describe("what Berth cannot know is told at the promise that depends on it", () 
       .map(({ position }) => position.line);
 
   test.each([
-    ["a class made of an outcome", `${command} classes: "ready" and => { "linux", "web_done" };`, 'if => "ready"'],
+    ["a class derived from an outcome", `${command} classes: "ready" and => { "linux", "web_done" };`, 'if => "ready"'],
     [
-      "a variable made of an outcome",
+      "a variable derived from an outcome",
       `${command} vars: "v" string => ifelse("web_done", "a", "b");`,
       'if => strcmp($(v), "a")',
     ],
-    ["a class whose name is put together", `${command} vars: "n" string => "web";`, 'if => "$(n)_done"'],
-    ["a handle", command, 'depends_on => { "prepare" }'],
+    ["an outcome class with a computed name", `${command} vars: "n" string => "web";`, 'if => "$(n)_done"'],
+    ["the handle of an unhandled promise", command, 'depends_on => { "prepare" }'],
     ["a module", 'commands: "/bin/roles" module => "true";', 'if => "role_web"'],
     [
-      "a command that may not run",
+      "a command that is not allowed",
       'classes: "up" expression => returnszero("/bin/true", "noshell");',
       'unless => "up"',
     ],
-    ["an address that only DNS has", 'vars: "a" string => host2ip("db");', 'if => isvariable("a")'],
+    ["an address that needs DNS", 'vars: "a" string => host2ip("db");', 'if => isvariable("a")'],
     ["select_class", 'classes: "half" select_class => { "odd", "even" };', 'if => "odd"'],
-  ])("%s", (_, first, condition) => {
+  ])("warns at guest promises and bundle calls that depend on %s", (_, first, condition) => {
     expect(told(first, `guest_environments: "a" ${here}, ${condition};\n"b" ${here};`)).toEqual([2]);
     expect(told(first, `methods: "guests" ${condition};\n"other" ${condition};`)).toEqual([2]);
   });
 });
 
-test("def.json builds on what is said for this host alone, and does not replace it", () => {
+test("def.json can use host-specific data but does not override it", () => {
   const files = {
     "/var/lib/berth/data/host_specific.json":
       '{ "vars": { "rack": "r1", "default:def.size": "own" }, "classes": { "big": {} } }',
@@ -101,7 +104,7 @@ test("def.json builds on what is said for this host alone, and does not replace 
   ]);
 });
 
-test("a file's inputs are read and looked through before the next file", () => {
+test("a file's inputs are loaded and pre-evaluated before the next file", () => {
   const files = {
     "/policy/a.cf": 'body file control { inputs => { "roles.cf" }; }',
     "/policy/roles.cf": 'bundle common roles { classes: "live" expression => "any"; }',
@@ -112,7 +115,7 @@ test("a file's inputs are read and looked through before the next file", () => {
   expect(evaluate(text, files).reports).toEqual(["live"]);
 });
 
-test("a report prints the lines of its file", () => {
+test("a report with printfile prints the first lines of the file", () => {
   const text =
     'bundle agent main { reports: "r" printfile => p; } body printfile p { file_to_print => "/f"; number_of_lines => "2"; }';
   expect(evaluate(text, { "/f": "a\r\nb\r\nc\r\n" }).reports).toEqual(["r", "a", "b"]);
@@ -121,7 +124,7 @@ test("a report prints the lines of its file", () => {
 test.each([
   ["nothing", "", []],
   ["the bundlesequence", 'big:: bundlesequence => { "main" };', ["POLICY_OUTCOME_UNKNOWN"]],
-])("a command of a library that may not run is warned of by what depends on it: %s", (_, more, expected) => {
+])("a disallowed command in a library causes a warning only through its dependents: %s", (_, more, expected) => {
   const files = {
     "/policy/lib.cf": 'bundle common lib { classes: "big" expression => returnszero("/bin/true", "noshell"); }',
   };
@@ -134,7 +137,7 @@ test.each([
   ['readfile("/f")', "init\0--quiet", "init", []],
   ['readfile("/f")', "web\r\ndb", "web\r\ndb", ["POLICY_LINE_ENDS"]],
   ['join("+", readstringlist("/f", "#[^\\n]*", "\\s+", 9, 99))', "# all\rweb\rdb\r", "web+db", []],
-])("%s of %j is %j", (call, text, report, told) => {
+])("%s on a file containing %j returns %j", (call, text, report, told) => {
   const result = evaluate(`bundle agent main { reports: "$(with)" with => ${call}; }`, { "/f": text });
   expect([result.reports, warnings(result)]).toEqual([[report], told]);
 });

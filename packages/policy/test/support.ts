@@ -4,7 +4,7 @@ import type { PolicyFile } from "../src/syntax/ast.ts";
 import { checkFiles } from "../src/syntax/check-files.ts";
 import { parsePolicy } from "../src/syntax/parse-policy.ts";
 
-/** What one text on its own is told: syntax first, then the checks across the (one) file. */
+/** Parses and checks a single file, and returns the syntax diagnostics followed by those of the checks. */
 export function diagnose(
   text: string,
   file = "p.cf",
@@ -14,19 +14,19 @@ export function diagnose(
   return { ast, diagnostics: [...diagnostics, ...checkFiles([ast], !broken)] };
 }
 
-/** Each finding as `CODE line:column`. */
+/** Formats each diagnostic as `CODE line:column`. */
 export function findingsOf(text: string): readonly string[] {
   return diagnose(text).diagnostics.map(({ code, position }) => `${code} ${position.line}:${position.column}`);
 }
 
-/** What a person sees, for golden files. */
+/** Renders the diagnostics as users see them, for golden files. */
 export function report(text: string, file: string): string {
   const { diagnostics } = diagnose(text, file);
   if (diagnostics.length === 0) return "no findings\n";
   return `${diagnostics.map((diagnostic) => renderDiagnostic(diagnostic, text)).join("\n")}\n`;
 }
 
-/** A bundle around promises, for tables of short cases. The first promise line is line 4. */
+/** Wraps promises in a bundle, for tables of short cases. The promises start on line 4. */
 export function inBundle(promises: string): string {
   return `body common control { bundlesequence => { "m" }; }\nbundle agent m\n{\n${promises}\n}\n`;
 }

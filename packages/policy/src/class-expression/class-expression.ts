@@ -1,40 +1,36 @@
 /**
- * A class expression is a yes-or-no question about the set of classes that hold on a host: `linux.(ubuntu|debian).!weekend`.
- * `!` binds tightest, then `.` or `&` (and), then `|` or `||` (or). This file holds its shape and asks the question.
+ * A Boolean expression over the classes defined on a host, such as `linux.(ubuntu|debian).!weekend`. `!` binds
+ * tightest, then `.` or `&` (and), then `|` or `||` (or).
  */
 export type ClassExpression = ClassName | ClassNot | ClassAnd | ClassOr;
 
-/** Holds where the class is set. */
 export interface ClassName {
   readonly kind: "class";
-  /** Qualified (`namespace:name`) or not. */
+  /** The class name, optionally qualified as `namespace:name`. */
   readonly name: string;
 }
 
-/** Holds where its operand does not. */
 export interface ClassNot {
   readonly kind: "not";
   readonly operand: ClassExpression;
 }
 
-/** Holds where every operand does. */
 export interface ClassAnd {
   readonly kind: "and";
-  /** Two or more. */
+  /** At least two operands. */
   readonly operands: readonly ClassExpression[];
 }
 
-/** Holds where at least one operand does. */
 export interface ClassOr {
   readonly kind: "or";
-  /** Two or more. */
+  /** At least two operands. */
   readonly operands: readonly ClassExpression[];
 }
 
 /**
- * Whether the expression holds. Nothing here knows of namespaces, `any` or case: that is for `isSet` to answer.
+ * Evaluates a class expression. Namespaces, `any` and letter case are left to `isSet`.
  *
- * @param isSet whether the class of this name, as written, is set
+ * @param isSet returns whether the class with this name, as written, is defined
  */
 export function evaluateClassExpression(expression: ClassExpression, isSet: (name: string) => boolean): boolean {
   switch (expression.kind) {
@@ -49,7 +45,7 @@ export function evaluateClassExpression(expression: ClassExpression, isSet: (nam
   }
 }
 
-/** Every class that the expression asks for, once each, in the order of the text. */
+/** Returns the distinct class names in an expression, in source order. */
 export function classNamesOf(expression: ClassExpression): readonly string[] {
   const names = new Set<string>();
   collectNames(expression, names);

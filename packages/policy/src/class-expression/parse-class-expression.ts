@@ -1,34 +1,39 @@
 /**
- * Text to class expression, by recursive descent over characters: or, and, not, then a name or parentheses. The first error
- * ends it, with a reason that names the remedy. Blanks and tabs may stand around every operator and parenthesis.
+ * Recursive descent parser for class expressions. Parsing stops at the first error, whose message suggests a fix.
+ * Spaces and tabs are allowed around every operator and parenthesis.
  */
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { ClassExpression } from "./class-expression.ts";
 
-/** Why a text is not a class expression. */
 export interface ClassExpressionError {
   /** Starts with `CLASS_EXPRESSION_`. */
   readonly code: string;
   readonly message: string;
-  /** Where in the text, in UTF-16 code units from 0; at most the text's length. */
+  /** Zero-based offset of the error in UTF-16 code units, at most the length of the input. */
   readonly index: number;
-  /** How many code units are wrong, at least 1. */
+  /** Length of the invalid text in code units, at least 1. */
   readonly length: number;
   readonly hint?: string;
 }
 
-/** An expression, or the first thing that is wrong with the text. */
+/** The parsed expression, or the first syntax error. */
 export type ClassExpressionResult =
   | { readonly ok: true; readonly expression: ClassExpression }
   | { readonly ok: false; readonly error: ClassExpressionError };
 
-/** Parentheses and `!` may nest this deep. People nest three deep; the limit keeps hostile text off the call stack. */
+/**
+ * Maximum nesting of parentheses. Real policy nests about three deep; the limit prevents a stack overflow on hostile
+ * input.
+ */
 const depthMax = 100;
 
-/** Longest text that is looked at, in UTF-16 code units. */
+/** Maximum length of an expression, in UTF-16 code units. */
 const lengthMax = 65_536;
 
-/** Parses `linux.!(debian|ubuntu)`. Never throws; time linear in the text. Variables are to be expanded before. */
+/**
+ * Parses an expression such as `linux.!(debian|ubuntu)` in linear time. Never throws. Variables must already be
+ * expanded.
+ */
 export function parseClassExpression(text: string): ClassExpressionResult {
   if (text.length > lengthMax) {
     const message = `this class expression is longer than ${lengthMax} characters; define classes for its parts`;
@@ -39,7 +44,7 @@ export function parseClassExpression(text: string): ClassExpressionResult {
   return expression === undefined ? { ok: false, error: parser.error } : { ok: true, expression };
 }
 
-/** The error as a diagnostic, for an expression whose first character stands at `position`, all on one line. */
+/** Converts a parse error to a diagnostic. The expression must be on one line that starts at `position`. */
 export function classExpressionDiagnostic(error: ClassExpressionError, position: SourcePosition): Diagnostic {
   return {
     severity: "error",
@@ -60,7 +65,7 @@ class ClassExpressionParser {
     this.#text = text;
   }
 
-  /** The first error; to be asked only after {@link parse} gave none. */
+  /** The first error. Only meaningful after {@link parse} has returned undefined. */
   get error(): ClassExpressionError {
     return this.#error ?? { code: "CLASS_EXPRESSION_EMPTY", message: "a class name is missing", index: 0, length: 1 };
   }
@@ -150,7 +155,7 @@ class ClassExpressionParser {
     return inner;
   }
 
-  /** At a place where a name, `!` or `(` should stand and something else does. */
+  /** Records the error for a position where a name, `!` or `(` was expected. */
   #failWithoutName(): undefined {
     const found = this.#peek();
     const at = this.#at;
@@ -163,7 +168,7 @@ class ClassExpressionParser {
     return this.#failOnCharacter();
   }
 
-  /** At a place where an operator should stand and something else does. */
+  /** Records the error for a position where an operator was expected. */
   #failAfterOperand(): undefined {
     const found = this.#peek();
     const at = this.#at;

@@ -1,4 +1,4 @@
-/** What may be written at a place of a policy, what the word there means, and where it is defined. */
+/** Editor support for policy: completion, hover text and go-to-definition. */
 
 import { guestAttributes } from "@berth/model";
 import { functionDoc } from "../functions/function-docs.ts";
@@ -22,32 +22,32 @@ import {
 import { type DefinedName, headingOf } from "./policy-names.ts";
 import type { PolicyPlace } from "./policy-place.ts";
 
-/** What the policy around a place is known to have. */
+/** The bundles, bodies and variables that the policy being edited defines. */
 export interface PolicyKnowledge {
   readonly names: readonly DefinedName[];
-  /** Qualified names of variables to their values in print. */
+  /** Formatted value of each variable, by qualified name. */
   readonly variables: ReadonlyMap<string, string>;
 }
 
-/** One word that may stand at a place. */
+/** A completion item. */
 export interface Suggestion {
   readonly label: string;
   readonly kind: "keyword" | "type" | "attribute" | "word" | "function" | "body" | "bundle" | "variable";
-  /** One line of what it is: a signature, a value. */
+  /** One-line summary, such as a signature or a value. */
   readonly detail?: string;
   readonly doc?: string;
-  /** What is written, where that is more than the label. */
+  /** Text to insert, if it differs from the label. */
   readonly text?: string;
 }
 
-/** What a word means. */
+/** Hover text for a word in a policy. */
 export interface Meaning {
-  /** As it is written in a policy. */
+  /** The declaration or usage in policy syntax. */
   readonly code: string;
   readonly doc: string;
 }
 
-/** Everything that may stand at the place; what the writer has begun is for the editor to compare. */
+/** Returns all completions that are valid at the cursor. The editor filters them by the typed prefix. */
 export function suggestionsAt(place: PolicyPlace, known: PolicyKnowledge): readonly Suggestion[] {
   if (place.variable !== undefined) return variablesFor(place, known);
   if (!place.inBlock) return headingWords(place);
@@ -74,7 +74,10 @@ function headingWords(place: PolicyPlace): readonly Suggestion[] {
   return words.map((label) => ({ label, kind: "keyword", ...docOf(bodyTypeDoc(label, false)) }));
 }
 
-/** First what is begun, then its type; the name is the writer's own, but for the control bodies. */
+/**
+ * Returns the keywords for a block header: first the kind of block, then its type. The only name suggested is
+ * `control`.
+ */
 function wordsOfHeading({ block = "", blockType }: PolicyPlace): readonly string[] {
   const types = headingTypes.get(block);
   if (types === undefined) return [...headingTypes.keys()];
@@ -136,7 +139,10 @@ function variablesFor({ blockName = "" }: PolicyPlace, { variables }: PolicyKnow
   });
 }
 
-/** What the table says of `sys.os` or `sys.ipv4[eth0]`, with the reason where it has no value. */
+/**
+ * Returns the documentation of a variable such as `sys.os` or `sys.ipv4[eth0]`, with the reason if Berth leaves it
+ * undefined.
+ */
 function systemVariableDoc(name: string): string | undefined {
   const own = /^sys\.(\w+)/.exec(name)?.[1] ?? "";
   const row = systemVariableTable.get(own);
@@ -150,14 +156,14 @@ function shortened(text: string): string {
 
 const detailMax = 200;
 
-/** `canonify(string)`; what may be left out stands in brackets. */
+/** Formats a signature such as `canonify(string)`. Optional parameters appear in brackets. */
 export function signatureOf(name: string, { parameters, optional = 0, variadic }: PolicyFunction): string {
   const least = parameters.length - optional;
   const shown = parameters.map((parameter, index) => (index < least ? parameter.name : `[${parameter.name}]`));
   return `${name}(${[...shown, ...(variadic === true ? ["..."] : [])].join(", ")})`;
 }
 
-/** What the word at a place means: a heading in code, then a sentence; undefined where nothing is known of it. */
+/** Returns the hover text for the word at the cursor, or undefined if the word is unknown. */
 export function meaningAt(place: PolicyPlace, known: PolicyKnowledge): Meaning | undefined {
   if (place.variable !== undefined) return variableMeaning(place, known);
   return isGuestTag(place) ? tagMeaning(place.word) : wordMeaning(place, known);
@@ -201,7 +207,7 @@ function variableMeaning({ word, blockName = "" }: PolicyPlace, { variables }: P
   return doc === "" ? undefined : { code: `$(${word})`, doc };
 }
 
-/** Where the bundle or body that the place names is defined; several where the name alone does not decide it. */
+/** Returns the definitions of the bundle or body named at the cursor. An ambiguous name has several. */
 export function definitionsAt(place: PolicyPlace, { names }: PolicyKnowledge): readonly DefinedName[] {
   const attribute = place.attribute ?? "";
   const shape = tableFor(place)?.get(attribute)?.shape;

@@ -1,8 +1,8 @@
-/** Names that the files of a policy define, for those who write it: where each is, and what its heading says. */
+/** Index of the bundles and bodies in a policy, for editor support. */
 import type { SourcePosition } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "../syntax/ast.ts";
 
-/** A bundle or body that can be named. */
+/** The header and position of a bundle or body definition. */
 export interface DefinedName {
   readonly what: "bundle" | "body";
   readonly type: string;
@@ -12,7 +12,7 @@ export interface DefinedName {
   readonly position: SourcePosition;
 }
 
-/** Every bundle and body of the files but the control bodies. */
+/** Lists all bundles and bodies in the files, except control bodies. */
 export function definedNames(files: readonly PolicyFile[]): readonly DefinedName[] {
   return files.flatMap(({ blocks }) =>
     blocks.filter((block): block is Bundle | Body => block.kind !== "promise-block").flatMap(nameOf),
@@ -33,7 +33,7 @@ function nameOf(block: Bundle | Body): DefinedName[] {
   ];
 }
 
-/** The heading without the braces: `body action warn_only(text)`. */
+/** Formats a block header, such as `body action warn_only(text)`. */
 export function headingOf({ what, type, name, parameters }: DefinedName): string {
   return `${what} ${type} ${name}${parameters.length === 0 ? "" : `(${parameters.join(", ")})`}`;
 }

@@ -1,38 +1,38 @@
 /**
- * What stands at a place of a policy that is being written. The text before it is read token by token, without a tree: an
- * unfinished policy has none, and what may follow depends only on what came before.
+ * Determines the syntactic context of the cursor in a policy that is being edited. An incomplete policy has no syntax
+ * tree, so the preceding tokens are scanned instead; they alone determine what may follow.
  */
 import { DiagnosticSink } from "../syntax/diagnostic-sink.ts";
 import { Lexer } from "../syntax/lexer.ts";
 import { SourceText } from "../syntax/source-text.ts";
 
-/** The block, promise and attribute around a place, as far as they are begun. */
+/** The block, promise and attribute that enclose the cursor, as far as they have been typed. */
 export interface PolicyPlace {
-  /** `bundle`, `body` or `promise`, where the place is in such a block or its heading. */
+  /** `bundle`, `body` or `promise`, if the cursor is in such a block or its header. */
   readonly block?: string;
-  /** `agent` of `bundle agent main`. */
+  /** The type in the block header, such as `agent` in `bundle agent main`. */
   readonly blockType?: string;
   readonly blockName?: string;
-  /** False in a heading. */
+  /** Whether the cursor is inside the block's braces. False in the header. */
   readonly inBlock: boolean;
   readonly promiseType?: string;
-  /** Whether a promiser stands before the place, and no semicolon since. */
+  /** Whether the cursor is between a promiser and its closing semicolon. */
   readonly inPromise: boolean;
-  /** The attribute whose right side the place is in. */
+  /** The attribute whose value contains the cursor. */
   readonly attribute?: string;
-  /** Attributes of the promise that stand before the place. */
+  /** Names of the attributes that precede the cursor in the current promise or body. */
   readonly given: readonly string[];
-  /** The word at the place, and where it begins; empty between two. */
+  /** The word at the cursor. Empty if the cursor is between words. */
   readonly word: string;
   readonly wordStart: number;
-  /** The variable that is begun at the place: `sys.ho` of `$(sys.ho`. */
+  /** The partial variable name before the cursor, such as `sys.ho` in `$(sys.ho`. */
   readonly variable?: string;
   readonly inString: boolean;
 }
 
 type Draft = { -readonly [Key in keyof PolicyPlace]: PolicyPlace[Key] };
 
-/** Looks at the text up to `offset`, and at the rest of the word there. */
+/** Returns the cursor context at `offset`. Scans only the preceding text and the rest of the word at the cursor. */
 export function placeAt(text: string, offset: number): PolicyPlace {
   const source = new SourceText(text, "");
   const lexer = new Lexer(source, new DiagnosticSink(source));
@@ -66,7 +66,7 @@ function withWord(place: Draft, lexer: Lexer, offset: number): PolicyPlace {
 
 const wordMax = 200;
 
-/** Goes past one token. @returns how many braces and parentheses are open within the block */
+/** Updates `place` for one token. @returns the number of open braces and parentheses within the block */
 function take(place: Draft, lexer: Lexer, depth: number): number {
   if (!place.inBlock) {
     takeHeading(place, lexer);

@@ -1,4 +1,7 @@
-/** `abortclasses` and `abortbundleclasses` of `body agent control`: patterns of classes that end the run, or the bundle that defines one. */
+/**
+ * Implements `abortclasses` and `abortbundleclasses` of `body agent control`. Defining a matching class aborts the run
+ * or the current bundle, respectively.
+ */
 import type { SourcePosition } from "@berth/model";
 import { compilePattern } from "../functions/pattern.ts";
 import { agentControlItems } from "./agent-control.ts";
@@ -7,7 +10,7 @@ import { evaluateClass } from "./class-holds.ts";
 import { ClassScope } from "./class-table.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 
-/** From here on classes abort; those that hold already may end the run before it begins. */
+/** Activates the abort classes. A class that is already defined can abort the run before its first bundle. */
 export function armAborts(state: EvaluationState): void {
   const control = state.bodies.get("agent default:control");
   if (control === undefined) return;
@@ -16,7 +19,7 @@ export function armAborts(state: EvaluationState): void {
   if (name !== undefined) abortRun(name, control.position, state);
 }
 
-/** To be called for each class that a promise defines. */
+/** Aborts the run or bundle if `name` is an abort class. Must be called for each class that a promise defines. */
 export function heedAborts(name: string, position: SourcePosition, { state, outcome, bundle }: BundleRun): void {
   const cause = state.aborts?.run(name);
   if (cause !== undefined) abortRun(cause, position, state);
@@ -26,7 +29,7 @@ export function heedAborts(name: string, position: SourcePosition, { state, outc
   state.findings.add("POLICY_ABORTED", position, message, { severity: "info" });
 }
 
-/** The evaluation goes on, so that a plan still shows what is not done. */
+/** Marks the run as aborted. Evaluation continues so that a plan can still show the skipped changes. */
 function abortRun(name: string, position: SourcePosition, state: EvaluationState): void {
   if (state.isAborted) return;
   state.isAborted = true;
@@ -34,7 +37,7 @@ function abortRun(name: string, position: SourcePosition, state: EvaluationState
   state.findings.add("POLICY_ABORTED", position, message, { severity: "warning" });
 }
 
-/** An item is a pattern or a class expression. */
+/** Builds a matcher from the attribute's list, whose items are regular expressions or class expressions. */
 function matcherOf(attribute: string, state: EvaluationState): (name: string) => string | undefined {
   const items = agentControlItems(attribute, state);
   const patterns = items.map((item) => compilePattern(item)).flatMap((each) => (each.ok ? each.pattern : []));

@@ -8,28 +8,28 @@ import { bodyGuardHolds } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
- * What `body agent control` says about the whole policy: classes that always hold, and that nothing is to be changed. Some of
- * what it and its kin can say would change what guests do and is not done by Berth; that is told.
+ * Reads the policy-wide settings of `body agent control`, such as `addclasses` and `dryrun`. Also warns about
+ * attributes that would affect guests but that Berth does not implement.
  */
 
-/** Text of an attribute of `body agent control` as it holds here; undefined where it is not stated. */
+/** Returns the string value of an attribute of `body agent control` on this host, or undefined if it is not set. */
 export function agentControlText(name: string, state: EvaluationState): string | undefined {
   const found = attributeOf(name, state);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
   return value?.kind === "scalar" ? value.text : undefined;
 }
 
-/** `dryrun => "true"`: every promise says what it would change, and changes nothing. */
+/** Whether promises only report changes instead of making them: with `dryrun => "true"`, or after an abort. */
 export function isDryRun(state: EvaluationState): boolean {
   return state.isAborted || ["true", "yes", "on"].includes(agentControlText("dryrun", state) ?? "");
 }
 
-/** `addclasses`: they hold from here on, in all bundles. */
+/** Defines the classes listed in `addclasses` for all bundles. */
 export function defineAddedClasses(state: EvaluationState): void {
   for (const name of agentControlItems("addclasses", state)) state.classes.define(canonify(name), "default");
 }
 
-/** The items of a list in `body agent control`, as far as they are known. */
+/** Returns the items of a list attribute of `body agent control`, omitting items with unresolved variables. */
 export function agentControlItems(name: string, state: EvaluationState): readonly string[] {
   const found = attributeOf(name, state);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
@@ -50,13 +50,13 @@ function attributeOf(
 
 const noOutcome = "it defines no class, so promises that depend on one are skipped";
 
-/** By kind of body, or by type of promise: what is not done, and what that means. */
+/** Unimplemented attributes and the consequence of ignoring each, by body or promise type. */
 const ignored: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "common control": { domain: "this host's own names and classes are used" },
   classes: { persistence: "the class holds only as long as its condition does", classes: noOutcome },
 };
 
-/** Warns of each attribute that means something for guests and is not done. */
+/** Warns about each unimplemented attribute that would affect guests. */
 export function warnOfIgnored(files: readonly PolicyFile[], findings: FindingList): void {
   for (const block of files.flatMap(({ blocks }) => blocks)) {
     if (block.kind === "body") warnOf(block.attributes, kindOf(block), findings);

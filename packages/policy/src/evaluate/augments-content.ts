@@ -1,4 +1,4 @@
-/** What one file of augments says: `vars`, `variables`, `classes` and `inputs`, as variables and classes. */
+/** Defines the variables and classes of one augments file: `vars`, `variables`, `classes` and `inputs`. */
 import { compilePattern } from "../functions/pattern.ts";
 import { canonify } from "../hard-classes/canonify.ts";
 import { evaluateClass } from "./class-holds.ts";
@@ -16,7 +16,7 @@ import {
 import { data, list, type PolicyValue, scalar } from "./policy-value.ts";
 import { parseVariableName } from "./variable-name.ts";
 
-/** `host`: of one host alone; its names belong to the namespace `data`, and its classes have no condition. */
+/** `host` is host-specific data: its names belong to the namespace `data`, and its classes are unconditional. */
 export type AugmentsKind = "augments" | "host";
 
 type Teller = (message: string) => void;
@@ -26,7 +26,7 @@ const homes = {
   host: { scope: "data:variables", namespace: "data", tag: "source=cmdb" },
 } as const;
 
-/** Defines what `vars`, `variables` and `inputs` say. */
+/** Defines the variables from the keys `vars`, `variables` and `inputs`. */
 export function defineVariables(content: JsonObject, kind: AugmentsKind, state: EvaluationState, tell: Teller): void {
   const { tag } = homes[kind];
   for (const [name, json] of jsonEntries(content.get("vars") ?? null)) define(name, json, kind, [tag], state);
@@ -50,12 +50,15 @@ function define(
   const { scope, namespace } = homes[kind];
   const value = policyValueOf(json, state);
   const home = { ...parsed, namespace: parsed.namespace ?? namespace };
-  // What is said for this host alone wins.
+  // Host-specific data takes precedence.
   if (kind !== "host" && state.variables.tagsOf(home, scope)?.includes(homes.host.tag)) return;
   if (value !== undefined) state.variables.set(home, scope, value, tags);
 }
 
-/** A row of texts is a list, as in policy; anything deeper is a container. Variables are filled in once, here. */
+/**
+ * Converts a JSON value: an array of scalars becomes a list, and anything deeper a data container. Variables are
+ * expanded once, at this point.
+ */
 function policyValueOf(json: JsonValue, state: EvaluationState): PolicyValue | undefined {
   const text = jsonScalarText(json);
   if (text !== undefined) return scalar(expandOutside(text, state));
@@ -77,7 +80,7 @@ function textsOf(json: JsonValue | undefined): readonly string[] {
   return isJsonArray(json) ? json.flatMap((item) => jsonScalarText(item) ?? []) : [jsonScalarText(json) ?? []].flat();
 }
 
-/** Defines the classes of which one condition holds. */
+/** Defines each class under `classes` for which at least one condition is true. */
 export function defineClasses(content: JsonObject, kind: AugmentsKind, state: EvaluationState, tell: Teller): void {
   const { namespace, tag } = homes[kind];
   for (const [name, row] of jsonEntries(content.get("classes") ?? null)) {

@@ -1,4 +1,4 @@
-/** What one run of one bundle works with, and what all runs of a policy gather together. */
+/** State of a single bundle run, and the results that all bundle runs accumulate. */
 
 import type { EnvironmentPromise } from "@berth/model";
 import type { EnvironmentSink } from "../guest-environments/environment-promises.ts";
@@ -9,14 +9,14 @@ import type { NamedTexts } from "./named-texts.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PromiseRound } from "./run-promise.ts";
 
-/** What a run of the policy gathers besides variables and classes. */
+/** Results of an evaluation other than variables and classes. */
 export interface RunSink extends EnvironmentSink {
   readonly reports: string[];
-  /** Promises already carried out, as CFEngine's locks have it: the same promise twice acts once. */
+  /** Keys of the promises already executed. As with CFEngine's promise locks, a repeated promise takes effect once. */
   readonly done: Set<string>;
-  /** Guests whose conditions held for a while only. */
+  /** Guests whose conditions were true in an early pass but not in the last. */
   readonly passing: Map<string, EnvironmentPromise>;
-  /** What is promised where this host is not meant. */
+  /** Guests and bundle calls behind guards or conditions that are false on this host. */
   readonly guarded: {
     readonly guests: Map<string, EnvironmentPromise>;
     readonly calls: BundleCall[];
@@ -24,27 +24,28 @@ export interface RunSink extends EnvironmentSink {
   };
 }
 
-/** One run of one bundle. */
 export interface BundleRun {
   readonly state: EvaluationState;
   readonly sink: RunSink;
   readonly bundle: Bundle;
-  /** Qualified: `default:main`. */
+  /** Qualified bundle name, such as `default:main`. */
   readonly scope: string;
   readonly classes: ClassScope;
-  /** `$(this.bundle)` and what else is the same for all its promises. */
+  /** Special variables that are the same for all promises of the bundle, such as `$(this.bundle)`. */
   readonly specials: NamedTexts | undefined;
-  /** Bundles around this one. */
+  /** Number of calling bundles on the stack. */
   readonly depth: number;
-  /** What the caller's `useresult` gets: index to text. */
+  /** Values returned to the caller's `useresult`, by index. */
   readonly results: Map<string, string>;
-  /** Whether nothing in it had to be changed, as far as that is known without changing anything, and how far it came. */
+  /**
+   * `isKept` means that the bundle needs no repair, as far as evaluation alone can tell. `reachedGuests` means that the
+   * run got as far as the `guest_environments` promises.
+   */
   readonly outcome: { isKept: boolean; isAborted: boolean; cameToGuests: boolean };
-  /** Guests whose conditions held before the last pass, by name. */
+  /** Guests whose conditions were true before the last pass, by name. */
   readonly earlyGuests: Map<string, PromiseRound>;
 }
 
-/** A bundle that is to run, with its arguments. */
 export interface BundleCall {
   readonly bundle: Bundle;
   readonly args: readonly PolicyValue[];
@@ -53,12 +54,10 @@ export interface BundleCall {
   readonly depth: number;
 }
 
-/** What came of a bundle. */
 export interface BundleResult {
-  /** What it reported to its caller, index to text. */
+  /** Values that the bundle returned to its caller, by index. */
   readonly results: ReadonlyMap<string, string>;
   readonly isKept: boolean;
 }
 
-/** Runs another bundle. */
 export type BundleCaller = (call: BundleCall) => BundleResult;

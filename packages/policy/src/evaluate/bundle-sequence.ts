@@ -7,8 +7,8 @@ import { reportArgumentCount, reportMissingBundle } from "./missing-bundle.ts";
 import type { PolicyValue } from "./policy-value.ts";
 
 /**
- * Which bundles run, in which order: those that the caller names, else `bundlesequence` of `body common control`, else
- * `main`.
+ * An entry of the bundle sequence. The sequence comes from the caller, or else from `bundlesequence` in `body common
+ * control`, and defaults to `main`.
  */
 export interface SequencedBundle {
   readonly bundle: Bundle;
@@ -16,8 +16,8 @@ export interface SequencedBundle {
 }
 
 /**
- * @param given the caller's own sequence, which replaces the policy's
- * @param isMeant false for what stands behind guards that do not hold here
+ * @param given the caller's sequence, which overrides that of the policy
+ * @param isActive false to list the bundles behind guards that are false on this host instead
  */
 export function bundleSequence(
   state: EvaluationState,
@@ -45,7 +45,7 @@ export function bundleSequence(
   return addsMain ? [{ bundle: main, args: [] }, ...listed] : listed;
 }
 
-/** Whether the files say what is to run: a sequence, or `main`. A file of a library does not. */
+/** Whether the files have an entry point, either a `bundlesequence` or a `main` bundle. A library file has none. */
 export function startsSomething(files: readonly PolicyFile[]): boolean {
   const hasSequence = controlBodies(files, "common").some(({ attributes }) => attributes.some(isSequence));
   const first = files[0]?.blocks ?? [];

@@ -1,11 +1,12 @@
 /**
- * Which bundles have a say in a text: those whose variables it names, those that define the classes of its guards, and so on
- * through them. A large policy names its files by a handful of variables, and looking through all its bundles for each would
- * take longer than the policy itself. It is told by the words of the text, so it may be a few too many, and never one too few.
+ * Finds the bundles that a body depends on: those whose variables it references or that define the classes in its
+ * guards, transitively. A large policy builds its `inputs` from a few variables, and pre-evaluating all bundles for
+ * each file would take longer than the evaluation itself. The analysis only matches words, so it may include extra
+ * bundles but never misses one.
  */
 import type { Attribute, Body, Bundle, Guard, Value } from "../syntax/ast.ts";
 
-/** @returns in the order of `bundles` */
+/** @returns the bundles that `bodies` depend on, in the order of `bundles` */
 export function bundlesBehind(bodies: readonly Body[], bundles: readonly Bundle[]): readonly Bundle[] {
   const byWord = new Map<string, Bundle[]>();
   const needed = new Set<Bundle>();
@@ -22,7 +23,7 @@ export function bundlesBehind(bodies: readonly Body[], bundles: readonly Bundle[
     needed.add(bundle);
     open.push(wordsOfBundle(bundle));
   };
-  // A class whose name is put together may be any.
+  // A class name that contains a variable could expand to any name.
   for (const bundle of bundles) if (definedClasses(bundle).some((name) => name.includes("$"))) need(bundle);
   for (let words = open.pop(); words !== undefined; words = open.pop())
     for (const word of words) for (const bundle of byWord.get(word) ?? []) need(bundle);

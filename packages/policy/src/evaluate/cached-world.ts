@@ -1,12 +1,16 @@
 /**
- * The outside as it is at one moment. A policy asks the same questions in each of its passes: each is passed on once, and has one answer.
+ * Caches file reads and commands for one evaluation. Every pass repeats the same requests, so each is performed once
+ * and all passes see the same result.
  */
 import type { PolicyWorld } from "./policy-world.ts";
 
-/** Longer texts are read again rather than kept. */
+/** Longer files are read again instead of being cached. */
 const keptLengthMax = 1024 * 1024;
 
-/** @param runsCommands whether the policy may run commands, which may write files: then only commands are remembered */
+/**
+ * @param runsCommands whether the policy may run commands. Commands can write files, so only command results are then
+ * cached.
+ */
 export function cachedWorld(world: PolicyWorld, runsCommands: boolean): PolicyWorld {
   if (runsCommands) {
     const { runCommand } = world;

@@ -1,11 +1,11 @@
 /**
- * Every pass evaluates every call anew, and so do the looks at variables before anything runs. What depends on the arguments alone
- * need not be worked out again, and a command must not run again.
+ * Memoizes function calls. Every pass and every pre-evaluation repeats each call, but a result that depends only on the
+ * arguments need not be computed again.
  */
 import type { Argument, FunctionResult } from "../functions/function-types.ts";
 import type { FindingList } from "./finding-list.ts";
 
-/** Functions whose result follows from the texts of their arguments, and which take time. */
+/** Expensive functions whose result depends only on their string arguments. */
 const lasting: ReadonlySet<string> = new Set([
   "regex_replace",
   "regcmp",
@@ -17,7 +17,9 @@ const lasting: ReadonlySet<string> = new Set([
   "hash",
 ]);
 
-/** Functions that read files, which nothing changes while a policy is evaluated, unless it runs commands. */
+/**
+ * Functions that read files. Files are treated as constant during an evaluation, unless the policy may run commands.
+ */
 const reading: ReadonlySet<string> = new Set([
   "readfile",
   "readstringlist",
@@ -30,13 +32,13 @@ const reading: ReadonlySet<string> = new Set([
   "readdata",
 ]);
 
-/** Results that are kept at most; beyond them calls are simply made again. */
+/** Maximum number of cached results. Further calls are not cached. */
 const keptMax = 20_000;
 
-/** The results of one evaluation. */
+/** Cache of function results for one evaluation. */
 export class CallCache {
   readonly #results = new Map<string, FunctionResult>();
-  /** Calls whose warnings were muted: they are made once more when findings count. */
+  /** Calls whose warnings were muted. Each is repeated once when diagnostics are no longer muted. */
   readonly #unreported = new Set<string>();
   readonly #runsCommands: boolean;
 
@@ -45,7 +47,10 @@ export class CallCache {
     this.#runsCommands = runsCommands;
   }
 
-  /** The result of an earlier call with these arguments, or that of `call`. A failed call is made again, so that it is reported. */
+  /**
+   * Returns the cached result for these arguments, or else invokes `call`. Failures are not cached, so that they are
+   * reported.
+   */
   remembered(
     name: string,
     args: readonly Argument[],

@@ -1,7 +1,7 @@
 /**
- * Calls a function of the table with evaluated arguments. What stands in the policy (names, numbers of arguments, literal
- * words) was checked before; here only what becomes known by evaluation is. A call whose arguments still hold an unknown
- * variable waits for a later pass, as in CFEngine.
+ * Evaluates function calls. Names, argument counts and literal arguments were checked statically, so only computed
+ * arguments are checked here. As in CFEngine, a call with an unresolved variable in its arguments is deferred to a
+ * later pass.
  */
 import { argumentProblem } from "../functions/argument-problem.ts";
 import { functionTable } from "../functions/function-table.ts";
@@ -23,10 +23,10 @@ import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";
 import type { ArrayElement } from "./variable-table.ts";
 
-/** How a call evaluates its arguments, which may be calls in their turn. */
+/** Evaluates an argument, which may itself be a call. */
 export type ValueEvaluator = (value: Value, context: EvaluationContext) => PolicyValue | undefined;
 
-/** @returns what the function gives; `undefined` where there is no result (yet) */
+/** @returns the function's result, or `undefined` if the call failed or was deferred */
 export function callFunction(call: Call, context: EvaluationContext, evaluate: ValueEvaluator): FunctionResult {
   const called = functionTable.get(call.name.text);
   if (called === undefined || !context.state.budget.takeSteps(1)) return undefined;
@@ -47,7 +47,7 @@ export function callFunction(call: Call, context: EvaluationContext, evaluate: V
   return result === noValue ? undefined : result;
 }
 
-/** Stands for a branch of `ifelse` whose call has failed, which matters only if it is chosen. */
+/** Placeholder for an `ifelse` branch whose call failed. The failure matters only if that branch is selected. */
 const noValue = scalar("");
 
 function isBranch({ name, args }: Call, index: number): boolean {
@@ -70,7 +70,7 @@ function argumentsOf(
     const value =
       type === "lazy" ? scalar("") : (evaluate(source, context) ?? (isBranch(call, args.length) ? noValue : undefined));
     if (value === undefined || (called.takesUnresolved !== true && isUnknown(value))) return undefined;
-    // As observed: `or(splitstring(...))` gets each item as an argument.
+    // As observed in CFEngine, `or(splitstring(...))` receives each list item as a separate argument.
     const isSpread = value.kind === "list" && type === "class";
     for (const each of isSpread ? value.items.map((item) => scalar(item)) : [value])
       args.push({ text: each.kind === "scalar" ? each.text : "", value: each, position: source.position, source });
@@ -78,17 +78,20 @@ function argumentsOf(
   return args;
 }
 
-/** Lists of long texts were counted when each was put together. */
+/** Returns the characters to charge to the budget. List items were already charged when they were built. */
 function lengthOf(result: FunctionResult): number {
   return typeof result === "object" && result.kind === "scalar" ? result.text.length : 0;
 }
 
-/** A text with `@(list)` in it is a text like any other to a function, as observed; one with `$(x)` is worth waiting for. */
+/**
+ * Whether an argument defers the call. As observed in CFEngine, `$(x)` in a string does, but `@(list)` in a string does
+ * not.
+ */
 function isUnknown(value: PolicyValue): boolean {
   return value.kind === "scalar" ? hasReference(value.text) : isUnresolved(value);
 }
 
-/** Checks an argument once its text is known. */
+/** Checks an evaluated argument against its parameter and warns about a mismatch. */
 function fits(parameter: Parameter | undefined, argument: Argument, name: string, context: EvaluationContext): boolean {
   const problem = parameter && argumentProblem(parameter, argument.value);
   if (problem === undefined) return true;
@@ -96,12 +99,12 @@ function fits(parameter: Parameter | undefined, argument: Argument, name: string
   return false;
 }
 
-/** A step of a pattern costs a small part of a promise's. */
+/** Number of regular expression steps that are charged as one step of the evaluation budget. */
 const patternStepsPerStep = 30;
 
 function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): FunctionContext {
   const { state } = context;
-  /** A variable asked for by name is meant whole, also where `$(name)` is being run through. */
+  /** A function that takes a variable name sees the whole list, even while the promise iterates over `$(name)`. */
   const byName = context.bindings === undefined ? context : { ...context, bindings: undefined };
   return {
     facts: state.facts,
@@ -138,7 +141,7 @@ function tagsOf(
   return found === undefined ? undefined : bundleTags(found, context);
 }
 
-/** The `meta` promise `tags` of a bundle, which need not have run. */
+/** Returns the `tags` of a bundle's `meta` section. The bundle need not have run. */
 function bundleTags(bundle: Bundle, context: EvaluationContext): readonly string[] {
   const name = bundle.name.text === "__main__" ? "main" : bundle.name.text;
   const tags = context.state.variables.find({ name: "tags", indices: [] }, `${bundle.namespace}:${name}_meta`);

@@ -1,4 +1,4 @@
-/** Checks the calls that stand in the policy: that there is such a function, and that its literal arguments fit. */
+/** Static checks of function calls: the function must exist, and literal arguments must match its parameters. */
 import type { Severity } from "@berth/model";
 import { argumentProblem } from "../functions/argument-problem.ts";
 import { functionTable } from "../functions/function-table.ts";
@@ -10,13 +10,14 @@ import type { FindingList } from "./finding-list.ts";
 import { scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
 
-/** Calls nest as deep as the parser lets them; beyond this they are reported when they are evaluated. */
+/** Depth at which the static check stops. Calls nested deeper are reported during evaluation. */
 const nestingMax = 64;
 
 /**
- * Checks every call in a right side, at any depth.
+ * Checks every call in an attribute value, including nested calls.
  *
- * @param wanted what the attribute takes; undefined for one that every promise has, whose calls CFEngine does not look at before it makes them
+ * @param wanted the attribute's type; undefined for attributes common to all promises, whose calls CFEngine does not
+ * check in advance
  */
 export function checkCalls(value: Value, findings: FindingList, wanted?: AttributeType, depth = 0): void {
   if (depth > nestingMax) return;
@@ -30,7 +31,7 @@ export function checkCalls(value: Value, findings: FindingList, wanted?: Attribu
   for (const argument of value.args) checkCalls(argument, findings, undefined, depth + 1);
 }
 
-/** What a function may give for a text and for a list of texts with a rule. A choice of words takes no call. */
+/** Return types that a scalar or list attribute accepts, by validation rule. A menu option accepts no call. */
 const fitting: Readonly<Record<TextRule["kind"] | "text", { readonly scalar: string; readonly list: string }>> = {
   text: { scalar: "string int real class", list: "slist string" },
   pattern: { scalar: "string int real class", list: "slist string" },
@@ -41,7 +42,7 @@ const fitting: Readonly<Record<TextRule["kind"] | "text", { readonly scalar: str
   class: { scalar: "class string", list: "class" },
 };
 
-/** Whether an attribute may take what a function gives, by its type alone, as CFEngine decides it. */
+/** Whether an attribute accepts a function's return type, by CFEngine's rules. */
 function gives({ returns }: PolicyFunction, { shape, rule }: AttributeType): boolean {
   const type = returns === "any" ? "string" : returns;
   if (shape === "container") return type === "data";
@@ -114,13 +115,13 @@ function checkArgument(
   const parameter = called.parameters[Math.min(index, called.parameters.length - 1)];
   if (parameter === undefined || !isLiteral(argument, parameter.type) || hasReference(argument.text)) return;
   const problem = argumentProblem(parameter, scalar(argument.text));
-  // A relative path finds nothing, which is no reason to refuse a policy.
+  // A relative path merely matches no file, which does not justify rejecting the policy.
   const severity = parameter.type === "path" ? "warning" : "error";
   if (problem !== undefined)
     findings.add("POLICY_ARGUMENT_TYPE", argument.position, `${name}: ${problem}`, { severity });
 }
 
-/** Numbers need no quotes. */
+/** Whether an argument is a quoted string, or an unquoted number for an `int` parameter. */
 function isLiteral(argument: Value, type: string): argument is StringLiteral | Name {
   return argument.kind === "string" || (argument.kind === "name" && type === "int" && /^\d+$/.test(argument.text));
 }

@@ -4,7 +4,10 @@ import type { Guard, PolicyFile } from "../syntax/ast.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { hasReference } from "./text-template.ts";
 
-/** Warns of guards that name a class in another case than the host has it, once evaluation knows which classes are set. */
+/**
+ * Warns about guards whose class differs from a hard class only in letter case. Runs after evaluation, when the classes
+ * are known.
+ */
 export function checkClassCase(files: readonly PolicyFile[], state: EvaluationState): void {
   const own = classesDefinedIn(files);
   const seen = new Set<Guard>();
@@ -27,7 +30,7 @@ function* guardsOf(files: readonly PolicyFile[]): Iterable<Guard> {
   }
 }
 
-/** A class that the policy itself may define is meant as it is written. */
+/** Returns the classes that the policy itself may define. Their spelling is assumed to be intentional. */
 function classesDefinedIn(files: readonly PolicyFile[]): ReadonlySet<string> {
   const sections = files
     .flatMap((file) => file.blocks)

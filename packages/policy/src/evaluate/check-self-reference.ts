@@ -3,9 +3,9 @@ import type { FindingList } from "./finding-list.ts";
 import { parseTemplate, type Template, wholeListReference } from "./text-template.ts";
 
 /**
- * Finds variables that are made of themselves, directly (`a => "$(a)x"`) or through others (`a` from `b` from `a`): no
- * number of passes gives them a value, and CFEngine refuses the policy. One that another promise gives a value may be made
- * longer so. Looked at bundle by bundle, in unqualified names.
+ * Reports variables that refer to themselves, directly (`a => "$(a)x"`) or through other variables. No number of passes
+ * resolves them, and CFEngine rejects the policy. A self-reference is allowed if another promise gives the variable an
+ * initial value. The check covers unqualified names, one bundle at a time.
  */
 export function checkSelfReference(files: readonly PolicyFile[], findings: FindingList): void {
   for (const block of files.flatMap((file) => file.blocks)) {
@@ -32,7 +32,7 @@ function checkBundle(bundle: Bundle, findings: FindingList): void {
   reportCircles(withoutValues(definitions), findings);
 }
 
-/** The variables that no promise gives a value: each is made of another such one. */
+/** Returns the variables that cannot be resolved, because each of their definitions refers to another such variable. */
 function withoutValues(
   definitions: ReadonlyMap<string, readonly Definition[]>,
 ): ReadonlyMap<string, readonly Definition[]> {
@@ -60,7 +60,7 @@ function withoutValues(
   return waiting;
 }
 
-/** Depth-first, with an explicit stack: the chain of variables may be as long as the policy. */
+/** Searches depth-first with an explicit stack, because a chain of variables can be as long as the policy. */
 function reportCircles(definitions: ReadonlyMap<string, readonly Definition[]>, findings: FindingList): void {
   const finished = new Set<string>();
   for (const start of definitions.keys()) {
@@ -105,7 +105,7 @@ function report(
   findings.add("POLICY_VARIABLE_CIRCLE", definition.promise.position, message);
 }
 
-/** Names, unqualified and without indices, that stand literally in the value of a `vars` promise outside of calls. */
+/** Returns the unqualified, unindexed variable names that the value of a `vars` promise references outside of calls. */
 function referencedNames(promise: PolicyPromise): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { name, value } of promise.attributes) {

@@ -16,9 +16,8 @@ import type { FindingList } from "./finding-list.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
- * Checks what the texts of the policy say, before anything is evaluated and wherever they stand: a mistake under a guard
- * that does not hold on this host is a mistake too. Only what is literal can be checked here; what comes out of variables
- * is checked when it is known.
+ * Validates all literal values before evaluation, including those under guards that are false on this host. Values that
+ * contain variables are validated once they are expanded.
  */
 export function checkValues(files: readonly PolicyFile[], findings: FindingList): void {
   for (const file of files) {
@@ -47,12 +46,14 @@ function checkBundle(bundle: Bundle, findings: FindingList): void {
   }
 }
 
-/** What every promise may have is looked at beforehand for guests only. */
+/**
+ * Returns the type to check calls against. Attributes common to all promise types are checked only in guest promises.
+ */
 function wantedOf(promiseType: string, known: KnownAttribute): KnownAttribute | undefined {
   return known.common && promiseType !== "guest_environments" ? undefined : known;
 }
 
-/** A body or bundle with arguments is no function, but its arguments may be. */
+/** Checks the calls in the arguments of a body or bundle reference. The reference itself is not a function call. */
 function checkArguments(value: Value, findings: FindingList): void {
   if (value.kind === "call") for (const argument of value.args) checkCalls(argument, findings);
 }
@@ -76,7 +77,10 @@ function checkBody(body: Body, findings: FindingList): void {
   }
 }
 
-/** Literal combinations under one guard; what comes together by inheritance is seen when it is evaluated. */
+/**
+ * Reports a size attribute under the same guard as `env_spec`. Conflicts that arise from inheritance are found during
+ * evaluation.
+ */
 function checkSizes(body: Body, findings: FindingList): void {
   for (const definition of body.attributes.filter(({ name }) => /^env_spec(?:_file)?$/.test(name.text))) {
     for (const size of body.attributes) {
@@ -125,7 +129,7 @@ function checkAttribute(
 }
 
 const conditionNames: ReadonlySet<string> = new Set(["if", "ifvarclass", "unless"]);
-/** Holds every literal text of a right side against what its attribute takes. */
+/** Validates each literal string in an attribute's value against the attribute's rule. */
 function checkText({ name, value }: Attribute, known: KnownAttribute | undefined, findings: FindingList): void {
   const rule = known?.rule;
   if (rule === undefined || rule.kind === "class") return;
@@ -148,12 +152,13 @@ function checkRow(row: GuestAttribute, value: Value, findings: FindingList): voi
   }
 }
 
-/** Characters that `classes` promises take in a condition; `if` takes all. */
+/** Characters that CFEngine accepts in the condition of a `classes` promise. `if` accepts any character. */
 const conditionCharacters = /^[\w!&@$|.()[\]{}:]+$/;
 
 /**
- * CFEngine takes many texts that are no class expression and reads them up to the mistake, or never finds them to hold. Where a guest depends on one,
- * it is an error; elsewhere it is one where CFEngine refuses it too.
+ * Validates a literal class expression. CFEngine accepts many malformed expressions, and either evaluates their valid
+ * prefix or treats them as false. Such an expression is an error in a guest promise or if CFEngine rejects it too, and
+ * otherwise a warning.
  */
 function checkExpression(value: Value, promiseType: string, isCondition: boolean, findings: FindingList): void {
   if (value.kind !== "string" || hasReference(value.text) || value.text.startsWith("@")) return;
@@ -172,7 +177,7 @@ function checkExpression(value: Value, promiseType: string, isCondition: boolean
 
 const variableTypes: ReadonlySet<string> = new Set(["string", "int", "real", "slist", "ilist", "rlist", "data"]);
 
-/** CFEngine gives these to each promise itself. */
+/** Variable names that CFEngine reserves for its special variables. */
 const takenNames = /^(?:this|promiser|handle|promise_(?:filename|dirname|linenumber))$/;
 
 const misplacedDot = /\..*\.|^\.|\.$/;

@@ -1,4 +1,4 @@
-/** The question that guards, conditions and class functions all ask: does this class expression hold here? */
+/** Evaluates class expressions for guards, conditions and class functions. */
 import type { SourcePosition } from "@berth/model";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
 import { type ClassExpressionError, classExpressionDiagnostic } from "../class-expression/parse-class-expression.ts";
@@ -6,8 +6,8 @@ import type { ClassScope } from "./class-table.ts";
 import type { EvaluationContext, EvaluationState } from "./evaluation-state.ts";
 
 /**
- * Whether a class expression holds in a context. A text that is none is reported at `position`: as observed, what follows the first part that
- * makes sense (`a-b`, `a)`) does not count, and every other such text does not hold.
+ * Evaluates a class expression in a context. A malformed expression causes a warning at `position`. As observed in
+ * CFEngine, text after a valid prefix (`a-b`, `a)`) is ignored, and any other malformed expression is false.
  */
 export function classHolds(text: string, context: EvaluationContext, position: SourcePosition): boolean {
   const holds = evaluateClass(text, context.state, context.bundle.namespace, context.classes);
@@ -19,13 +19,13 @@ export function classHolds(text: string, context: EvaluationContext, position: S
   return isCutShort(parsed.error, text) && classHolds(text.slice(0, parsed.error.index), context, position);
 }
 
-/** Whether CFEngine reads a text up to the mistake and takes what stands before it. */
+/** Whether CFEngine evaluates the part of a malformed expression that precedes the error. */
 function isCutShort({ code, index }: ClassExpressionError, text: string): boolean {
   const before = text[index - 1] ?? " ";
   return /_(?:MISSING_OPERATOR|BAD_CHARACTER|EXTRA_PARENTHESIS)$/.test(code) && /[\w)]/.test(before);
 }
 
-/** The same outside of bundles; `undefined` for a text that is not a class expression. */
+/** Evaluates a class expression without a bundle context. Returns `undefined` if the expression is malformed. */
 export function evaluateClass(
   text: string,
   state: EvaluationState,

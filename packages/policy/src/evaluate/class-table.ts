@@ -1,8 +1,8 @@
 import { guestTypes, isCloudType } from "@berth/model";
 
 /**
- * The classes that hold. Hard classes hold everywhere; a class that policy defines belongs to a namespace (`scope =>
- * "namespace"`, or any class of a common bundle) or to one run of a bundle and ends with it.
+ * The defined classes. Hard classes are visible everywhere. A soft class belongs either to a namespace (`scope =>
+ * "namespace"`, or any class of a common bundle) or to a single bundle run.
  */
 export class ClassTable {
   readonly #hard: Set<string>;
@@ -22,7 +22,7 @@ export class ClassTable {
     return holds;
   }
 
-  /** Whether a class was asked for and not found that only the hypervisors can decide. */
+  /** Whether the policy tested an undefined class that depends on querying the hypervisors. */
   get asksHypervisors(): boolean {
     return this.#asksHypervisors;
   }
@@ -35,40 +35,42 @@ export class ClassTable {
       if (qualifier === namespace && scope.has(local)) return true;
       return qualifier === "default" ? this.#hard.has(local) || this.#soft.has(local) : this.#soft.has(name);
     }
-    // As observed: so JSON's `true` serves as a condition.
+    // As observed in CFEngine, the class `true` is always defined, so JSON's `true` works as a condition.
     if (name === "true" || this.#hard.has(name) || scope.has(name)) return true;
     return this.#soft.has(namespace === "default" ? name : `${namespace}:${name}`);
   }
 
-  /** @param tags what `meta` says of the class. @default none */
+  /** @param tags the class's `meta` tags. @default none */
   define(name: string, namespace: string, tags: readonly string[] = []): void {
     this.#soft.set(keyOf(name, namespace), tags);
   }
 
-  /** Takes a class away that was defined; hard classes stay. */
+  /** Undefines a soft class. Hard classes are not affected. */
   cancel(name: string, namespace: string): void {
     this.#soft.delete(keyOf(name, namespace));
   }
 
-  /** What `meta` says of a class; `undefined` where it does not hold. */
+  /** Returns the `meta` tags of a class, or `undefined` if the class is not defined. */
   tagsOf(name: string, namespace: string, scope: ClassScope): readonly string[] | undefined {
     if (this.#hard.has(name)) return hardTags;
     return scope.tagsOf(name) ?? this.#soft.get(keyOf(name, namespace));
   }
 
-  /** Everything that holds outside bundles. */
+  /** Returns all hard and namespace-scoped classes. */
   all(): ReadonlySet<string> {
     return new Set([...this.#hard, ...this.#soft.keys()]);
   }
 
-  /** The hard class that differs from `name` only by case, where `name` itself is not set. */
+  /**
+   * Returns the hard class that differs from `name` only in letter case, provided that `name` itself is not defined.
+   */
   spelledOtherwise(name: string): string | undefined {
     if (this.#hard.has(name) || this.#soft.has(name)) return undefined;
     this.#folded ??= new Map([...this.#hard].map((hard) => [hard.toLowerCase(), hard]));
     return this.#folded.get(name.toLowerCase());
   }
 
-  /** Whether a class is given by the host or the configuration and not by the policy. */
+  /** Whether a class comes from the host or the configuration rather than from the policy. */
   isHard(name: string): boolean {
     return this.#hard.has(name);
   }
@@ -83,7 +85,7 @@ function keyOf(name: string, namespace: string): string {
   return namespace === "default" || name.includes(":") ? name.replace(/^default:/, "") : `${namespace}:${name}`;
 }
 
-/** The classes of one run of a bundle. */
+/** The bundle-scoped classes of one bundle run. */
 export class ClassScope {
   readonly #own = new Map<string, readonly string[]>();
   readonly #inherited: ClassScope | undefined;

@@ -1,4 +1,4 @@
-/** Control bodies say how a policy is read and run. Their texts are looked at outside of any bundle. */
+/** Evaluates control bodies, which configure how a policy is loaded and run, outside of any bundle. */
 
 import { controlTypes } from "../language/language-names.ts";
 import type { Attribute, Body, PolicyFile } from "../syntax/ast.ts";
@@ -10,7 +10,7 @@ import { withText } from "./named-texts.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 
-/** The context of a control body: no bundle of its own, its namespace's variables. */
+/** Returns the evaluation context of a control body: an empty placeholder bundle in the body's namespace. */
 export function controlContext(body: Body, state: EvaluationState): EvaluationContext {
   const bundle = {
     kind: "bundle" as const,
@@ -34,7 +34,7 @@ export function controlContext(body: Body, state: EvaluationState): EvaluationCo
   };
 }
 
-/** Fills in the variables of a text that stands in no policy file, as far as they are known now. */
+/** Expands the variables known so far in a string that does not come from a policy file. */
 export function expandOutside(text: string, state: EvaluationState): string {
   const position = { file: "", line: 1, column: 1 };
   const word = (name: string) => ({ kind: "identifier" as const, position, text: name });
@@ -42,7 +42,7 @@ export function expandOutside(text: string, state: EvaluationState): string {
   return expandText(text, controlContext({ ...head, bodyType: word("common"), name: word("control") }, state));
 }
 
-/** Every `body TYPE control` of the files, in the order of reading. */
+/** Returns every `body TYPE control` in the files, in load order. */
 export function controlBodies(files: readonly PolicyFile[], type: string): readonly Body[] {
   return files.flatMap(({ blocks }) =>
     blocks.filter(
@@ -51,12 +51,12 @@ export function controlBodies(files: readonly PolicyFile[], type: string): reado
   );
 }
 
-/** The attributes of a name whose guards hold here. */
+/** Returns the attributes called `name` whose guards are true on this host. */
 export function heldAttributes(body: Body, name: string, context: EvaluationContext): readonly Attribute[] {
   return body.attributes.filter((each) => each.name.text === name && bodyGuardHolds(each, context));
 }
 
-/** Whether `body common control` says `name => "true"`. */
+/** Whether `body common control` sets the Boolean attribute `name` to true. */
 export function isControlSet(name: string, files: readonly PolicyFile[], state: EvaluationState): boolean {
   return controlBodies(files, "common").some((body) => {
     const context = controlContext(body, state);
@@ -66,7 +66,7 @@ export function isControlSet(name: string, files: readonly PolicyFile[], state: 
   });
 }
 
-/** Control bodies as bundles, which any bundle may ask: `$(control_common.version)`. */
+/** Exposes the attributes of control bodies as variables, such as `$(control_common.version)`. */
 export function defineControlVariables(files: readonly PolicyFile[], state: EvaluationState): void {
   for (const type of controlTypes) {
     if (type === "file") continue;

@@ -2,7 +2,10 @@ import { promiseAttributesOf } from "../language/language-names.ts";
 import type { Attribute, PolicyPromise } from "../syntax/ast.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 
-/** `body action methods_action` in the namespace `bodydefault` is the `action` of every `methods` promise that names none. */
+/**
+ * Adds default bodies to a promise. For example, `body action methods_action` in the namespace `bodydefault` applies to
+ * every `methods` promise without an `action`.
+ */
 export function withDefaultBodies(promise: PolicyPromise, type: string, state: EvaluationState): PolicyPromise {
   if (state.defaultBodies.length === 0) return promise;
   const added = state.defaultBodies

@@ -28,65 +28,67 @@ import { preEvaluate, rehearseAll } from "./pre-evaluate.ts";
 import { PrintedVariables } from "./printed-variables.ts";
 import { nameCalledGuests, runBundle } from "./run-bundle.ts";
 
-/** What one evaluation is given. */
 export interface EvaluationRequest {
-  /** Path of the policy file as the user gave it; relative names in `inputs` start at its folder. */
+  /** Path of the policy file as the user gave it. Relative paths in `inputs` are resolved against its directory. */
   readonly entryFile: string;
-  /** Absolute path that a relative {@link entryFile} starts at. @default unknown: the policy sees its own place as it was named */
+  /**
+   * Absolute directory against which a relative {@link entryFile} is resolved. @default none: the policy sees its path
+   * as given
+   */
   readonly workingDirectory?: string;
   readonly text: string;
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
-  /** Classes that hold besides the host's: `-D` and the configuration. */
+  /** Additional classes to define, from `-D` and the configuration. */
   readonly extraClasses?: readonly string[];
-  /** Classes that are taken away: `-N`. */
+  /** Classes to undefine, from `-N`. */
   readonly negatedClasses?: readonly string[];
   readonly options?: EvaluationOptions;
 }
 
-/** What the caller may allow or choose. */
 export interface EvaluationOptions {
   /** Lets `execresult` and `returnszero` run commands. @default false: reading a policy must not change anything */
   readonly allowCommands?: boolean;
-  /** Bundles to run in place of the policy's own sequence: `-b`. */
+  /** Bundles to run instead of the policy's `bundlesequence`, from `-b`. */
   readonly bundleSequence?: readonly string[];
   /**
-   * The file may be one of a library: names that it lacks are warnings, and it need not say what runs, as for `cf-promises FILE`.
-   * @default false: what is missing is an error
+   * Treats the file as part of a larger policy, as `cf-promises FILE` does: undefined names are only warnings, and no
+   * entry point is required.
+   * @default false: undefined names are errors
    */
   readonly mayBePart?: boolean;
-  /** Called now and then while the evaluation goes on; what it throws ends it. */
+  /** Called periodically during evaluation. An exception from the callback aborts the evaluation. */
   readonly onProgress?: () => void;
 }
 
-/** What a policy comes to on one host. */
+/** Result of evaluating a policy for one host. */
 export interface Evaluation {
   /** Guests and networks, in the order in which the policy promises them. */
   readonly promises: readonly EnvironmentPromise[];
   /**
-   * Guests that the policy promises behind a class guard, a condition or a bundle call that does not hold here, as far as their names can be worked
-   * out on this host. Nothing is to be done about them here but to leave them to the hosts that are meant.
+   * Guests behind a class guard, condition or bundle call that is false on this host, as far as their names can be
+   * resolved here. This host must leave them to the hosts on which they are promised.
    */
   readonly guarded: readonly GuestPromise[];
-  /** Texts of `reports` promises, in order. */
+  /** Output of `reports` promises, in order. */
   readonly reports: readonly string[];
-  /** Promises of types that are not handled here, one row for each type. */
+  /** Promises of types that Berth does not implement, with one entry per type. */
   readonly notHandled: readonly NotHandledPromises[];
-  /** Whether the policy asked for a class that only the hypervisors can decide, such as `kvm_host` or `libvirt_9`. */
+  /** Whether the policy tested a class that depends on querying the hypervisors, such as `kvm_host` or `libvirt_9`. */
   readonly asksHypervisors: boolean;
-  /** Every class that holds in the end, those of single bundles left out. */
+  /** All classes defined at the end of the evaluation, except bundle-scoped classes. */
   readonly classes: ReadonlySet<string>;
-  /** `namespace:bundle.name` to its value in print. */
+  /** Formatted value of each variable, keyed by `namespace:bundle.name`. */
   readonly variables: ReadonlyMap<string, string>;
-  /** Of parsing, checking and evaluation. With an `error` among them {@link promises} must not be acted on. */
+  /** Diagnostics from parsing, checking and evaluation. If one is an `error`, {@link promises} must not be applied. */
   readonly diagnostics: readonly Diagnostic[];
-  /** Every policy file that was read, by path. */
+  /** Contents of every policy file that was read, by path. */
   readonly sources: ReadonlyMap<string, string>;
 }
 
 /**
- * Parses, checks and evaluates a policy for one host. Pure: files come through {@link EvaluationRequest.world}. Never
- * throws, and ends: whatever the policy asks for, limits on depth, iterations and text turn excess into diagnostics.
+ * Parses, checks and evaluates a policy for one host. All I/O goes through {@link EvaluationRequest.world}. Never
+ * throws and always terminates: exceeding a limit on depth, iterations or string size produces a diagnostic.
  */
 export function evaluatePolicy(request: EvaluationRequest): Evaluation {
   const state = newState(request);
@@ -126,7 +128,7 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     diagnostics: [...withQuietInputs(state.findings.all(), loaded.files)],
     sources,
   };
-  // Last, for it leaves variables behind.
+  // Guarded guests are evaluated last, because doing so modifies the variable table.
   const guarded = isComplete(loaded) ? guardedGuests(request, state, sink, loaded.files) : [];
   const diagnostics = [
     ...evaluation.diagnostics,
@@ -152,12 +154,14 @@ function guardedGuests(
   );
 }
 
-/** Whether every file could be read whole; otherwise what seems undefined may stand in what is missing. */
+/**
+ * Whether all files loaded without errors. Otherwise a name that seems undefined may be defined in the missing part.
+ */
 function isComplete(loaded: LoadedPolicy): boolean {
   return !loaded.diagnostics.some(({ severity }) => severity === "error");
 }
 
-/** File by file as they were read, and within a file from top to bottom. */
+/** Sorts diagnostics by file, in load order, and then by position. */
 function inTextOrder(diagnostics: readonly Diagnostic[], files: readonly string[]): readonly Diagnostic[] {
   const order = new Map(files.map((file, index) => [file, index]));
   const fileOf = ({ position }: Diagnostic) => order.get(position.file) ?? files.length;

@@ -8,8 +8,8 @@ import { isUnresolved, itemsOf, list, type PolicyValue, scalar } from "./policy-
 import { wholeListReference } from "./text-template.ts";
 
 /**
- * A right side becomes a value: strings are expanded, lists are put together with `@(other)` spliced in, calls are made.
- * `undefined` means "not known (yet)": a later pass may know.
+ * Evaluates an attribute value: expands strings, splices `@(other)` into lists and calls functions. Returns `undefined`
+ * if the value is unresolved; a later pass may resolve it.
  */
 export function evaluateValue(value: Value, context: EvaluationContext, depth = 0): PolicyValue | undefined {
   switch (value.kind) {
@@ -28,7 +28,7 @@ export function evaluateValue(value: Value, context: EvaluationContext, depth = 
   }
 }
 
-/** Makes a call whose answer may be yes or no. */
+/** Evaluates a call without converting a Boolean result to a string. */
 export function evaluateCall(call: Call, context: EvaluationContext, depth = 0): FunctionResult {
   if (!withinDepth(call, context, depth)) return undefined;
   return callFunction(call, context, (value, inner) => evaluateValue(value, inner, depth + 1));
@@ -41,7 +41,7 @@ function withinDepth(value: Value, context: EvaluationContext, depth: number): b
   return false;
 }
 
-/** The answer of a question used as text, as CFEngine writes it. */
+/** Converts a Boolean result to CFEngine's string form, `any` or `!any`. */
 function answerAsText(result: PolicyValue | boolean | undefined): PolicyValue | undefined {
   return typeof result === "boolean" ? scalar(result ? "any" : "!any") : result;
 }
@@ -63,7 +63,10 @@ function tooLong(literal: ListLiteral, context: EvaluationContext): undefined {
   return undefined;
 }
 
-/** What one element adds: a list in `@(list)` or from a call adds its items; an unknown `@(list)` stays an element. */
+/**
+ * Returns the items that one list element contributes. `@(list)` and calls are spliced in; an unresolved `@(list)`
+ * stays as one item.
+ */
 function elementTexts(element: Value, context: EvaluationContext, depth: number): readonly string[] | undefined {
   const listName = listReference(element, context);
   if (listName !== undefined) {
@@ -76,7 +79,10 @@ function elementTexts(element: Value, context: EvaluationContext, depth: number)
   return value === undefined ? undefined : textsIn(value);
 }
 
-/** As observed: CFEngine warns, takes a text as one item and leaves out what belongs to a container. */
+/**
+ * Handles `@(name)` for a variable that is not a list. As observed, CFEngine warns, adds a string as one item, and
+ * omits a data container or its members.
+ */
 function notList(name: string, found: PolicyValue, element: Value, context: EvaluationContext): readonly string[] {
   const isOfContainer = found.kind === "data" || resolveName(name.replace(/\[.*$/s, ""), context)?.kind === "data";
   const items = found.kind === "scalar" && !isOfContainer ? [found.text] : [];

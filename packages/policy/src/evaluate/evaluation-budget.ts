@@ -1,43 +1,49 @@
 import type { SourcePosition } from "@berth/model";
 
 /**
- * What one evaluation may cost. Policy can ask for anything (nested lists multiply, bundles call each other, texts double),
- * so every loop draws on a budget; an empty budget ends the evaluation with a diagnostic instead of a hang.
+ * Resource limits for one evaluation. Nested lists multiply, bundles recurse and strings can double in size, so every
+ * loop is charged to a budget. Exhausting the budget produces a diagnostic instead of a hang.
  */
 export const evaluationLimits = {
-  /** Promises evaluated, iterations and passes counted. 10,000 guests take 10,000 by iteration, 100,000 by a bundle each. */
+  /**
+   * Promise evaluations, counting every iteration and pass. 10,000 guests take 10,000 steps by iteration, or 100,000
+   * with one bundle call each.
+   */
   steps: 3_000_000,
-  /** Iterations of one promise: ten times the largest fleet that is promised to work. */
+  /** Iterations of one promise: ten times the number of guests in the largest supported fleet. */
   iterationsPerPromise: 100_000,
-  /** The same for what is promised on other hosts only: beyond it their guests are not known here. */
+  /**
+   * Steps for speculative evaluation of promises that apply only to other hosts. Guests beyond this limit stay unknown
+   * to this host.
+   */
   hearsaySteps: 300_000,
-  /** Bundles that call bundles on other hosts only. */
+  /** Depth of bundle calls during speculative evaluation. */
   hearsayDepth: 8,
   /** Characters that expansion and functions may produce. 10,000 guests with 4 KiB of XML each take 40 million. */
   expandedCharacters: 192 * 1024 * 1024,
-  /** Characters of one expanded text: no domain XML comes near. */
+  /** Length of one expanded string, far above that of any domain XML. */
   textLength: 8 * 1024 * 1024,
-  /** A variable whose value names a variable whose value names one, and so on. */
+  /** Depth of variable references within the values of other variables. */
   referenceDepth: 50,
-  /** Bundles that call bundles. */
+  /** Depth of bundle calls. */
   bundleDepth: 64,
-  /** Bodies that inherit from bodies. */
+  /** Length of an `inherit_from` chain. */
   inheritDepth: 16,
-  /** Calls within calls in one value. */
+  /** Depth of nested function calls in one value. */
   callDepth: 32,
-  /** Policy files of one evaluation. */
+  /** Number of policy files. */
   files: 1000,
 } as const;
 
-/** Some milliseconds of work. */
+/** Steps between progress callbacks, which amounts to a few milliseconds of work. */
 const stepsToTell = 500;
 
-/** Counts down; once empty it stays empty. */
+/** Remaining steps and characters of an evaluation. An exhausted budget stays exhausted. */
 export class EvaluationBudget {
   #steps: number;
   #characters: number = evaluationLimits.expandedCharacters;
 
-  /** The promise at which it ran out. */
+  /** Position of the promise at which the budget ran out. */
   stoppedAt: SourcePosition | undefined;
 
   /** Called every few hundred steps. */
@@ -48,7 +54,7 @@ export class EvaluationBudget {
     this.#steps = steps;
   }
 
-  /** @returns whether there was one left */
+  /** @returns false if the budget is exhausted */
   takeSteps(count: number): boolean {
     this.#steps -= count;
     this.#untold += count;
@@ -64,7 +70,7 @@ export class EvaluationBudget {
     return this.#characters >= 0;
   }
 
-  /** Ends the evaluation: a limit was met that makes the rest pointless. */
+  /** Ends the evaluation, for use when another limit makes it pointless to continue. */
   exhaust(): void {
     this.#steps = -1;
   }

@@ -15,7 +15,6 @@ import { Uncertainties } from "./uncertainties.ts";
 import { parseVariableName, type VariableName } from "./variable-name.ts";
 import { VariableTable } from "./variable-table.ts";
 
-/** What an evaluation starts from. */
 export interface EvaluationInit {
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
@@ -25,35 +24,34 @@ export interface EvaluationInit {
   readonly mayBePart: boolean;
 }
 
-/** Everything that one evaluation keeps, made anew for each. */
+/** Mutable state of one evaluation. */
 export class EvaluationState {
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
   allowCommands: boolean;
   readonly places: PolicyPlaces;
-  /** What is missing may stand in another file, so it is a warning. */
+  /** Whether the policy may be part of a larger one. Undefined names are then only warnings. */
   readonly mayBePart: boolean;
-  /** `ignore_missing_bundles`, known once all files are read. */
+  /** Value of `ignore_missing_bundles`, set after all files are loaded. */
   ignoresMissingBundles = false;
   readonly classes: ClassTable;
   readonly variables = new VariableTable();
   findings = new FindingList();
   budget = new EvaluationBudget();
-  /** Qualified name to bundle; the first of two counts, the second is reported by the front end. */
+  /** Bundles by qualified name. The first definition wins, and `checkFiles` reports duplicates. */
   readonly bundles = new Map<string, Bundle>();
-  /** `type namespace:name` to body. */
+  /** Bodies, keyed by `type namespace:name`. */
   readonly bodies = new Map<string, Body>();
-  /** Those of the namespace `bodydefault`. */
+  /** Bodies in the namespace `bodydefault`. */
   readonly defaultBodies: Body[] = [];
   readonly doubts = new Uncertainties();
-  /** What ends the run or a bundle once this class is defined; nothing does before bundles run. */
+  /** Matchers for `abortclasses` and `abortbundleclasses`. Undefined until the bundle sequence starts. */
   aborts: Readonly<Record<"run" | "bundle", (name: string) => string | undefined>> | undefined;
-  /** cf-agent would have ended by now. */
+  /** Whether cf-agent would have aborted the run by this point. */
   isAborted = false;
   readonly calls: CallCache;
-  /** Bundles whose variables need no further look before they run. */
+  /** Bundles that need no further pre-evaluation. */
   readonly rehearsed = new Set<Bundle>();
-  /** References of texts, found once. */
   readonly references = new ReferenceCache();
   readonly #literalBodies = new Map<Body, boolean>();
   readonly #templates = new Map<string, Template>();
@@ -71,7 +69,10 @@ export class EvaluationState {
     this.calls = new CallCache(allowCommands);
   }
 
-  /** Runs what is none of this host's business: it finds nothing, runs no command, and draws on a budget of its own. */
+  /**
+   * Speculatively evaluates policy that applies only to other hosts. Diagnostics are discarded, commands are disabled,
+   * and a separate budget applies.
+   */
   hearsay(run: () => void): void {
     const { findings, budget, allowCommands } = this;
     Object.assign(this, { findings: new FindingList(), budget: this.#hearsayBudget, allowCommands: false });
@@ -93,7 +94,7 @@ export class EvaluationState {
     }
   }
 
-  /** `__main__` is `main` in the file that the user named, and nothing in a file that another one includes. */
+  /** Registers a bundle. `__main__` is registered as `main` in the entry file and ignored in included files. */
   #addBundle(bundle: Bundle, isEntry: boolean): void {
     if (bundle.name.text === "__main__" && !isEntry) return;
     const name = bundle.name.text === "__main__" ? "main" : bundle.name.text;
@@ -101,7 +102,7 @@ export class EvaluationState {
     if (!this.bundles.has(key)) this.bundles.set(key, bundle);
   }
 
-  /** Templates of texts that stand in the policy, each taken apart once. */
+  /** Parses a string into a template, with caching. */
   readonly template = (text: string): Template => {
     let template = this.#templates.get(text);
     if (template === undefined) {
@@ -111,7 +112,7 @@ export class EvaluationState {
     return template;
   };
 
-  /** Names of variables, each taken apart once. */
+  /** Parses a variable name, with caching. */
   variableName(text: string): VariableName {
     let name = this.#names.get(text);
     if (name === undefined) {
@@ -121,7 +122,7 @@ export class EvaluationState {
     return name;
   }
 
-  /** Whether a body says the same wherever it is used: no variables, and none of another body. */
+  /** Whether a body evaluates identically wherever it is used, because it has no variables and no `inherit_from`. */
   isLiteral(body: Body): boolean {
     let isLiteral = this.#literalBodies.get(body);
     if (isLiteral === undefined) {
@@ -143,34 +144,38 @@ export class EvaluationState {
   }
 }
 
-/** Enough for every text of a large policy; texts out of data beyond it are taken apart each time. */
+/**
+ * Maximum entries per parse cache. This covers every literal of a large policy; further strings are parsed on each use.
+ */
 const cachedMax = 20_000;
 
-/** `name` or `namespace:name` as used in `namespace`, qualified. CFEngine never falls back to another namespace. */
+/** Qualifies `name` with `namespace` unless it is already qualified. CFEngine never falls back to another namespace. */
 export function qualifiedName(name: string, namespace: string): string {
   return name.includes(":") ? name : `${namespace}:${name}`;
 }
 
-/** Where in the run a text is looked at: what its unqualified names mean. */
+/** Context in which a value is evaluated. It determines how unqualified names resolve. */
 export interface EvaluationContext {
   readonly state: EvaluationState;
   readonly bundle: Bundle;
-  /** Qualified: `default:main`. */
+  /** Qualified bundle name, such as `default:main`. */
   readonly scope: string;
   readonly classes: ClassScope;
-  /** `$(this.name)`, and `with` as itself. */
+  /** Values of the special variables `$(this.name)` and `$(with)`. */
   readonly specials: NamedTexts | undefined;
-  /** The promise that is looked at. */
+  /** The promise being evaluated. */
   readonly promise?: PolicyPromise;
-  /** Reference names that the iteration has fixed, as written, to the item of this round. */
+  /** Current item of each list being iterated, keyed by the reference name as written. */
   readonly bindings?: NamedTexts | undefined;
-  /** Parameters of the body whose text is looked at. */
+  /** Parameters of the body being evaluated. */
   readonly parameters?: ReadonlyMap<string, PolicyValue>;
-  /** 1 to 3; from the last one on, what is unresolved stays so. */
+  /** Number of the pass, 1 to 3. A reference that is unresolved in the last pass stays unresolved. */
   readonly pass: number;
-  /** Guards and conditions count as true: only what is promised behind them matters. @default false */
+  /** Treats guards and conditions as true, to discover the promises behind them. @default false */
   readonly unconditional?: boolean;
 }
 
-/** Passes over each bundle, as in CFEngine: what a later promise defines, an earlier one sees in the next pass. */
+/**
+ * Number of passes over each bundle, as in CFEngine. A promise sees the definitions of later promises in the next pass.
+ */
 export const passes = 3;

@@ -9,11 +9,14 @@ import { hasReference, type Template, type TemplateReference } from "./text-temp
 import { qualifiedScope } from "./variable-table.ts";
 
 /**
- * Filling the holes of a text. A hole whose variable holds a text becomes that text, expanded in its turn; any other hole
- * (unknown, a list outside an iteration, a container) stays as it is written, with the holes inside its name filled.
+ * Variable expansion. A reference to a scalar is replaced by its recursively expanded value. Any other reference
+ * (undefined, a list outside an iteration, a data container) stays as written, except that references nested in its
+ * name are expanded.
  */
 
-/** Expands a text in a context. Never throws; past the limits the rest stays as written. */
+/**
+ * Expands the variables in a string. Never throws; once a limit is exceeded, the remaining references stay as written.
+ */
 export function expandText(text: string, context: EvaluationContext): string {
   if (!text.includes("$")) return text;
   return expandTemplate(context.state.template(text), context, 0);
@@ -48,7 +51,7 @@ function bracketed(reference: TemplateReference, name: string): string {
   return reference.bracket === "(" ? `(${name})` : `{${name}}`;
 }
 
-/** A variable's own text was written in a bundle: a body's parameters mean nothing in it. */
+/** Drops body parameters from the context. A variable's value was written in a bundle, where they are not in scope. */
 function withoutParameters(context: EvaluationContext): EvaluationContext {
   if (context.parameters === undefined) return context;
   const { parameters: _, ...rest } = context;
@@ -62,7 +65,7 @@ function reportTooLong(template: Template, context: EvaluationContext): string {
   return template.text;
 }
 
-/** The value of a name as written between the brackets, in a context; `undefined` where there is none. */
+/** Looks up the name inside a variable reference. Returns `undefined` if the variable is not defined. */
 export function resolveName(text: string, context: EvaluationContext): PolicyValue | undefined {
   const parameter = context.parameters?.get(text);
   if (parameter?.kind === "scalar") return parameter;
@@ -89,7 +92,9 @@ function memberOf(json: JsonValue, indices: readonly string[]): PolicyValue | un
   return member === undefined ? undefined : fromJson(member);
 }
 
-/** What a promise is known by where it says nothing of itself. Worked out when it is asked for, which is hardly ever. */
+/**
+ * Returns `this.promise_linenumber` or the default `this.handle`. Both are rarely used, so they are computed on demand.
+ */
 function placeText(name: string, promise: PolicyPromise | undefined): string | undefined {
   if (promise === undefined) return undefined;
   const { file, line } = promise.position;

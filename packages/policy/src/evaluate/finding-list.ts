@@ -1,6 +1,6 @@
 import type { Diagnostic, RelatedPosition, Severity, SourcePosition } from "@berth/model";
 
-/** What a finding may carry beside its code, message and place. */
+/** Optional fields of a diagnostic. */
 export interface FindingExtras {
   readonly severity?: Severity;
   readonly hint?: string;
@@ -8,29 +8,32 @@ export interface FindingExtras {
   readonly related?: readonly RelatedPosition[];
 }
 
-/** A thousand iterations of one wrong promise are one mistake: beyond this many findings only their number is kept. */
+/**
+ * Maximum number of diagnostics kept, since one faulty promise can produce thousands by iteration. The rest are only
+ * counted.
+ */
 const findingsMax = 500;
 
-/** Collects what evaluation finds. The same thing said twice of the same place, as three passes do, counts once. */
+/** Collects the diagnostics of an evaluation. Duplicates at the same position, as from repeated passes, are dropped. */
 export class FindingList {
   readonly #seen = new Set<string>();
   readonly #findings: Diagnostic[] = [];
   #dropped = 0;
   #droppedErrors = false;
   #muted = false;
-  /** Findings that did not count, because of {@link withoutFindings}. */
+  /** Number of diagnostics suppressed by {@link withoutFindings}. */
   mutedCount = 0;
 
   get isMuted(): boolean {
     return this.#muted;
   }
 
-  /** Adds an error at a place, or a finding of another severity. */
+  /** Adds a diagnostic. The severity defaults to `error`. */
   add(code: string, position: SourcePosition, message: string, extras: FindingExtras = {}): void {
     this.addDiagnostic({ severity: "error", code, message, position, ...extras });
   }
 
-  /** Adds an error that ends the evaluation, also where findings do not count. */
+  /** Adds a fatal error, even while diagnostics are muted. */
   addFinal(code: string, position: SourcePosition, message: string): void {
     const muted = this.#muted;
     this.#muted = false;
@@ -54,10 +57,10 @@ export class FindingList {
     this.#findings.push(diagnostic);
   }
 
-  /** Adds a finding in place of the warning that the check of the text gave, with the same code at the same word. */
+  /** Adds a diagnostic that replaces the static check's warning with the same code and position. */
   supersede(diagnostic: Diagnostic): void {
     if (this.#muted || this.#seen.has(keyOf(diagnostic))) return;
-    // Only the check of the text marks a word by its length.
+    // Only the static check sets `length`.
     const at = this.#findings.findIndex(
       ({ code, position, severity, length }) =>
         code === diagnostic.code && position === diagnostic.position && severity === "warning" && length !== undefined,
@@ -66,7 +69,7 @@ export class FindingList {
     this.addDiagnostic({ ...earlier, ...diagnostic });
   }
 
-  /** Runs something whose findings do not count, because the same text is evaluated again in earnest. */
+  /** Calls `run` with diagnostics muted, for code that will be evaluated again later. */
   withoutFindings<T>(run: () => T): T {
     const before = this.#muted;
     this.#muted = true;

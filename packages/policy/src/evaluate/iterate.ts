@@ -8,21 +8,24 @@ import { itemsOf } from "./policy-value.ts";
 import type { ReferenceName } from "./reference-cache.ts";
 
 /**
- * Implicit iteration: a promise that mentions `$(list)` is a promise for each item. Every list (or container) that a
- * promise mentions, in its promiser, its attributes and the bodies they name, is run through; the first one mentioned
- * changes slowest. Names with holes in them, `$(size[$(host)])`, are looked at once the hole is filled.
+ * Plan for implicit iteration: a promise that references `$(list)` is evaluated once per item. Iteration covers every
+ * list or data container in the promiser, the attributes and their bodies, and the first one referenced varies slowest.
+ * A nested reference such as `$(size[$(host)])` is resolved after its inner reference is expanded.
  */
 export interface IterationPlan {
-  /** Names without holes that hold lists, with their items; names with holes, to be looked at in each round. */
+  /**
+   * Lists referenced by a constant name, with their items. `dynamic` has the nested references, which are resolved per
+   * iteration.
+   */
   readonly lists: readonly { readonly name: string; readonly items: readonly string[] }[];
   readonly dynamic: readonly { readonly name: string; readonly isAwaited: boolean }[];
 }
 
 const once: IterationPlan = { lists: [], dynamic: [] };
 
-/** Collects what a promise refers to, each name once, and finds the lists among it. */
+/** Collects the distinct variable references of a promise and finds the lists among them. */
 export class ReferenceCollector {
-  /** Most promises refer to nothing. */
+  /** Allocated lazily, because most promises have no references. */
   #names: Map<string, ReferenceName & { readonly context: EvaluationContext }> | undefined;
 
   addText(text: string, context: EvaluationContext, mayWait = false): void {
@@ -31,7 +34,7 @@ export class ReferenceCollector {
     this.#add(state.references.ofText(text, state.template), context, mayWait);
   }
 
-  /** @param mayWait whether the promise waits for what is not known yet. @default false */
+  /** @param mayWait whether an unresolved reference defers the promise. @default false */
   addValue(value: Value, context: EvaluationContext, mayWait = false): void {
     if (value.kind === "name" || (value.kind === "string" && !value.text.includes("$"))) return;
     const { state } = context;
@@ -48,7 +51,7 @@ export class ReferenceCollector {
     }
   }
 
-  /** Looks up what was collected. */
+  /** Resolves the collected references into an iteration plan. */
   plan(): IterationPlan {
     if (this.#names === undefined) return once;
     const lists: { name: string; items: readonly string[] }[] = [];
@@ -63,12 +66,12 @@ export class ReferenceCollector {
   }
 }
 
-/** What one round of a promise is called with. */
+/** Callback for one iteration of a promise. */
 export type Round = (context: EvaluationContext) => void;
 
 /**
- * Runs `round` once for each combination of items. Nothing is run for an empty list, as in CFEngine. Past the limit the
- * promise is not run at all, and that is an error.
+ * Calls `onIteration` once for each combination of items. As in CFEngine, an empty list yields no iterations. A promise
+ * that exceeds the iteration limit is reported as an error and skipped entirely.
  */
 export function iterate(plan: IterationPlan, context: EvaluationContext, position: SourcePosition, round: Round): void {
   const count = plan.lists.reduce((product, { items }) => product * items.length, 1);
@@ -101,7 +104,9 @@ function nest(walk: Walk, at: number, context: EvaluationContext, bindings: Name
   }
 }
 
-/** `$(a[$(k)])` with `k` bound names `a[x]`, which may be a list in its turn. */
+/**
+ * Iterates over nested references. With `k` bound to `x`, `$(a[$(k)])` refers to `a[x]`, which may itself be a list.
+ */
 function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
   const dynamic = walk.plan.dynamic[at];
   if (dynamic === undefined) {
@@ -127,10 +132,10 @@ function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
   }
 }
 
-/** A warning, because cf-agent skips such a row too. */
+/** A null field is only a warning, because cf-agent also skips such a row. */
 const nullField = { code: "POLICY_NULL_FIELD", severity: "warning" } as const;
 
-/** What only a round of its own gives a text to. */
+/** Matches references to `this.*` and `with`, which are only defined within an iteration. */
 const roundTexts = /\$[({](?:this\.|with[)}])/;
 
 function stopped(walk: Walk, context: EvaluationContext): boolean {

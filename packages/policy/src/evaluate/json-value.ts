@@ -1,33 +1,31 @@
 /**
- * JSON as policy sees it. Numbers keep the text they were written with (20 digits stay 20 digits), because a policy only ever
- * puts them into other texts. Objects are maps in the order of the text, which is the order in
- * which CFEngine walks containers; it prints them sorted by key.
+ * JSON values in policy. Numbers keep their source text, so 20 digits lose no precision; policy only ever inserts them
+ * into strings. Objects are maps in source order, because CFEngine iterates in that order, although it prints keys
+ * sorted.
  */
 import { fixedText } from "../functions/number-text.ts";
 
-/** A number, as text. */
+/** A JSON number as written in the source. */
 export interface JsonNumber {
   readonly kind: "number";
   readonly text: string;
 }
 
-/** An object, its members in the order of the text. */
+/** A JSON object with its members in source order. */
 export type JsonObject = ReadonlyMap<string, JsonValue>;
-/** Any JSON value. */
 export type JsonValue = null | boolean | string | JsonNumber | readonly JsonValue[] | JsonObject;
 
-/** What parsing one JSON text gives. */
 export type JsonParse =
   | { readonly ok: true; readonly value: JsonValue }
-  | { readonly ok: false; readonly error: string /** Where in the text, from 0. */; readonly index: number };
+  | { readonly ok: false; readonly error: string /** Zero-based offset of the error. */; readonly index: number };
 
-/** What a word without quotes stands for, where JSON is written inside of policy; `undefined` where it is nothing. */
+/** Resolves an unquoted name in inline JSON to its value, or to `undefined` if the name is unknown. */
 export type WordReader = (name: string) => JsonValue | undefined;
 
-/** Containers nested deeper than this are refused: no author writes them, and walking them recurses. */
+/** Maximum nesting depth of JSON. Real data is far shallower, and traversal is recursive. */
 export const jsonDepthMax = 200;
 
-/** Parses one JSON text, in which a comma may stand before a closing bracket. Never throws. */
+/** Parses JSON, allowing trailing commas. Never throws. */
 export function parseJson(text: string, readName: WordReader = () => undefined): JsonParse {
   const reader: JsonReader = { text, at: 0, depth: 0, readName };
   try {
@@ -41,7 +39,7 @@ export function parseJson(text: string, readName: WordReader = () => undefined):
   }
 }
 
-/** Prints a value on one line, keys sorted, as `storejson` of a compact container does. */
+/** Prints a value on one line with sorted keys, like CFEngine's compact JSON output. */
 export function printJson(value: JsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
   if (typeof value === "string") return JSON.stringify(value);
@@ -54,12 +52,12 @@ export function printJson(value: JsonValue): string {
   return numberText(value, 4);
 }
 
-/** As observed: a fraction has four digits in JSON and two as a text of its own; a whole number stays as it is written. */
+/** As observed in CFEngine, a real has four decimals within JSON and two as a string. An integer stays as written. */
 function numberText({ text }: JsonNumber, digits: number): string {
   return /[.eE]/.test(text) ? fixedText(Number(text), digits) : text;
 }
 
-/** Prints a value over several lines, two blanks a level, as `storejson` does. */
+/** Prints a value with two spaces of indentation per level, as `storejson` does. */
 export function printJsonIndented(value: JsonValue, indent = ""): string {
   const inner = `${indent}  `;
   const items = isJsonArray(value)
@@ -73,20 +71,21 @@ export function printJsonIndented(value: JsonValue, indent = ""): string {
   return `${open}\n${items.join(",\n")}\n${indent}${close}`;
 }
 
-/** Whether a value is an array. */
 export function isJsonArray(value: JsonValue): value is readonly JsonValue[] {
   return Array.isArray(value);
 }
 
-/** Whether a value is an object. */
 export function isJsonObject(value: JsonValue): value is JsonObject {
   return value instanceof Map;
 }
 
-/** As observed: a variable of a container and some functions give fractions two digits, other functions give them four. */
+/**
+ * Decimals of a real converted to a string. As observed in CFEngine, container references and some functions use two,
+ * other functions four.
+ */
 export type FractionDigits = 2 | 4;
 
-/** The text of a string, number or boolean; `undefined` for `null` and containers, which have none. */
+/** Converts a string, number or Boolean to a string. Returns `undefined` for `null`, arrays and objects. */
 export function jsonScalarText(value: JsonValue, digits: FractionDigits = 2): string | undefined {
   if (value === null || isJsonArray(value) || isJsonObject(value)) return undefined;
   return typeof value === "object" ? numberText(value, digits) : String(value);
@@ -113,7 +112,7 @@ export function jsonAt(value: JsonValue, path: readonly string[]): JsonValue | u
   return current;
 }
 
-/** Control flow inside this file only: {@link parseJson} turns it into a value. */
+/** Thrown only within this file. {@link parseJson} converts it to a result value. */
 class JsonSyntax extends Error {}
 
 interface JsonReader {
@@ -170,7 +169,7 @@ function readArray(reader: JsonReader): JsonValue[] {
   return items;
 }
 
-/** Steps over the closing bracket, or over the comma before a further member. */
+/** Consumes either the closing bracket, returning true, or the comma before the next member. */
 function closes(reader: JsonReader, bracket: string, membersSoFar: number): boolean {
   skipBlanks(reader);
   if (reader.text[reader.at] === bracket) {
@@ -193,7 +192,7 @@ const wordToken = /-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?|(?:true|false|null)(?!\w)/y;
 const keyToken = /\w[\w-]*(?=\s*:)/y;
 const nameToken = /[a-zA-Z_][\w.:]*(?:\[[^[\]]*\])*/y;
 
-/** As observed: a word needs no quotes to be a key. */
+/** Reads an object key. As observed in CFEngine, a single word needs no quotes. */
 function readKey(reader: JsonReader): string {
   keyToken.lastIndex = reader.at;
   const word = keyToken.exec(reader.text)?.[0];

@@ -10,21 +10,24 @@ import { absolutePath, joined, normalised } from "./policy-path.ts";
 import { readPolicyFile } from "./policy-world.ts";
 
 /**
- * A policy is one file and those it includes: `inputs` of `body common control` and `body file control`. A relative name
- * starts at the folder of the policy that is started, whichever file names it. Each file is looked through for its variables
- * as it is read, and its own inputs come before the next file. A name that is not known by then is tried again at the end.
+ * The entry file and all files that it includes through `inputs` in `body common control` or `body file control`.
+ * Relative paths are always resolved against the directory of the entry file. Each file is pre-evaluated when it is
+ * read, and its inputs are loaded depth-first. An input with an unresolved variable is retried at the end.
  */
 export interface LoadedPolicy {
   readonly files: readonly PolicyFile[];
-  /** Path to text, for showing diagnostics. */
+  /** File contents by path, for rendering diagnostics. */
   readonly sources: ReadonlyMap<string, string>;
   readonly diagnostics: readonly Diagnostic[];
 }
 
-/** How the output of `berth import` and `berth new` begins. A `promises.cf` that begins so includes the files beside it that do. */
+/**
+ * Prefix of the files that `berth import` and `berth new` generate. A `promises.cf` with this prefix implicitly
+ * includes all sibling files that have it too.
+ */
 export const generatedHeading = "# Written by berth ";
 
-/** Reads the entry file and everything it includes. `rehearseBundles` gives variables their values so far. */
+/** Loads the entry file and all its inputs. `preEvaluateBundles` defines the variables of the bundles loaded so far. */
 export function loadPolicy(
   state: EvaluationState,
   entry: { readonly file: string; readonly text: string },
@@ -51,7 +54,7 @@ class PolicyLoader implements LoadedPolicy {
   readonly sources = new Map<string, string>();
   readonly diagnostics: Diagnostic[] = [];
   readonly #asked = new Set<string>();
-  /** Bodies whose inputs are read and hold no variables: a second look finds nothing new. */
+  /** Control bodies whose inputs are constant and already loaded, and so need no second check. */
   readonly #settled = new Set<Body>();
   readonly #missing: { readonly input: PolicyInput; readonly message: string }[] = [];
   readonly #state: EvaluationState;
@@ -89,7 +92,7 @@ class PolicyLoader implements LoadedPolicy {
     }
   }
 
-  /** The bundles that decide which files are read next. */
+  /** Returns the bundles that the unresolved inputs depend on. */
   neededBundles(): readonly Bundle[] {
     const open = inputBodies(this.files).filter(
       (body) => !this.#settled.has(body) && [...inputsOf(body, this.#state)].some(({ unknown }) => unknown),
@@ -97,7 +100,7 @@ class PolicyLoader implements LoadedPolicy {
     return open.length === 0 ? [] : bundlesBehind(open, [...this.#state.bundles.values()]);
   }
 
-  /** Reads the inputs that are not read yet. @returns whether there was one */
+  /** Loads the inputs that are not loaded yet. @returns whether any file was added */
   addInputs(files: readonly PolicyFile[] = this.files): boolean {
     let grew = false;
     for (const body of inputBodies(files)
@@ -109,7 +112,10 @@ class PolicyLoader implements LoadedPolicy {
     return grew;
   }
 
-  /** Says what could not be read, once all is read that can be: a later file may have known a name, or allowed the gap. */
+  /**
+   * Reports unresolved and unreadable inputs. Runs last, because a later file may define the variable or set
+   * `ignore_missing_inputs`.
+   */
   tellUnread(): void {
     for (const { path, position } of inputBodies(this.files)
       .filter((body) => !this.#settled.has(body))
@@ -137,7 +143,7 @@ class PolicyLoader implements LoadedPolicy {
     return file.ok;
   }
 
-  /** One file may be named in several ways. */
+  /** Returns a canonical path, so that a file named in several ways is loaded once. */
   #identity(path: string): string {
     return normalised(absolutePath(path, this.#state.places));
   }

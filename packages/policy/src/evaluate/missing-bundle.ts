@@ -1,4 +1,7 @@
-/** A bundle that evaluation reaches and cannot run. It may hold guests, so it is never passed over in silence. */
+/**
+ * Message suffix for a bundle that is called but cannot run. The bundle may contain guests, so skipping it is always
+ * reported.
+ */
 import type { SourcePosition } from "@berth/model";
 import type { Bundle } from "../syntax/ast.ts";
 import { closestWord } from "../syntax/closest-word.ts";
@@ -6,7 +9,7 @@ import type { EvaluationState } from "./evaluation-state.ts";
 
 export const skippedNote = "it is skipped, and any guests in it are not promised";
 
-/** @param caller what names the bundle, such as "the bundlesequence" */
+/** @param caller describes the reference to the bundle, such as "the bundlesequence" */
 export function reportMissingBundle(
   name: string,
   caller: string,

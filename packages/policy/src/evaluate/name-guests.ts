@@ -1,8 +1,8 @@
 /**
- * Guests that are promised where this host is not meant: behind a class guard, a condition or a bundle call that does not hold here.
+ * Discovers guarded guests: those behind a class guard, condition or bundle call that is false on this host.
  *
- * Another host runs them, and this one must know their names, UUIDs and disks to keep a second copy from being started here. What cannot be worked
- * out without the guard's own variables is left out.
+ * Another host runs these guests, and this host must know their names, UUIDs and disks to prevent a second copy from
+ * starting here. Anything that cannot be resolved without the variables behind the guard is omitted.
  */
 
 import type { EnvironmentPromise } from "@berth/model";
@@ -21,9 +21,9 @@ import { hasReference } from "./text-template.ts";
 const bodyAttributes: ReadonlySet<string> = new Set(["environment_resources", "environment_interface", "action"]);
 
 /**
- * Notes what a bundle promises, whatever its conditions say.
+ * Collects the guests and bundle calls of a bundle, ignoring their guards and conditions.
  *
- * @param which `behind conditions` where the bundle itself has run: the rest is promised here already
+ * @param which `behind conditions` if the bundle has already run, so that its other promises are already known
  */
 export function nameGuests(run: BundleRun, context: EvaluationContext, which: "behind conditions" | "all"): void {
   for (const { promiseType, promises } of run.bundle.sections) {
@@ -43,20 +43,20 @@ export function nameGuests(run: BundleRun, context: EvaluationContext, which: "b
   }
 }
 
-/** Nothing but a guard that holds stands before it: it was carried out. */
+/** Whether the normal run executed the promise: it has no condition, and its guard is absent or true. */
 function isMadeHere({ guard, attributes }: PolicyPromise, context: EvaluationContext): boolean {
   if (attributes.some(isCondition)) return false;
   return guard === undefined || (!hasReference(guard.text) && classHolds(guard.text, context, guard.position));
 }
 
-/** `!any::` is how people take a promise out without deleting it. */
+/** Whether the promise's guard could be true on some host. `!any::` is the idiom for disabling a promise. */
 function couldBeMeant({ guard }: PolicyPromise, { state }: EvaluationContext): boolean {
   if (guard === undefined || hasReference(guard.text)) return true;
   const parsed = state.expression(guard.text);
   return parsed.ok && couldBe(true, parsed.expression);
 }
 
-/** Whether some host could answer so; of two operands that exclude each other it is not known. */
+/** Whether the expression could evaluate to `result` on some host. Contradictions between operands are not detected. */
 function couldBe(answer: boolean, expression: ClassExpression): boolean {
   switch (expression.kind) {
     case "class":
@@ -76,7 +76,7 @@ function noteGuest(round: PromiseRound, run: BundleRun): void {
   const { guests } = run.sink.guarded;
   runEnvironment(round, run.scope, { environments, environmentHandles: new Set(), handles: new Set() });
   for (const [key, promise] of environments) {
-    // One that is to be off or gone elsewhere has no copy there that a second one could harm.
+    // A guest that is promised `down` or `delete` elsewhere has no running copy to protect.
     const runs = promise.state !== "down" && promise.state !== "delete";
     if (promise.kind === "guest" && runs && !guests.has(key)) guests.set(key, promise);
   }

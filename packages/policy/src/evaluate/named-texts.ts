@@ -1,6 +1,6 @@
 /**
- * A row of names with their texts, newest first. Each round of an iteration adds one or two names to those around it; as
- * a linked row that costs one small object, where a copied map would cost the whole map for every guest.
+ * A linked list of name-value bindings, newest first. Each iteration adds one or two bindings, which costs a small
+ * object each instead of a copy of a whole map per guest.
  */
 export interface NamedTexts {
   readonly name: string;
@@ -8,12 +8,11 @@ export interface NamedTexts {
   readonly outer: NamedTexts | undefined;
 }
 
-/** Puts a name in front of a row; it hides an older one of the same name. */
+/** Prepends a binding, which shadows any older binding of the same name. */
 export function withText(outer: NamedTexts | undefined, name: string, text: string): NamedTexts {
   return { name, text, outer };
 }
 
-/** The text of a name, or undefined. */
 export function textNamed(texts: NamedTexts | undefined, name: string): string | undefined {
   for (let each = texts; each !== undefined; each = each.outer) {
     if (each.name === name) return each.text;

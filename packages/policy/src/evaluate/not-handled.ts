@@ -2,12 +2,12 @@ import type { SourcePosition } from "@berth/model";
 import type { PolicyFile } from "../syntax/ast.ts";
 import type { FindingList } from "./finding-list.ts";
 
-/** Promises of one type that Berth reads and does not keep. */
+/** Summary of the promises of one type that Berth parses but does not execute. */
 export interface NotHandledPromises {
-  /** Such as `files` or `packages`. */
+  /** The promise type, such as `files` or `packages`. */
   readonly type: string;
   readonly count: number;
-  /** Where the first one stands. */
+  /** Position of the first promise of this type. */
   readonly position: SourcePosition;
 }
 
@@ -22,7 +22,7 @@ const handledTypes: ReadonlySet<string> = new Set([
   "reports",
 ]);
 
-/** Attributes of `reports` that CFEngine keeps with its own files and databases; the text itself is printed. */
+/** Attributes of `reports` that depend on CFEngine's own files and databases. Berth prints only the report text. */
 const reportExtras: ReadonlySet<string> = new Set([
   "printfile",
   "report_to_file",
@@ -32,7 +32,7 @@ const reportExtras: ReadonlySet<string> = new Set([
   "lastseen",
 ]);
 
-/** Counts the promises of agent and common bundles that are not handled, and says so once for each type. */
+/** Counts the promises that Berth does not implement, and adds one diagnostic per promise type. */
 export function notHandledPromises(files: readonly PolicyFile[], findings: FindingList): readonly NotHandledPromises[] {
   const rows = new Map<string, { count: number; position: SourcePosition }>();
   for (const bundle of files.flatMap((file) => file.blocks)) {
@@ -60,7 +60,7 @@ export function notHandledPromises(files: readonly PolicyFile[], findings: Findi
   return [...rows].map(([type, { count, position }]) => ({ type, count, position }));
 }
 
-/** Says once for each attribute that a report does less than it says. */
+/** Adds one diagnostic for each unimplemented `reports` attribute that the policy uses. */
 function tellReportExtras(files: readonly PolicyFile[], findings: FindingList): void {
   const told = new Set<string>();
   for (const bundle of files.flatMap((file) => file.blocks)) {

@@ -1,4 +1,7 @@
-/** A guest that depends on what Berth cannot know would be missing, or be another one, in silence: that is said where it is promised. */
+/**
+ * Propagates uncertainty through the policy. A guest that depends on a value that Berth cannot compute could silently
+ * be missing or different, so its promise gets a diagnostic.
+ */
 
 import type { Diagnostic } from "@berth/model";
 import { canonify } from "../hard-classes/canonify.ts";
@@ -12,7 +15,7 @@ import { runPromise } from "./run-promise.ts";
 import type { Uncertainty } from "./uncertainties.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
-/** Puts what a promise defines in doubt, or warns where guests depend on it. */
+/** Marks the classes or variables that a promise defines as uncertain, or warns if the promise leads to guests. */
 export function passDoubtOn(
   doubt: Uncertainty,
   type: string,
@@ -39,7 +42,10 @@ function warnOfDoubt(doubt: Uncertainty, position: Uncertainty["position"], { fi
 
 const notCalled = /^POLICY_(?:FUNCTION_NOT_AVAILABLE|COMMANDS_NOT_ALLOWED|NETWORK_NOT_ALLOWED)$/;
 
-/** A call that is not made is cf-agent's business where it stands in an input without guests, such as CFEngine's inventory. */
+/**
+ * Downgrades diagnostics about skipped calls to `info` in input files without guests, such as CFEngine's inventory.
+ * Those calls concern only cf-agent.
+ */
 export function withQuietInputs(
   diagnostics: readonly Diagnostic[],
   files: readonly PolicyFile[],
@@ -53,7 +59,10 @@ export function withQuietInputs(
   );
 }
 
-/** Guards and variables of `inputs` and `bundlesequence` decide which guests are read at all. */
+/**
+ * Warns if `inputs` or `bundlesequence` depends on an uncertain value, since they decide which guests are evaluated at
+ * all.
+ */
 export function warnOfDoubtfulControls(files: readonly PolicyFile[], state: EvaluationState): void {
   for (const body of inputBodies(files)) {
     const context = controlContext(body, state);
@@ -65,7 +74,7 @@ export function warnOfDoubtfulControls(files: readonly PolicyFile[], state: Eval
   }
 }
 
-/** Whatever its conditions say. */
+/** Returns the expanded promisers of a promise, ignoring its guard and conditions. */
 function promisersOf({ promiser, position }: PolicyPromise, context: EvaluationContext): readonly string[] {
   if (!/^[^[]*\$/.test(promiser.text)) return [promiser.text];
   const names: string[] = [];
@@ -77,7 +86,7 @@ function promisersOf({ promiser, position }: PolicyPromise, context: EvaluationC
 function callsGuests(promise: PolicyPromise, caller: Bundle, state: EvaluationState, seen: Set<Bundle>): boolean {
   const called = promise.attributes.find(({ name }) => name.text === "usebundle")?.value ?? promise.promiser;
   const name = called.kind === "call" ? called.name.text : "text" in called ? called.text : "$";
-  // A name that is put together may be any.
+  // A bundle name that contains a variable could expand to any name.
   if (name.includes("$")) return [...state.bundles.values()].some(hasGuests);
   const bundle = state.bundles.get(qualifiedName(name, caller.namespace));
   if (bundle === undefined || seen.has(bundle)) return false;

@@ -1,6 +1,7 @@
 /**
- * Guests whose condition holds in an early pass of their bundle and not in the last: `!ready::`, where `ready` is defined further down.
- * cf-agent has acted on them by then. Berth makes them too, but stops none for a condition that no longer holds.
+ * Handles guests whose condition is true in an early pass of their bundle but false in the last, such as `!ready::`
+ * where `ready` is defined further down. cf-agent acts on them in the early pass. Berth also starts such guests, but
+ * never stops a guest because of such a condition.
  */
 import type { EnvironmentPromise } from "@berth/model";
 import { runEnvironment } from "../guest-environments/environment-promises.ts";
@@ -9,18 +10,20 @@ import type { BundleRun, RunSink } from "./bundle-run.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { isCondition } from "./run-promise.ts";
 
-/** Whether a promise may hold now and not later. */
+/** Whether a promise's guard or condition could turn false in a later pass. */
 export function mayPass({ guard, attributes }: PolicyPromise): boolean {
   return (guard !== undefined && /[!$]/.test(guard.text)) || attributes.some(isCondition);
 }
 
-/** Reads the rounds that the last pass of a bundle did not come to. */
+/** Records the guests that an early pass of the bundle promised and the last pass did not. */
 export function notePassingGuests({ earlyGuests, state, scope, sink }: BundleRun): void {
   const aside = { environments: sink.passing, environmentHandles: new Set<string>(), handles: sink.handles };
   for (const round of earlyGuests.values()) state.findings.withoutFindings(() => runEnvironment(round, scope, aside));
 }
 
-/** Promises those of which the rest of the policy says nothing. */
+/**
+ * Warns about each early-pass guest that is not promised elsewhere in the policy, and adds it if its promise starts it.
+ */
 export function addPassingGuests(state: EvaluationState, sink: RunSink): void {
   for (const [key, promise] of sink.passing) {
     if (sink.environments.has(key)) continue;

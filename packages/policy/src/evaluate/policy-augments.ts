@@ -1,6 +1,6 @@
 /**
- * Augments: JSON beside the policy (`def.json`) or for one host (`data/host_specific.json` in the work folder) that gives
- * variables and classes before any policy is read. A policy then only says what is the same everywhere.
+ * Loads augments: JSON files that define variables and classes before any policy is read. They are `def.json` next to
+ * the policy, and `data/host_specific.json` in the work directory.
  */
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import { type AugmentsKind, defineClasses, defineVariables } from "./augments-content.ts";
@@ -9,16 +9,16 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { isJsonArray, isJsonObject, type JsonObject, jsonScalarText, parseJson } from "./json-value.ts";
 import { joined } from "./policy-path.ts";
 
-/** What was read, for showing diagnostics, and what is wrong with it. */
+/** Contents of the augments files, for rendering diagnostics, and the problems found in them. */
 export interface LoadedAugments {
   readonly sources: ReadonlyMap<string, string>;
   readonly diagnostics: readonly Diagnostic[];
 }
 
-/** Files that name further files end here. */
+/** Limit on augments files, which can include each other. */
 const filesMax = 100;
 
-/** Reads the augments of a policy and defines what they say. What is there for this host alone wins. */
+/** Loads the augments and defines their variables and classes. Host-specific data takes precedence. */
 export function loadAugments(state: EvaluationState): LoadedAugments {
   const loader = new AugmentsLoader(state);
   const { entryDirectory } = state.places;
@@ -39,12 +39,14 @@ class AugmentsLoader implements LoadedAugments {
     this.#state = state;
   }
 
-  /** CFEngine goes on without them; guests that they decide on would be missing. */
+  /**
+   * Severity of a broken augments file. CFEngine ignores such a file, but guests that depend on it would go missing.
+   */
   get #severity(): "error" | "warning" {
     return this.#state.mayBePart ? "warning" : "error";
   }
 
-  /** @param asked where another file names this one; without it the file need not be there */
+  /** @param includedAt position of the reference from another augments file; undefined if the file is optional */
   read(path: string, kind: AugmentsKind, asked: SourcePosition | undefined): void {
     if (this.#seen.has(path) || this.#seen.size >= filesMax) return;
     this.#seen.add(path);
@@ -56,7 +58,7 @@ class AugmentsLoader implements LoadedAugments {
       else if (asked !== undefined) this.#tell("warning", position, `the augments file ${path} does not exist`);
       return;
     }
-    // The sources are what hosts compare; what one host alone has is no part of the policy.
+    // Hosts compare their `sources`, so host-specific data must not be among them.
     if (kind !== "host") this.sources.set(path, file.text);
     const parsed = parseJson(file.text);
     if (parsed.ok && isJsonObject(parsed.value)) this.#define(parsed.value, path, kind);

@@ -1,4 +1,4 @@
-/** `inputs` of a control body: names of files, which may come out of variables of the files read so far. */
+/** Evaluates the `inputs` of control bodies. File names may use variables from the files loaded so far. */
 import type { SourcePosition } from "@berth/model";
 import type { Body, PolicyFile, Value } from "../syntax/ast.ts";
 import { controlContext, heldAttributes } from "./control-context.ts";
@@ -7,15 +7,18 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { isUnresolved, scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
 
-/** One name, as far as it is known by now. */
+/** An entry of `inputs`, expanded as far as currently possible. */
 export interface PolicyInput {
   readonly path: string;
-  /** It holds a variable that no file read so far gives a value. */
+  /** Whether the path contains a variable that no loaded file defines. */
   readonly unknown: boolean;
   readonly position: SourcePosition;
 }
 
-/** The names in `inputs` of one control body. Each is worked out when it is its turn: the file before may define it. */
+/**
+ * Yields the `inputs` of one control body. Each entry is expanded lazily, because the preceding file may define its
+ * variables.
+ */
 export function* inputsOf(body: Body, state: EvaluationState): Iterable<PolicyInput> {
   const context = controlContext(body, state);
   for (const { value } of heldAttributes(body, "inputs", context)) {
@@ -33,7 +36,7 @@ function writtenText(value: Value): string {
   return value.kind === "variable" ? value.raw : value.kind === "call" ? `${value.name.text}(...)` : "...";
 }
 
-/** Control bodies that may name inputs: the common one of the policy, and those of single files. */
+/** Returns the control bodies that can have `inputs`: `body common control` and `body file control`. */
 export function inputBodies(files: readonly PolicyFile[]): readonly Body[] {
   return files.flatMap((file) =>
     file.blocks.filter(
@@ -45,7 +48,7 @@ export function inputBodies(files: readonly PolicyFile[]): readonly Body[] {
   );
 }
 
-/** Whether a body's inputs may come to something else once more is known. */
+/** Whether a body's `inputs` depend on variables or classes, and so may change as more files are loaded. */
 export function hasVariableInputs(body: Body): boolean {
   return body.attributes.some(({ name, value, guard }) => {
     return name.text === "inputs" && (guard !== undefined || holdsVariables(value));

@@ -1,18 +1,18 @@
-/** Names of files as text: no file is looked at. */
+/** Path manipulation without file system access. */
 
-/** The folder of a file; `.` where its name has none. */
+/** Returns the directory part of a path, or `.` if there is none. */
 export function directoryOf(path: string): string {
   const slash = path.lastIndexOf("/");
   return slash < 0 ? "." : path.slice(0, Math.max(1, slash));
 }
 
-/** A name as seen from a folder; an absolute one stays. */
+/** Resolves `path` against `directory`. An absolute path is returned unchanged. */
 export function joined(directory: string, path: string): string {
   if (path.startsWith("/") || directory === ".") return path;
   return `${directory === "/" ? "" : directory}/${path}`;
 }
 
-/** `a/./b/../c` and `a/c` are one file. */
+/** Removes `.` and `..` segments, so that `a/./b/../c` becomes `a/c`. */
 export function normalised(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {
@@ -23,15 +23,15 @@ export function normalised(path: string): string {
   return (path.startsWith("/") ? "/" : "") + parts.join("/");
 }
 
-/** Where a policy stands: what its relative names mean. */
+/** Directories against which the relative paths of a policy are resolved. */
 export interface PolicyPlaces {
-  /** The folder of the policy that is started, as the user named it. */
+  /** Directory of the entry file, as the user gave it. */
   readonly entryDirectory: string;
-  /** Absolute path of the folder that the user's own relative names start at; empty where it is not known. */
+  /** Absolute path of the user's working directory, or empty if unknown. */
   readonly workingDirectory: string;
 }
 
-/** The absolute name of a file that was named from the working directory. */
+/** Resolves a path against the working directory, if that is known. */
 export function absolutePath(path: string, { workingDirectory }: PolicyPlaces): string {
   return path.startsWith("/") || workingDirectory === "" ? path : normalised(`${workingDirectory}/${path}`);
 }

@@ -1,19 +1,20 @@
 /**
- * Before anything runs, bundles are looked through for their variables, and common ones for their classes: once as each file is read, and
- * twice when all are. The order is cf-agent's, as observed. It shows, because a class or a variable that was defined too early stays.
+ * Pre-evaluation defines the variables of all bundles and the classes of common bundles before the bundle sequence
+ * runs: once as each file is loaded, and twice after all are loaded. The order matches the observed order of cf-agent.
+ * It matters because a class or variable that is defined early stays defined.
  */
 import type { Bundle, Value } from "../syntax/ast.ts";
 import type { BundleRun, RunSink } from "./bundle-run.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { newRun, runSections } from "./run-bundle.ts";
 
-/** One look: each common bundle by itself, then the others. */
+/** Pre-evaluates the common bundles one by one, and then the other bundles. */
 export function preEvaluate(state: EvaluationState, sink: RunSink, bundles: readonly Bundle[]): void {
   for (const bundle of bundles) if (isCommon(bundle)) look(state, sink, bundle, ["vars", "classes", "vars"]);
   for (const bundle of bundles) if (!isCommon(bundle)) look(state, sink, bundle, ["vars"]);
 }
 
-/** The looks at the whole policy. */
+/** Pre-evaluates the complete policy twice. */
 export function rehearseAll(state: EvaluationState, sink: RunSink): void {
   const bundles = [...state.bundles.values()];
   for (const bundle of bundles) look(state, sink, bundle, ["meta", "vars"]);
@@ -41,7 +42,7 @@ function look(
   }
 }
 
-/** Whether the variables of a bundle are texts and lists as they stand there, which a second look finds the same. */
+/** Whether all variables of a bundle are unconditional literals, so that one pre-evaluation is enough. */
 function isPlain({ sections }: Bundle): boolean {
   const isText = (value: Value): boolean =>
     value.kind === "list" ? value.elements.every(isText) : value.kind === "string" && !/[$@]/.test(value.text);

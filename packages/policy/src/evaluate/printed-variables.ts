@@ -1,6 +1,8 @@
 import { type PolicyValue, printValue } from "./policy-value.ts";
 
-/** Variables as text, each printed when it is asked for: few callers ask, and a large policy has megabytes of them. */
+/**
+ * A map that formats variable values lazily, because few callers need them and a large policy has megabytes of them.
+ */
 export class PrintedVariables implements ReadonlyMap<string, string> {
   readonly #values: ReadonlyMap<string, PolicyValue>;
 

@@ -1,6 +1,6 @@
 /**
- * When two promises are the same one. CFEngine carries a promise out once in a run, and takes two for the same where they
- * stand in the same bundle and say the same, attribute by attribute, with all variables filled in. A guard counts only where it holds variables.
+ * CFEngine executes identical promises once per run. Promises are identical if they are in the same bundle and have the
+ * same promiser and attributes after expansion. A guard is part of the identity only if it contains variables.
  */
 import type { Value } from "../syntax/ast.ts";
 import { evaluateValue } from "./evaluate-value.ts";
@@ -10,7 +10,7 @@ import { printValue } from "./policy-value.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/** A text that two rounds share where they are the same promise of one type. */
+/** Returns a key that is equal for identical promises of one type. */
 export function promiseIdentity(type: string, scope: string, round: PromiseRound): string {
   const { context, promise } = round;
   const guard =
@@ -19,7 +19,7 @@ export function promiseIdentity(type: string, scope: string, round: PromiseRound
   return [type, scope, guard, round.promiser, ...attributes].join("\u0000");
 }
 
-/** Names of bodies and bundles count with their arguments, everything else as it evaluates. */
+/** Body and bundle references are compared by name and arguments, and all other values by their evaluated result. */
 function valueIdentity(value: Value, context: EvaluationContext): string {
   if (value.kind === "name") return value.text;
   const evaluated = evaluateValue(value, context);

@@ -1,6 +1,7 @@
 /**
- * What came of a promise, as classes that others wait for. Berth knows it of the promises that it carries out, and of some that
- * it leaves to CFEngine: a file that is there needs no making. Of the rest it remembers which classes hang in the air.
+ * Defines the outcome classes of a promise's `classes` body. Berth knows the outcome of the promises that it executes,
+ * and of some that it leaves to CFEngine, such as creating a file that already exists. The other outcome classes are
+ * marked as uncertain.
  */
 
 import { canonify } from "../hard-classes/canonify.ts";
@@ -11,7 +12,7 @@ import { type ResolvedBody, resolveBody } from "./resolve-body.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/** `done`: kept or repaired, which one cannot be told. `unknown`: it may have failed, too. */
+/** `done` means either kept or repaired. `unknown` also includes failure. */
 export type PromiseOutcome = "kept" | "repaired" | "failed" | "done" | "unknown";
 
 const lists = {
@@ -66,14 +67,14 @@ function classesIn(body: ResolvedBody, name: string): readonly string[] {
   return names.filter((each) => each !== "" && !hasReference(each)).map(canonify);
 }
 
-/** The text of a body's attribute. */
+/** Returns the scalar value of a body's attribute. */
 export function textIn(body: ResolvedBody, name: string): string | undefined {
   const found = body.attributes.get(name);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
   return value?.kind === "scalar" ? value.text : undefined;
 }
 
-/** Whether a promise's `action` body says that nothing is to be changed. */
+/** Whether the promise's `action_policy` is `warn` or `nop`. */
 export function changesNothing(round: PromiseRound): boolean {
   const attribute = round.attributes.get("action");
   const body = attribute === undefined ? undefined : resolveBody("action", attribute.value, round.context);

@@ -1,26 +1,25 @@
-/**
- * Which variables a text mentions does not change while a policy is evaluated, and every pass and every round wants to know
- * it: so it is found out once for each text.
- */
+/** Caches the variable references in each string. They are needed in every pass and iteration, and never change. */
 import { functionTable } from "../functions/function-table.ts";
 import type { Call, Value } from "../syntax/ast.ts";
 import type { Template } from "./text-template.ts";
 
-/** A name between brackets, as written. */
+/** The name inside a variable reference, as written. */
 export interface ReferenceName {
   readonly name: string;
-  /** Whether the name has no holes itself. */
+  /** Whether the name contains no nested reference. */
   readonly plain: boolean;
-  /** As observed: a promise waits for the variables that `$(a[$(b)])` leads to, but for those within `ifelse`. */
+  /**
+   * Whether the promise is deferred while this reference is unresolved. As observed in CFEngine, that applies to nested
+   * references such as `$(a[$(b)])`, except inside `ifelse`.
+   */
   readonly isAwaited: boolean;
 }
 
-/** References of texts and values, inner ones before outer ones. The policy does not change: each is looked through once. */
+/** Lists the variable references of strings and values, inner references before outer ones, with caching. */
 export class ReferenceCache {
   readonly #byText = new Map<string, readonly ReferenceName[]>();
   readonly #byValue = new WeakMap<Value, readonly ReferenceName[]>();
 
-  /** The references of a text. */
   ofText(text: string, template: (text: string) => Template): readonly ReferenceName[] {
     if (!text.includes("$")) return [];
     let names = this.#byText.get(text);
@@ -31,7 +30,7 @@ export class ReferenceCache {
     return names;
   }
 
-  /** The references of a right side, its elements and arguments included. */
+  /** Returns the references in an attribute value, including those in list elements and call arguments. */
   ofValue(value: Value, template: (text: string) => Template): readonly ReferenceName[] {
     if (value.kind === "string") return this.ofText(value.text, template);
     let names = this.#byValue.get(value);
@@ -61,7 +60,10 @@ export class ReferenceCache {
   }
 }
 
-/** What a function expands itself, for each item of its own list, does not iterate the promise: as observed of `maplist`. */
+/**
+ * Whether the function expands this argument itself. As observed with `maplist`, such an argument does not make the
+ * promise iterate.
+ */
 function isLazy(call: Call, index: number): boolean {
   return functionTable.get(call.name.text)?.parameters[index]?.type === "lazy";
 }

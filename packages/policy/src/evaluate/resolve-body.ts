@@ -8,15 +8,15 @@ import { expandText } from "./expand-text.ts";
 import { type PolicyValue, scalar } from "./policy-value.ts";
 
 /**
- * A promise that names a body has that body's attributes. Which ones, depends on the classes; what their texts mean, on
- * the arguments. A body that inherits starts from its parent's attributes and replaces those it has itself.
+ * A body as one promise sees it. Classes select the attributes, and the arguments bind the parameters. With
+ * `inherit_from`, the body's own attributes override those of its parent.
  */
 export interface ResolvedBody {
   readonly body: Body;
   readonly attributes: ReadonlyMap<string, ResolvedAttribute>;
 }
 
-/** An attribute of a body with the context in which its text is to be looked at. */
+/** An attribute of a body, with the context in which to evaluate it. */
 export interface ResolvedAttribute {
   readonly attribute: Attribute;
   readonly context: EvaluationContext;
@@ -25,9 +25,9 @@ export interface ResolvedAttribute {
 const none: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
- * @param type the attribute's name, which is the body's type
- * @param value the attribute's right side: a name or a call
- * @returns undefined where there is no such body, which the checks of the whole policy report
+ * @param type the attribute's name, which is also the body's type
+ * @param value the attribute's value: a name or a call
+ * @returns undefined if the body does not exist, which the static checks report
  */
 export function resolveBody(
   type: string,
@@ -48,13 +48,13 @@ export function resolveBody(
   return { body, attributes };
 }
 
-/** The body that a right side names. */
+/** Looks up the body that an attribute value refers to. */
 export function findBody(type: string, value: Value, context: EvaluationContext): Body | undefined {
   const name = value.kind === "call" ? value.name.text : value.kind === "name" ? value.text : textOf(value, context);
   return context.state.bodies.get(`${type} ${qualifiedName(name, context.bundle.namespace)}`);
 }
 
-/** A body may be named by a string too, where its name is put together from variables. */
+/** Evaluates a body name that is given as a string, which may contain variables. */
 function textOf(value: Value, context: EvaluationContext): string {
   const evaluated = evaluateValue(value, context);
   return evaluated?.kind === "scalar" ? evaluated.text : "";
@@ -72,7 +72,7 @@ function bodyParameters(body: Body, value: Value, context: EvaluationContext): R
   );
 }
 
-/** An argument that is not known (yet) stays as it is written. */
+/** Returns the source text of an argument, for use while it is unresolved. */
 function rawText(argument: Value): string {
   return argument.kind === "variable" || argument.kind === "string" ? argument.raw : "";
 }
@@ -95,7 +95,10 @@ function inherited(
   return resolveBody(type, parent.value, context, depth + 1)?.attributes ?? new Map();
 }
 
-/** As observed: a guard sees the classes of its body's namespace, and none that belongs to the calling bundle. */
+/**
+ * As observed in CFEngine, a guard in a body sees the classes of the body's namespace, but not those of the calling
+ * bundle.
+ */
 function holdsInBody(attribute: Attribute, { namespace, bodyType }: Body, context: EvaluationContext): boolean {
   const { guard } = attribute;
   if (guard === undefined) return true;
@@ -108,7 +111,7 @@ function holdsInBody(attribute: Attribute, { namespace, bodyType }: Body, contex
   return holds;
 }
 
-/** Whether an attribute of a body counts here. */
+/** Whether the guard of a body attribute is absent or true on this host. */
 export function bodyGuardHolds(attribute: Attribute, context: EvaluationContext): boolean {
   const { guard } = attribute;
   return guard === undefined || classHolds(expandText(guard.text, context), context, guard.position);

@@ -24,12 +24,12 @@ import { runService } from "./run-services.ts";
 import { runVariable } from "./run-vars.ts";
 
 /**
- * A bundle runs three times over its promises, and each time in normal order: its variables, its classes, its variables
- * again because they may depend on the classes, then the rest. What one promise defines late, the others see in the next
- * pass. Guests and networks are promised in the last pass only, when everything that can be known is known.
+ * Runs a bundle in three passes. Each pass follows CFEngine's normal order: variables, classes, variables again because
+ * they may depend on the classes, then the other promise types. A promise sees later definitions in the next pass.
+ * Guests and networks are collected only in the last pass, when as much as possible is resolved.
  */
 
-/** The order of promise types within a pass, those that are handled here. */
+/** Order of the promise types within a pass. */
 const normalOrder = [
   "meta",
   "vars",
@@ -50,7 +50,7 @@ const normalOrder = [
 
 type RunType = (typeof normalOrder)[number];
 
-/** In the end guests come after all that may define something for them. */
+/** In the last pass, guests follow all promise types that may define variables or classes for them. */
 const lastOrder: readonly RunType[] = normalOrder
   .filter((type): boolean => type !== "guest_environments")
   .toSpliced(-1, 0, "guest_environments");
@@ -64,8 +64,8 @@ const bodyAttributes: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Runs a bundle with its arguments. Between two calls its texts, lists and containers stay; elements of arrays and the
- * arguments do not.
+ * Runs a bundle with its arguments. Scalars, lists and data containers persist between calls of a bundle; array
+ * elements and arguments do not.
  */
 export function runBundle(state: EvaluationState, sink: RunSink, call: BundleCall): BundleResult {
   const { bundle, depth } = call;
@@ -73,14 +73,14 @@ export function runBundle(state: EvaluationState, sink: RunSink, call: BundleCal
   if (depth >= evaluationLimits.bundleDepth) {
     const message = `bundles call each other deeper than ${evaluationLimits.bundleDepth}; ${bundle.name.text} is recursive`;
     state.findings.addFinal("POLICY_BUNDLES_TOO_DEEP", bundle.name.position, message);
-    // Each of them would go down as deep again.
+    // Stop the whole evaluation, because each calling bundle would recurse to the limit again.
     state.budget.exhaust();
     return { results: run.results, isKept: false };
   }
   state.variables.clearArrays(run.scope);
   const restore = setParameters(run, call.args);
   for (let pass = 1; pass <= passes && !state.budget.exhausted && !run.outcome.isAborted; pass += 1) runPass(run, pass);
-  // cf-agent would have made them before the bundle was aborted.
+  // cf-agent would have acted on the guests before the bundle was aborted.
   if (run.outcome.isAborted && run.outcome.cameToGuests) {
     run.outcome.isAborted = false;
     runSections(run, "guest_environments", passes);
@@ -103,10 +103,10 @@ function runPass(run: BundleRun, pass: number): void {
   }
 }
 
-/** Looks through the bundles that are called only where this host is not meant, for nothing but the guests they promise. */
+/** Speculatively evaluates the bundles that only other hosts call, to discover their guests. */
 export function nameCalledGuests(state: EvaluationState, sink: RunSink): void {
   state.hearsay(() => {
-    // The list grows meanwhile: such bundles call others.
+    // The list grows during the loop, because these bundles call further bundles.
     for (const call of sink.guarded.calls) {
       if (state.budget.exhausted) return;
       const run = newRun(state, sink, call);
@@ -117,12 +117,12 @@ export function nameCalledGuests(state: EvaluationState, sink: RunSink): void {
   });
 }
 
-/** `namespace:name`, and `main` for `__main__`. */
+/** Returns the bundle's qualified name, `namespace:name`, with `__main__` mapped to `main`. */
 export function scopeOf(bundle: Bundle): string {
   return `${bundle.namespace}:${bundle.name.text === "__main__" ? "main" : bundle.name.text}`;
 }
 
-/** @returns what gives the parameters back their values of before, for a bundle may call itself */
+/** @returns a function that restores the previous parameter values, which recursive calls need */
 function setParameters({ bundle, state, scope }: BundleRun, args: readonly PolicyValue[]): () => void {
   const names = bundle.parameters.map(({ text }) => ({ name: text, indices: [] }));
   const earlier = names.map((name) => state.variables.find(name, scope));
@@ -137,7 +137,7 @@ function setParameters({ bundle, state, scope }: BundleRun, args: readonly Polic
   return () => setAll(earlier);
 }
 
-/** One pass over the promises of one type. */
+/** Runs one pass over the promises of one type. */
 export function runSections(run: BundleRun, type: RunType, pass: number): void {
   const scope = type === "meta" ? `${run.scope}_meta` : run.scope;
   for (const section of run.bundle.sections) {
@@ -164,7 +164,6 @@ function specialsOf(bundle: Bundle, scope: string, { places, facts }: Evaluation
   return specials;
 }
 
-/** A bundle at the start of its run. */
 export function newRun(
   state: EvaluationState,
   sink: RunSink,
@@ -187,7 +186,7 @@ function runSection(run: BundleRun, section: Section, type: RunType, context: Ev
     if (state.budget.exhausted || run.outcome.isAborted) return;
     if (isGuest && context.pass < passes && !mayPass(written)) continue;
     const promise = withDefaultBodies(written, type, state);
-    // A guest whose variables are not known is told of, not passed over.
+    // A guest with unresolved variables is not deferred, so that it is reported instead of silently skipped.
     const doubt = state.doubts.metBy(() => runPromise(promise, context, bodyAttributes, actOn, !isGuest));
     if (doubt !== undefined) passDoubtOn(doubt, type, promise, context);
   }
@@ -240,8 +239,8 @@ function keepHandle(attribute: Attribute | undefined, round: PromiseRound, sink:
 }
 
 /**
- * `depends_on` waits for the promises with those handles. What guests depend on becomes known only when they are carried
- * out, so for them it is left to the agent.
+ * Whether the promises listed in `depends_on` have been kept. For guests, the agent checks dependencies instead,
+ * because their outcome is known only when they are applied.
  */
 function dependenciesKept(round: PromiseRound, sink: RunSink): boolean {
   const attribute = round.attributes.get("depends_on");

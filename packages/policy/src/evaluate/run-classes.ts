@@ -8,16 +8,16 @@ import { conditionAnswer, type PromiseRound, tagsOf } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
- * A `classes` promise defines a class where its condition holds. `dist` and `select_class` choose one class of several:
- * CFEngine throws dice for the first; here both are chosen by the host's name, so that a host always chooses the same.
+ * Runs a `classes` promise. `dist` and `select_class` choose one of several classes. CFEngine chooses randomly for
+ * `dist`; Berth derives both choices from the host name, so that they are stable.
  *
- * @returns the classes that it has defined
+ * @returns the classes that were defined
  */
 export function runClass(round: PromiseRound): readonly string[] {
   const { promiser } = round;
   if (promiser === "" || hasReference(promiser)) return [];
   const name = canonify(promiser);
-  // As observed: the choice is made once.
+  // As observed in CFEngine, `select_class` chooses only once.
   const { state, bundle, classes } = round.context;
   if (round.attributes.has("select_class") && state.classes.isSet(name, bundle.namespace, classes)) return [];
   const decided = decide(round, name);
@@ -39,7 +39,7 @@ type Decision = (attribute: Attribute, round: PromiseRound, name: string) => rea
 
 const decisions: Readonly<Record<string, Decision>> = {
   expression: (attribute, round, name) => (conditionAnswer(attribute.value, round.context) === true ? [name] : []),
-  // As observed: of a call the answer must be known.
+  // As observed in CFEngine, `not` defines no class for a call that is unresolved.
   not: ({ value }, { context }, name) => {
     const answer = conditionAnswer(value, context);
     return answer === true || (answer === undefined && value.kind === "call") ? [] : [name];
@@ -60,7 +60,7 @@ function decide(round: PromiseRound, name: string): readonly string[] {
   return [name];
 }
 
-/** Each element's answer; an element with an unknown variable does not hold. */
+/** Evaluates each element as a condition. An element with an unresolved variable is false. */
 function answers(attribute: Attribute, round: PromiseRound): readonly boolean[] {
   return elementsOf(attribute.value).flatMap((element) => elementAnswers(element, round));
 }
@@ -83,7 +83,7 @@ function texts(value: Value, round: PromiseRound): readonly string[] {
   return evaluated?.kind === "list" ? evaluated.items : [];
 }
 
-/** `dist => { "10", "30" }` on `x` defines `x` and one of `x_10`, `x_30`, in these shares. */
+/** `dist => { "10", "30" }` on `x` defines `x`, and either `x_10` or `x_30` in that ratio. */
 function chooseByShare(attribute: Attribute, round: PromiseRound, name: string): readonly string[] {
   const shares = texts(attribute.value, round).map((text) => ({ text, share: parseInteger(text)?.value ?? 0 }));
   const total = shares.reduce((sum, { share }) => sum + share, 0);
@@ -106,7 +106,7 @@ function chooseOne(attribute: Attribute, round: PromiseRound, name: string): rea
   return chosen === undefined || hasReference(chosen) ? [] : [name, canonify(chosen)];
 }
 
-/** FNV-1a of the host's name and the class's: spread evenly over hosts, the same on one host for ever. */
+/** FNV-1a hash of the host name and class name, which is evenly distributed across hosts and stable on each. */
 function hostNumber(round: PromiseRound, name: string): number {
   let hash = 0x811c9dc5;
   for (const character of `${hostNames(round.context.state.facts).fqhost}/${name}`) {

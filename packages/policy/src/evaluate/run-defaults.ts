@@ -5,7 +5,10 @@ import { runVariable } from "./run-vars.ts";
 import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";
 
-/** A `defaults` promise gives a variable a value where it has none, or where its text or an item matches `if_match_regex` as a whole. */
+/**
+ * Runs a `defaults` promise, which sets a variable if it has no value, or if its value or an item fully matches
+ * `if_match_regex`.
+ */
 export function runDefault(round: PromiseRound, scope: string): void {
   const { context, promiser, attributes } = round;
   if (hasReference(promiser)) return;

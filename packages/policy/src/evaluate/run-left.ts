@@ -1,11 +1,14 @@
-/** Promises that are left to CFEngine. They are not carried out; what can be told of their outcome is. */
+/** Handles promises that are left to CFEngine. Berth does not execute them, but infers their outcome where it can. */
 import type { BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { defineOutcome, type PromiseOutcome } from "./promise-outcome.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/** Defines the classes that follow from an outcome that is known without carrying the promise out. @returns whether it is known to be kept */
+/**
+ * Defines the outcome classes that can be inferred without executing the promise. @returns whether the promise is known
+ * to be kept
+ */
 export function runLeft(type: string, round: PromiseRound, run: BundleRun): boolean {
   const outcome = type === "files" ? fileOutcome(round) : "unknown";
   if (outcome !== "kept") run.outcome.isKept = false;
@@ -26,7 +29,7 @@ function noteDoubts({ attributes, context, promise: { position } }: PromiseRound
     doubts.module ??= { what: "a class that a module may define, which only cf-agent runs", position };
 }
 
-/** Attributes that ask for no change of the file. */
+/** Attributes of a `files` promise that do not modify the file. */
 const harmless = /^(?:action|classes|comment|depends_on|handle|if|ifvarclass|meta|unless|with|pathtype)$/;
 
 function fileOutcome(round: PromiseRound): PromiseOutcome {

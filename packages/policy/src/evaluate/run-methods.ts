@@ -10,23 +10,23 @@ import { changesNothing, defineOutcome } from "./promise-outcome.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { wholeListReference } from "./text-template.ts";
 
-/** A `methods` promise runs another bundle, once for the same bundle and arguments. */
+/** A `methods` promise runs another bundle, at most once for the same bundle and arguments. */
 
-/** @returns whether the bundle has run, now or before */
+/** @returns whether the bundle has run, in this call or an earlier one */
 export function runMethod(round: PromiseRound, run: BundleRun, callBundle: BundleCaller): boolean {
   const called = round.attributes.get("usebundle")?.value ?? round.promise.promiser;
   return runCall({ called, context: round.context }, round, run, callBundle);
 }
 
-/** A right side that names a bundle, with the context in which its text is to be looked at. */
+/** A bundle reference, with the context in which to evaluate it. */
 export interface CalledBundle {
   readonly called: Value;
   readonly context: EvaluationContext;
-  /** The policy does not name this bundle itself, and it holds no guests: it may be absent. */
+  /** Set for a default bundle that the policy does not name. Such a bundle has no guests, so it may be missing. */
   readonly isImplicit?: boolean;
 }
 
-/** Runs the bundle that a promise names, and defines the classes that wait for its outcome. */
+/** Runs the bundle that a promise names, and defines the promise's outcome classes. */
 export function runCall(
   { called, context, isImplicit = false }: CalledBundle,
   round: PromiseRound,
@@ -73,7 +73,10 @@ function bundleName(called: Value, context: EvaluationContext, round: PromiseRou
   return value?.kind === "scalar" ? value.text : undefined;
 }
 
-/** `@(list)` hands a list over whole, also when quoted; everything else as it evaluates. What stays unknown stays as written. */
+/**
+ * Evaluates a bundle argument. `@(list)` passes the whole list, even if quoted. An argument that is unresolved in the
+ * last pass stays as written.
+ */
 function argumentValue(argument: Value, context: EvaluationContext): PolicyValue | undefined {
   const listName =
     argument.kind === "string" && argument.text.startsWith("@")
@@ -93,11 +96,11 @@ function lookUp(name: string, { state, bundle }: EvaluationContext): Bundle | un
   return state.bundles.get(qualifiedName(name, bundle.namespace));
 }
 
-/** Reports why there is none. */
+/** Looks up the called bundle, and adds a diagnostic if it cannot be run. */
 function bundleToRun(name: string | undefined, called: Value, context: EvaluationContext): Bundle | undefined {
   const { state } = context;
   if (name === undefined) {
-    // Only a warning: cf-agent may know the variable, from a module for instance.
+    // This is only a warning, because cf-agent may know the variable, for example from a module.
     const message = `the name of this promise's bundle is not known; ${skippedNote}`;
     state.findings.add("POLICY_UNDEFINED_BUNDLE", called.position, message, { severity: "warning" });
     return undefined;

@@ -9,23 +9,27 @@ import { withText } from "./named-texts.ts";
 import { findBody, resolveBody } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 
-/** One round of a promise: guard and conditions hold, and every list it mentions stands at one item. */
+/**
+ * One iteration of a promise: its guard and conditions are true, and each list that it references is bound to one item.
+ */
 export interface PromiseRound {
   readonly promise: PolicyPromise;
-  /** The promiser, expanded. */
+  /** The expanded promiser. */
   readonly promiser: string;
   readonly attributes: ReadonlyMap<string, Attribute>;
   readonly context: EvaluationContext;
 }
 
-/** Attributes whose right side names a body of the same type. */
+/** Names of the attributes whose value refers to a body of the same type. */
 export type BodyAttributes = ReadonlySet<string>;
 
 /**
- * Takes a promise through its guard, its iteration and its conditions, and hands each round that remains to `act`.
+ * Evaluates a promise's guard, iterates over its lists, and calls `execute` for each iteration whose conditions are
+ * true.
  *
- * @param bodies which attributes name bodies, so that lists inside those bodies iterate the promise too
- * @param mayWait as in CFEngine, nothing is done while a variable like `$(a[$(b)])` is not known. @default true
+ * @param bodies the attributes that refer to bodies, whose lists also make the promise iterate
+ * @param mayWait whether to skip the promise while a nested reference such as `$(a[$(b)])` is unresolved, as CFEngine
+ * does. @default true
  */
 export function runPromise(
   promise: PolicyPromise,
@@ -45,7 +49,7 @@ export function runPromise(
   if (context.state.budget.exhausted) context.state.budget.stoppedAt ??= promise.position;
 }
 
-/** A guard without variables decides before anything else is looked at. */
+/** Checks a guard without variables before iteration. Other guards are checked per iteration. */
 function plainGuardHolds(promise: PolicyPromise, context: EvaluationContext): boolean {
   const { guard } = promise;
   if (context.unconditional || guard === undefined || hasReference(guard.text)) return true;
@@ -98,7 +102,7 @@ function runRound(
     act({ promise, promiser, attributes, context: inner });
 }
 
-/** `$(this.handle)` where the promise has one. */
+/** Binds `$(this.handle)` if the promise has a handle. */
 function withHandle(context: EvaluationContext, attributes: ReadonlyMap<string, Attribute>): EvaluationContext {
   const handle = attributes.get("handle");
   const given = handle === undefined ? undefined : scalarText(handle.value, context);
@@ -115,8 +119,8 @@ function scalarText(value: Value, context: EvaluationContext): string | undefine
 }
 
 /**
- * `if` (and its old name `ifvarclass`) and `unless`. As observed: an unknown variable makes `if` fail, and makes `unless`
- * wait for the last pass and hold then.
+ * Evaluates `if` (or its alias `ifvarclass`) and `unless`. As observed in CFEngine, an unresolved variable makes `if`
+ * skip the promise, whereas `unless` defers it and runs it in the last pass.
  */
 function conditionsHold(
   promise: PolicyPromise,
@@ -131,12 +135,11 @@ function conditionsHold(
   return answer === undefined ? context.pass === passes : !answer;
 }
 
-/** Whether an attribute decides if its promise is made. */
 export function isCondition({ name }: Attribute): boolean {
   return name.text === "if" || name.text === "ifvarclass" || name.text === "unless";
 }
 
-/** Whether a class expression or a call on a right side holds; `undefined` where a variable in it is not known. */
+/** Evaluates a class expression or call as a condition. Returns `undefined` if it contains an unresolved variable. */
 export function conditionAnswer(value: Value, context: EvaluationContext): boolean | undefined {
   const result = value.kind === "call" ? evaluateCall(value, context) : evaluateValue(value, context);
   if (result === undefined || typeof result === "boolean") return result;
@@ -144,7 +147,7 @@ export function conditionAnswer(value: Value, context: EvaluationContext): boole
   return classHolds(result.text, context, value.position);
 }
 
-/** What `meta` says of what a promise defines, and where it comes from. */
+/** Returns the tags for the variable or class that a promise defines: `source=promise` and its `meta` tags. */
 export function tagsOf({ attributes, context }: PromiseRound): readonly string[] {
   const meta = attributes.get("meta");
   const value = meta === undefined ? undefined : evaluateValue(meta.value, context);

@@ -9,11 +9,11 @@ import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
- * A `reports` promise prints its promiser, once. As observed: a text with an unknown variable waits for the last pass and
- * is printed as it is then.
+ * A `reports` promise prints its promiser once. As observed in CFEngine, a report with an unresolved variable is
+ * deferred to the last pass and then printed as is.
  */
 
-/** @returns whether the report was made, now or before */
+/** @returns whether the report was made, in this call or an earlier one */
 export function runReport(round: PromiseRound, run: BundleRun): boolean {
   const { context } = round;
   const expanded = round.promiser;
@@ -28,7 +28,7 @@ export function runReport(round: PromiseRound, run: BundleRun): boolean {
   if (run.sink.done.has(key)) return true;
   run.sink.done.add(key);
   if (context.state.isAborted || changesNothing(round)) return true;
-  // A report for a file is not for the reader of the output.
+  // A report that is directed to a file is omitted from the output.
   if (!round.attributes.has("report_to_file"))
     for (const text of [expanded, ...printedLines(round)]) run.sink.reports.push(text);
   defineOutcome(round, run, "kept");
@@ -39,7 +39,7 @@ function isUnknownIn(text: string): boolean {
   return hasReference(text) || /@[({][\w.:]+[)}]/.test(text);
 }
 
-/** `printfile`: the first lines of a file, or with a number below 0 its last. */
+/** Implements `printfile`: returns the first lines of the file, or the last lines if the count is negative. */
 function printedLines({ attributes, context }: PromiseRound): readonly string[] {
   const named = attributes.get("printfile");
   const body = named && resolveBody("printfile", named.value, context);

@@ -1,4 +1,6 @@
-/** A `services` promise runs the bundle of its service method, otherwise `standard_services`, as a `methods` promise would. */
+/**
+ * A `services` promise runs the bundle of its `service_method`, or else `standard_services`, like a `methods` promise.
+ */
 import type { Value } from "../syntax/ast.ts";
 import type { BundleCaller, BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
@@ -8,7 +10,7 @@ import { resolveBody } from "./resolve-body.ts";
 import { runCall } from "./run-methods.ts";
 import type { PromiseRound } from "./run-promise.ts";
 
-/** @returns whether the bundle has run, now or before */
+/** @returns whether the bundle has run, in this call or an earlier one */
 export function runService(round: PromiseRound, run: BundleRun, callBundle: BundleCaller): boolean {
   const policy = round.attributes.get("service_policy");
   const value = policy === undefined ? undefined : evaluateValue(policy.value, round.context);

@@ -9,11 +9,10 @@ import { hasReference, wholeListReference } from "./text-template.ts";
 import { isLegalVariableName } from "./variable-name.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
-/** A `vars` promise defines a variable of the type that its attribute names. */
+/** Attributes of a `vars` promise that give the variable its type and value. */
 
 const types: readonly PolicyType[] = ["string", "int", "real", "slist", "ilist", "rlist", "data"];
 
-/** The attribute of a `vars` promise that holds its value. */
 export function valueAttribute(attributes: ReadonlyMap<string, Attribute>): [PolicyType, Attribute] | undefined {
   for (const type of types) {
     const attribute = attributes.get(type);
@@ -22,7 +21,10 @@ export function valueAttribute(attributes: ReadonlyMap<string, Attribute>): [Pol
   return undefined;
 }
 
-/** Defines the variable, or reports why it cannot be. @param scope the qualified bundle that it belongs to */
+/**
+ * Defines the variable of a `vars` promise, or reports why that fails. @param scope the qualified bundle that owns the
+ * variable
+ */
 export function runVariable(round: PromiseRound, scope: string): void {
   const { context, promiser, promise } = round;
   const typed = valueAttribute(round.attributes);
@@ -53,7 +55,10 @@ export function runVariable(round: PromiseRound, scope: string): void {
   context.state.variables.set(name, scope, kept, tagsOf(round));
 }
 
-/** `free`, the default, replaces; `constant` keeps the first value; `ifdefined` leaves out lists that are not defined. */
+/**
+ * Returns the `policy` attribute: `free` (the default) overwrites, `constant` keeps the first value, and `ifdefined`
+ * omits undefined lists.
+ */
 function redefinitionPolicy(round: PromiseRound): string {
   const policy = round.attributes.get("policy");
   const value = policy === undefined ? undefined : evaluateValue(policy.value, round.context);
@@ -88,7 +93,7 @@ function mismatch(type: PolicyType, attribute: Attribute, round: PromiseRound): 
   return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, round);
 }
 
-/** As in CFEngine, a variable that cannot get its value has none, and the policy goes on. */
+/** Warns about an invalid value. As in CFEngine, the variable stays undefined and evaluation continues. */
 function withoutValue(code: string, message: string, { value }: Attribute, { context }: PromiseRound): undefined {
   context.state.findings.add(code, value.position, `${message}: it stays undefined`, { severity: "warning" });
   return undefined;
@@ -108,7 +113,7 @@ function scalarOf(
   if (type === "string" || hasReference(text)) return scalar(text, type);
   const number = type === "int" ? parseLenientInteger(text) : parseReal(text);
   if (number !== undefined) {
-    // CFEngine's own word for it.
+    // CFEngine represents `inf` as this number.
     if (!Number.isFinite(number)) return scalar("999999999", type);
     return scalar(type === "int" ? printInteger(number) : printReal(number), type);
   }

@@ -1,32 +1,31 @@
 /**
- * A policy string is a template: plain text with holes `$(name)` or `${name}`, and a hole's name may itself hold holes:
- * `$(size[$(host)])`. Taking it apart once and filling it many times is what makes a thousand iterations cheap.
+ * Parses policy strings into literal text and variable references, `$(name)` or `${name}`. References can nest, as in
+ * `$(size[$(host)])`. Parsing each string once keeps iteration cheap.
  */
 
-/** A hole. */
+/** A variable reference in a string. */
 export interface TemplateReference {
-  /** Exactly as written; what remains in the text where the variable is not known. */
+  /** The reference as written, which stays in the string if the variable is undefined. */
   readonly raw: string;
-  /** What stands between the brackets. */
+  /** The name between the brackets. */
   readonly name: Template;
-  /** `(` or `{`. */
   readonly bracket: "(" | "{";
 }
 
-/** A text taken apart. */
+/** A string split into literal parts and variable references. */
 export interface Template {
   readonly text: string;
   readonly parts: readonly (string | TemplateReference)[];
-  /** True where the text has no holes: it is its own expansion. */
+  /** Whether the string contains no references. */
   readonly plain: boolean;
 }
 
-/** Holes within holes deeper than this stay text: each level costs a walk over the rest. */
+/** References nested deeper are treated as literal text, because each level rescans the string. */
 const nestingMax = 16;
 
 const closers = { "(": ")", "{": "}" } as const;
 
-/** Takes a string apart. A hole that never closes, or whose name cannot be one, is plain text. */
+/** Parses a string. An unclosed reference, or one with an invalid name, is literal text. */
 export function parseTemplate(text: string, depth = 0): Template {
   if (!text.includes("$") || depth > nestingMax) return { text, parts: [text], plain: true };
   const parts: (string | TemplateReference)[] = [];
@@ -43,9 +42,9 @@ export function parseTemplate(text: string, depth = 0): Template {
   return { text, parts, plain: parts.length === 1 && typeof parts[0] === "string" };
 }
 
-/** No name is longer: without this bound, a row of holes that never close would cost quadratic time. */
+/** Maximum length of a variable name. Without a limit, many unclosed references would take quadratic time. */
 const nameLengthMax = 1024;
-/** Blanks and brackets may stand in a key: `$(memory[build host])`. */
+/** An index may contain spaces and brackets, as in `$(memory[build host])`. */
 const validName = /^[^\s(){}[\]]*(?:\[[\s\S]*)?$/;
 
 function readReference(text: string, at: number, depth: number): TemplateReference | undefined {
@@ -75,7 +74,7 @@ function closingBracket(text: string, open: number, bracket: "(" | "{"): number 
   return undefined;
 }
 
-/** `@(name)` or `@{name}` as the whole of a text: its name. */
+/** Returns the name if the whole string is `@(name)` or `@{name}`. */
 export function wholeListReference(text: string): string | undefined {
   const match = /^@(?:\(([^\s(){}]+)\)|\{([^\s(){}]+)\})$/.exec(text);
   return match?.[1] ?? match?.[2];
@@ -83,7 +82,7 @@ export function wholeListReference(text: string): string | undefined {
 
 const simpleReference = /\$\([\w.:]{1,256}\)/;
 
-/** Whether a text still holds a hole. */
+/** Whether a string contains a `$` variable reference. */
 export function hasReference(text: string): boolean {
   return text.includes("$") && (simpleReference.test(text) || !parseTemplate(text).plain);
 }

@@ -1,30 +1,36 @@
 import type { Diagnostic, SourcePosition } from "@berth/model";
 
-/** Something that cf-agent knows and Berth does not, or a fault in the data that the policy reads. */
+/** A value that cf-agent can compute but Berth cannot, or a fault in the data that the policy reads. */
 export interface Uncertainty {
-  /** Completes "this depends on". */
+  /** Description that completes the message "this depends on ...". */
   readonly what: string;
   readonly position: SourcePosition;
-  /** For a fault: what to report where a guest depends on it. */
+  /** For a data fault: the diagnostic to report if a guest depends on the data. */
   readonly fault?: Pick<Diagnostic, "code" | "severity">;
 }
 
-/** What is in doubt. A promise that asks for any of it is in doubt too, and so is what that promise defines. */
+/**
+ * Tracks uncertain classes, variables and handles. A promise that uses one becomes uncertain too, as does whatever it
+ * defines.
+ */
 export class Uncertainties {
   readonly classes = new Map<string, Uncertainty>();
-  /** By qualified name, without indices. */
+  /** Keyed by qualified name, without indices. */
   readonly variables = new Map<string, Uncertainty>();
   readonly handles = new Map<string, Uncertainty>();
-  /** A command that may define any class. */
+  /** Set if a module that Berth does not run could define any class. */
   module: Uncertainty | undefined;
   #met: Uncertainty | undefined;
 
-  /** The promise that is being evaluated has asked for it. */
+  /** Records that the current promise depends on an uncertainty. */
   meet(doubt: Uncertainty | undefined): void {
     if (this.#met === undefined || doubt?.fault?.severity === "error") this.#met = doubt;
   }
 
-  /** The first doubt that one promise meets, those in the bundles that it calls left out. */
+  /**
+   * Calls `evaluate` and returns the first uncertainty recorded, or else an error that overrides it. Promises in called
+   * bundles are tracked separately.
+   */
   metBy(evaluate: () => void): Uncertainty | undefined {
     const outer = this.#met;
     this.#met = undefined;

@@ -1,6 +1,6 @@
 /**
- * `namespace:bundle.name[index][index]`, where everything but the name may be left out. A name without a bundle belongs to
- * the bundle it is used in; `sys`, `const`, `this` and a few more are special bundles that exist once.
+ * A parsed variable name, `namespace:bundle.name[index][index]`, where only `name` is required. A name without a bundle
+ * belongs to the bundle that uses it. `sys`, `const`, `this` and a few others are global special scopes.
  */
 export interface VariableName {
   readonly namespace?: string | undefined;
@@ -10,10 +10,10 @@ export interface VariableName {
   readonly indices: readonly string[];
 }
 
-/** Bundles of the default namespace that every namespace sees without a prefix. */
+/** Scopes that are visible from every namespace without a prefix. */
 export const specialScopes: ReadonlySet<string> = new Set(["sys", "const", "this", "def", "match", "mon", "edit"]);
 
-/** Takes a name apart. Anything is a name of some sort; one that is not defined is simply not found. */
+/** Parses a variable name. Never fails: a malformed name is simply not found on lookup. */
 export function parseVariableName(text: string): VariableName {
   const bracket = text.indexOf("[");
   const head = bracket < 0 ? text : text.slice(0, bracket);
@@ -28,7 +28,7 @@ export function parseVariableName(text: string): VariableName {
   };
 }
 
-/** `[a][b[c]]` to `a`, `b[c]`; a bracket that never closes ends the last index. */
+/** Splits `[a][b[c]]` into `a` and `b[c]`. An unclosed index is dropped. */
 function indicesOf(text: string): string[] {
   const indices: string[] = [];
   let depth = 0;
@@ -45,7 +45,7 @@ function indicesOf(text: string): string[] {
   return indices;
 }
 
-/** Whether a `vars` promiser can be a variable: CFEngine refuses `a-b` and an empty name. */
+/** Whether a `vars` promiser is a valid variable name. CFEngine rejects `a-b` and the empty name. */
 export function isLegalVariableName(text: string): boolean {
   return /^(?:[a-zA-Z0-9_]+:)?(?:[a-zA-Z0-9_]+\.)?[a-zA-Z0-9_]+(?:\[[\s\S]*\])*$/.test(text);
 }

@@ -3,20 +3,20 @@ import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { specialScopes, type VariableName } from "./variable-name.ts";
 
 /**
- * All variables of one evaluation: for each bundle its names, for each name a value and, for arrays, one value per index
- * path. An array element may hold a container, into which further indices lead.
+ * The variables of one evaluation, by bundle and name. A classic array has one value per index path. An element may be
+ * a data container, which further indices then select from.
  */
 export class VariableTable {
   readonly #scopes = new Map<string, Map<string, Variable>>();
 
-  /** Finds the value of a name as used in `scope`, which is qualified: `default:main`. */
+  /** Looks up a name as used in `scope`, a qualified bundle such as `default:main`. */
   find(name: VariableName, scope: string): PolicyValue | undefined {
     const variable = this.#scopes.get(qualifiedScope(name, scope))?.get(name.name);
     if (variable === undefined) return undefined;
     return name.indices.length === 0 ? variable.value : elementOf(variable, name.indices);
   }
 
-  /** @param tags what `meta` says of the variable or element. @default none */
+  /** @param tags the `meta` tags of the variable or element. @default none */
   set(name: VariableName, scope: string, value: PolicyValue, tags: readonly string[] = []): void {
     const qualified = qualifiedScope(name, scope);
     const variables = this.#scopes.get(qualified) ?? new Map<string, Variable>();
@@ -35,24 +35,23 @@ export class VariableTable {
     } else variable.elements.set(pathKey(name.indices), { indices: name.indices, value, tags });
   }
 
-  /** What `meta` says of a variable or an element of an array; `undefined` where there is none. */
+  /** Returns the `meta` tags of a variable or array element, or `undefined` if it is not defined. */
   tagsOf(name: VariableName, scope: string): readonly string[] | undefined {
     const variable = this.#scopes.get(qualifiedScope(name, scope))?.get(name.name);
     if (name.indices.length > 0) return variable?.elements.get(pathKey(name.indices))?.tags;
     return variable?.value === undefined ? undefined : variable.tags;
   }
 
-  /** Takes the elements of all arrays out of a qualified bundle: they do not last from one call to the next. */
+  /** Removes all array elements of a bundle, since they do not persist between calls. */
   clearArrays(scope: string): void {
     for (const variable of this.#scopes.get(scope)?.values() ?? []) variable.elements.clear();
   }
 
-  /** Takes a variable out of a qualified bundle. */
   remove(name: string, scope: string): void {
     this.#scopes.get(scope)?.delete(name);
   }
 
-  /** The elements of an array below `name`, each with the indices that remain, in the order of their definition. */
+  /** Returns the array elements below `name` with their remaining indices, in definition order. */
   elements(name: VariableName, scope: string): ArrayElement[] {
     const variable = this.#scopes.get(qualifiedScope(name, scope))?.get(name.name);
     if (variable === undefined) return [];
@@ -72,7 +71,10 @@ export class VariableTable {
     }
   }
 
-  /** The names of {@link all}. A policy with CFEngine's library has thousands, and asks for them again and again. */
+  /**
+   * Returns only the names from {@link all}. This is a hot path: CFEngine's standard library defines thousands of
+   * variables and lists them repeatedly.
+   */
   names(): string[] {
     const names: string[] = [];
     for (const variables of this.#scopes.values()) {
@@ -85,21 +87,20 @@ export class VariableTable {
   }
 }
 
-/** One element of an array. */
 export interface ArrayElement {
   readonly indices: readonly string[];
   readonly value: PolicyValue;
 }
 
 interface Variable {
-  /** With its bundle and namespace. */
+  /** Fully qualified name, `namespace:bundle.name`. */
   readonly name: string;
   value: PolicyValue | undefined;
   tags: readonly string[];
   readonly elements: Map<string, ArrayElement & { readonly tags: readonly string[] }>;
 }
 
-/** The qualified bundle that a name belongs to when it is used in the qualified bundle `scope`. */
+/** Returns the qualified bundle that `name` refers to when it is used in the bundle `scope`. */
 export function qualifiedScope(name: VariableName, scope: string): string {
   if (name.scope === undefined) return scope;
   if (name.namespace !== undefined) return `${name.namespace}:${name.scope}`;
@@ -107,7 +108,7 @@ export function qualifiedScope(name: VariableName, scope: string): string {
   return `${scope.slice(0, scope.indexOf(":"))}:${name.scope}`;
 }
 
-/** The element at a path: an array element, or a member of the container that a prefix of the path leads to. */
+/** Looks up an index path: either an array element, or a member of a data container at a prefix of the path. */
 function elementOf(variable: Variable, indices: readonly string[]): PolicyValue | undefined {
   const exact = variable.elements.get(pathKey(indices));
   if (exact !== undefined) return exact.value;

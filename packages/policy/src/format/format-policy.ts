@@ -1,22 +1,21 @@
-/** One layout for policy: what it says stays as it is, and so do its comments. */
+/** The policy formatter. It changes only the layout, and preserves meaning and comments. */
 import type { Diagnostic } from "@berth/model";
 import type { PolicyFile } from "../syntax/ast.ts";
 import { parsePolicy } from "../syntax/parse-policy.ts";
 import { piecesOf } from "./policy-pieces.ts";
 import { printPieces } from "./print-policy.ts";
 
-/** What became of a text. */
 export type FormatResult =
   | { readonly kind: "formatted"; readonly text: string }
-  /** It has errors: what is not understood is not touched. */
+  /** The policy has syntax errors, so it is not formatted. */
   | { readonly kind: "broken"; readonly diagnostics: readonly Diagnostic[] }
-  /** The layout would have changed what it says. */
+  /** Formatting would have changed the meaning or the comments. */
   | { readonly kind: "unsafe" };
 
 /**
- * Formats one policy text. The result is parsed and compared before it is given out.
+ * Formats a policy. As a safeguard, the output is parsed again and compared with the input.
  *
- * @param file the name that positions carry
+ * @param file the file name to use in positions
  */
 export function formatPolicy(text: string, file: string): FormatResult {
   const before = parsePolicy(text, file);
@@ -24,14 +23,14 @@ export function formatPolicy(text: string, file: string): FormatResult {
   if (errors.length > 0) return { kind: "broken", diagnostics: errors };
   const pieces = piecesOf(text);
   const plain = printPieces(pieces);
-  // A file from Windows stays one.
+  // Preserve CRLF line endings.
   const printed = text.includes("\r\n") ? plain.replace(/\r?\n/g, "\r\n") : plain;
   const after = parsePolicy(printed, file);
   const isSame = meaningOf(before.ast) === meaningOf(after.ast) && commentsOf(pieces) === commentsOf(piecesOf(printed));
   return isSame ? { kind: "formatted", text: printed } : { kind: "unsafe" };
 }
 
-/** The tree without its places. */
+/** Serializes the syntax tree without positions, for comparison. */
 function meaningOf(ast: PolicyFile): string {
   return JSON.stringify(ast, (key, value) => (key === "position" ? undefined : value));
 }

@@ -1,10 +1,10 @@
 /**
- * A policy text in pieces, for those that print it again: unlike the lexer's tokens these keep comments, and both branches of an `@if`.
- * The text must be one that parses without an error.
+ * Tokenizer for the formatter. Unlike the lexer, it keeps comments and both branches of an `@if`. The input must parse
+ * without errors.
  */
 import { isGuardCode, isWordCode } from "../syntax/character-class.ts";
 
-/** What a piece is to the layout. `start`: the first of a promise, or of an attribute of a body. */
+/** Role of a token in the layout. `start` is the first token of a promise or of a body's attribute. */
 export type PieceRole =
   | "comment"
   | "macro"
@@ -16,28 +16,27 @@ export type PieceRole =
   | "start"
   | "rest";
 
-/** A word, string, mark, comment or macro line. */
+/** A word, string, punctuation mark, comment or macro line. */
 export interface Piece {
   readonly role: PieceRole;
   readonly text: string;
-  /** Line feeds between it and the piece before. */
+  /** Number of line feeds since the previous token. */
   readonly newlines: number;
-  /** In a bundle, where promises have attributes on lines of their own. */
+  /** Whether the token is in a bundle, where promises put their attributes on separate lines. */
   readonly isInBundle: boolean;
 }
 
-/** Where the reading stands. A branch of an `@if` begins where the other one began. */
+/** Tokenizer state. It is saved at `@if` and restored at `@else`. */
 interface Place {
   readonly block: "none" | "head" | "open";
   readonly isBundle: boolean;
-  /** Brackets that are open in a statement. */
+  /** Number of open brackets in the current statement. */
   readonly depth: number;
   readonly isStarted: boolean;
 }
 
 const outside: Place = { block: "none", isBundle: false, depth: 0, isStarted: false };
 
-/** Cuts the text. */
 export function piecesOf(text: string): readonly Piece[] {
   const pieces: Piece[] = [];
   const branches: Place[] = [];
@@ -142,7 +141,7 @@ function variableAt(text: string, at: number): string {
   return text.slice(at, end);
 }
 
-/** A guard ends on its line. */
+/** Returns the class guard that starts at `at`, if any. A guard cannot span lines. */
 function guardAt(text: string, at: number): string | undefined {
   let end = at;
   while (isGuardCode(text.charCodeAt(end))) {

@@ -1,14 +1,13 @@
 /**
- * Lays out the pieces of a policy. Blocks, headings, guards and promises have lines of their own, a step of two blanks for each level; within a
- * promise the author's lines stay. A block that was written on one line stays on one.
+ * Lays out the tokens of a policy. Blocks, promise types, guards and promises each start a line, indented by two spaces
+ * per level. Line breaks within a promise are preserved, and a block that was written on one line stays on one line.
  */
 import { bracketOf, type Piece } from "./policy-pieces.ts";
 import { joinLines, type PrintedLine } from "./printed-lines.ts";
 
-/** One level. */
+/** Spaces per indentation level. */
 const step = 2;
 
-/** @returns the policy as text */
 export function printPieces(pieces: readonly Piece[]): string {
   const printer = new Printer();
   for (let index = 0; index < pieces.length; ) {
@@ -20,7 +19,7 @@ export function printPieces(pieces: readonly Piece[]): string {
   return joinLines(printer.finish());
 }
 
-/** How many pieces make the block that starts here and ends on the same line; 0 where none does. */
+/** Returns the number of tokens in the block at `from` if it is on a single line, and otherwise 0. */
 function oneLineBlock(pieces: readonly Piece[], from: number): number {
   if (pieces[from]?.role !== "block") return 0;
   for (let index = from + 1; index < pieces.length; index += 1) {
@@ -33,7 +32,7 @@ function oneLineBlock(pieces: readonly Piece[], from: number): number {
 
 class Printer {
   readonly #lines: PrintedLine[] = [];
-  /** Comments that take the indentation of what follows. */
+  /** Pending comment lines, which take the indentation of the next token. */
   #waiting: { readonly text: string; readonly isApart: boolean }[] = [];
   #words: string[] = [];
   #indent = 0;
@@ -41,7 +40,7 @@ class Printer {
   #isGuarded = false;
   /** Indentation of the promise or attribute that is being printed. */
   #statement = 0;
-  /** For each open bracket: the indentation of its line. */
+  /** Indentation of the line of each open bracket. */
   #open: number[] = [];
   #before: Piece | undefined;
 
@@ -52,7 +51,7 @@ class Printer {
     this.#follow(piece);
   }
 
-  /** A block on one line. */
+  /** Adds a block that stays on one line. */
   addWhole(pieces: readonly Piece[]): void {
     const [first, ...rest] = pieces;
     if (first === undefined) return;
@@ -135,7 +134,7 @@ class Printer {
     this.#comment = undefined;
   }
 
-  /** Writes what waits, and an empty line where the author left some or a block begins. */
+  /** Writes the pending comments, and a blank line where the source had one or a block begins. */
   #flushComments(indent: number, next?: Piece): void {
     const isBlock = next?.role === "block" && this.#lines.length > 0;
     const [first] = this.#waiting;
@@ -159,7 +158,7 @@ class Printer {
   }
 }
 
-/** Words with the blanks that belong between them. */
+/** Joins tokens, with spaces where the style requires them. */
 function joined(words: readonly string[]): string {
   let text = "";
   let before = "";
@@ -176,7 +175,7 @@ function isTight(before: string, word: string): boolean {
   return before === "{" && word === "}";
 }
 
-/** `name => ...` has one column, `"promiser" name => ...` has two. */
+/** Returns the widths of the columns to align: one for `name => ...`, and two for `"promiser" name => ...`. */
 function columnsOf(words: readonly string[]): readonly number[] {
   const arrow = words.indexOf("=>");
   const before = words.slice(0, arrow);

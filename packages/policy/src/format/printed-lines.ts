@@ -1,19 +1,19 @@
-/** Lines of a printed policy: what stands under each other is set under each other. */
+/** Aligns the attributes and trailing comments of consecutive output lines. */
 
-/** One line, its indentation left out. */
+/** An output line. `text` excludes the indentation. */
 export interface PrintedLine {
   readonly indent: number;
   readonly text: string;
-  /** Widths of the words that are set in columns: of an attribute's name, or of a promiser and its attribute's name. */
+  /** Widths of the tokens to align: an attribute name, or a promiser and an attribute name. */
   readonly columns: readonly number[];
-  /** A comment behind it, with its `#`. */
+  /** Trailing comment, including its `#`. */
   readonly comment?: string;
 }
 
-/** Words that differ more than this in width are not set in columns: the gaps would be wider than the words. */
+/** Columns whose widths differ by more than this are not aligned, because the gaps would be too wide. */
 const spreadMax = 24;
 
-/** @returns the text, with a line feed at its end */
+/** @returns the aligned text, ending in a line feed */
 export function joinLines(lines: readonly PrintedLine[]): string {
   const set = groupsOf(lines, (a, b) => a.columns.length > 0 && a.columns.length === b.columns.length).flatMap(
     inColumns,
@@ -23,7 +23,7 @@ export function joinLines(lines: readonly PrintedLine[]): string {
   return text === "" ? "" : `${text}\n`;
 }
 
-/** Neighbours of one indentation that belong together. A text over several lines ends its group. */
+/** Groups consecutive related lines with equal indentation. A multi-line string ends its group. */
 function groupsOf(
   lines: readonly PrintedLine[],
   belong: (a: PrintedLine, b: PrintedLine) => boolean,

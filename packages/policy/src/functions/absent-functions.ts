@@ -1,6 +1,6 @@
 /**
- * Functions that CFEngine has and Berth has not. Their calls are checked like all others; what depends on them stays unknown, and
- * that is said.
+ * CFEngine functions that Berth does not implement. Their calls are checked like any other, but the result stays
+ * unresolved and causes a warning.
  */
 import { type FunctionFamily, type Parameter, type PolicyFunction, parameter } from "./function-types.ts";
 
@@ -13,7 +13,6 @@ const packagePatterns = ["name", "version", "architecture", "method"].map((name)
 const enterprise = "it requires CFEngine Enterprise";
 const packages = "cf-agent keeps the list of packages";
 
-/** Functions that are not carried out. */
 export const absentFunctions = {
   hostsseen: absent("slist", "cf-agent keeps the list of hosts", [
     parameter("hours", "int"),

@@ -1,11 +1,10 @@
-/** Functions of users and groups, as the files of this host have them. */
+/** Functions for users and groups, based on `/etc/passwd` and `/etc/group`. */
 import { data, list, scalar } from "../evaluate/policy-value.ts";
 import { type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
 const user = parameter("user");
 const group = parameter("group");
 
-/** Functions of accounts. */
 export const accountFunctions = {
   userexists: {
     parameters: [user],
@@ -24,7 +23,7 @@ export const accountFunctions = {
     optional: 1,
     returns: "data",
     apply: (args, context) => {
-      // The agent runs as root, and so does the command that it runs.
+      // The default is the current user, and the agent runs as root.
       const found = find("passwd", args.length === 0 ? [{ text: "0" }] : args, context);
       if (found === undefined) return undefined;
       const [username = "", , uid = "", gid = "", description = "", home = "", shell = ""] = found;
@@ -54,7 +53,7 @@ function entriesOf(file: "passwd" | "group", { world }: FunctionContext): string
   return lines.filter((line) => line !== "" && !line.startsWith("#")).map((line) => line.split(":"));
 }
 
-/** By name, or by number where the text is one. */
+/** Finds an entry by name, or else by numeric ID. */
 function find(file: "passwd" | "group", args: readonly { readonly text: string }[], context: FunctionContext) {
   const wanted = args[0]?.text ?? "";
   const entries = entriesOf(file, context);

@@ -1,9 +1,9 @@
-/** Whether an argument fits its parameter, asked of literals before evaluation and of everything else during it. */
+/** Validates function arguments: literals before evaluation, and all other arguments during it. */
 import type { PolicyValue } from "../evaluate/policy-value.ts";
 import type { Parameter } from "./function-types.ts";
 import { parseLenientInteger } from "./number-text.ts";
 
-/** What is wrong with a value for a parameter; `undefined` where nothing is. */
+/** Describes why a value does not match its parameter, or returns `undefined` if it does. */
 export function argumentProblem(parameter: Parameter, value: PolicyValue): string | undefined {
   if (value.kind !== "scalar") {
     return takesCollections(parameter) ? undefined : `${parameter.name} must be a string, not a list`;

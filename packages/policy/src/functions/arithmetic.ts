@@ -1,7 +1,7 @@
 /**
- * The sums of `eval`: `+ - * / % ^ **`, comparisons, brackets, a few functions and constants, and units from k to p, each a
- * thousand times the one before. Every operator of a kind binds to the left, powers too, as observed of cf-agent; what stands
- * behind a whole expression is ignored there, and so it is here.
+ * Evaluates the arithmetic of `eval`: `+ - * / % ^ **`, comparisons, parentheses, a few functions and constants, and
+ * the decimal suffixes k to p. As observed in cf-agent, all operators are left-associative, including powers, and text
+ * after a complete expression is ignored.
  */
 const functions: Readonly<Record<string, (value: number) => number>> = {
   ceil: Math.ceil,
@@ -33,7 +33,7 @@ const constants: Readonly<Record<string, number>> = {
 
 const units = ["k", "m", "g", "t", "p"];
 
-/** Operators by how closely they bind, the loosest first. */
+/** Operators by precedence, lowest first. */
 const levels: readonly Readonly<Record<string, (left: number, right: number) => number>>[] = [
   {
     "==": (left, right) => Number(left === right),
@@ -53,10 +53,10 @@ interface Reader {
   depth: number;
 }
 
-/** Brackets within brackets. */
+/** Maximum nesting of parentheses. */
 const depthMax = 100;
 
-/** The value of a text that begins with an expression; `undefined` where it does not. An empty text is 0. */
+/** Evaluates the expression at the start of `text`, or returns `undefined` if there is none. An empty string is 0. */
 export function valueOfSum(text: string): number | undefined {
   if (text.trim() === "") return 0;
   return readLevel({ text, at: 0, depth: 0 }, 0);
@@ -79,7 +79,7 @@ function readLevel(reader: Reader, level: number): number | undefined {
   return undefined;
 }
 
-/** The longest operator counts: `**` is no `*`. */
+/** Reads an operator by longest match, so that `**` is not taken for `*`. */
 function operatorAt(reader: Reader, operators: Readonly<Record<string, unknown>>): string | undefined {
   const found = take(reader, /\*\*|==|<=|>=|[-+*/%^<>]/y)?.[0];
   return found !== undefined && found in operators ? found : undefined;

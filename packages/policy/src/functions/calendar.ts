@@ -1,13 +1,12 @@
 /**
- * Dates without a clock: seconds since 1970 to year, month and day, and back. Counting starts on the first of March, so that
- * the day that comes every four years is the last one of its year.
+ * Converts between Unix time and calendar dates. The calculation starts each year on March 1, so that the leap day
+ * comes last.
  */
 import type { BrokenDownTime } from "../hard-classes/host-facts.ts";
 
-/** Seconds of a day. */
 export const daySeconds = 86_400;
 
-/** Seconds since 1970 of a date in GMT. Months beyond 12 and days beyond the month's end run on, as in C's `mktime`. */
+/** Converts a GMT date to Unix time. Out-of-range months and days carry over, as in C's `mktime`. */
 export function secondsOf(date: Omit<BrokenDownTime, "weekday">): number {
   const months = date.year * 12 + date.month - 1;
   const days = daysBefore(Math.floor(months / 12), (months % 12) + 1) + date.day - 1;
@@ -24,7 +23,7 @@ function daysBefore(year: number, month: number): number {
   return era * 146_097 + dayOfEra - 719_468;
 }
 
-/** A moment taken apart, in GMT. */
+/** Converts Unix time to a GMT date. */
 export function dateOf(epochSeconds: number): BrokenDownTime {
   const days = Math.floor(epochSeconds / daySeconds);
   const rest = epochSeconds - days * daySeconds;

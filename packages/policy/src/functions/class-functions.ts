@@ -6,7 +6,7 @@ import { itemsOfArgument } from "./collection-argument.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { matches, selectMatching } from "./pattern-argument.ts";
 
-/** Functions that ask whether something holds, of classes, texts and variables. */
+/** Predicates and conditionals on classes, strings and variables. */
 export const classFunctions = {
   and: {
     parameters: [parameter("class", "class")],
@@ -84,7 +84,10 @@ export const classFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** `ifelse(class, value, class, value, ..., value)`: the first value whose class holds. */
+/**
+ * Implements `ifelse(class, value, class, value, ..., value)`: returns the first value whose class is true, or else the
+ * last value.
+ */
 function chooseBranch(args: readonly Argument[], context: FunctionContext, position: Argument["position"]) {
   if (args.length % 2 === 0) {
     context.fail(

@@ -6,11 +6,11 @@ import type { Argument, FunctionContext } from "./function-types.ts";
 import { treeOf } from "./json-tree.ts";
 
 /**
- * Functions take lists in many guises: `@(l)`, a bare or quoted name, an array's name, a container, inline JSON. This file
- * makes one of them all.
+ * Normalizes collection arguments. Functions accept `@(list)`, the bare or quoted name of a list or array, a data
+ * container, or inline JSON.
  */
 
-/** The collection that an argument stands for; `undefined` where no such variable exists. */
+/** Resolves an argument to its collection, or to `undefined` if the variable does not exist. */
 export function collectionOf(argument: Argument | undefined, context: FunctionContext): PolicyValue | undefined {
   if (argument === undefined) return undefined;
   if (argument.value.kind !== "scalar") return argument.value;
@@ -33,19 +33,20 @@ export function collectionOf(argument: Argument | undefined, context: FunctionCo
   return value !== undefined && value.kind !== "scalar" ? value : (arrayOf(context.arrayElements(text)) ?? value);
 }
 
-/** An array as a container: nested objects by index, in the order of definition. */
+/** Converts a classic array to a data container of nested objects, in definition order. */
 function arrayOf(elements: readonly ArrayElement[]): PolicyValue | undefined {
   if (elements.length === 0) return undefined;
   return { kind: "data", json: treeOf(elements.map(({ indices, value }) => [indices, jsonOf(value)])) };
 }
 
-/** Any value as JSON. */
 export function jsonOf(value: PolicyValue): JsonValue {
   if (value.kind === "data") return value.json;
   return value.kind === "list" ? [...value.items] : value.text;
 }
 
-/** The texts of a collection: items of a list, scalar members of a container, a scalar itself. */
+/**
+ * Returns the strings in a value: the items of a list, the scalar members of a data container, or the scalar itself.
+ */
 export function textsOf(value: PolicyValue, digits: FractionDigits = 2): readonly string[] {
   if (value.kind === "scalar") return [value.text];
   if (value.kind === "list") return value.items;
@@ -58,7 +59,7 @@ export function members(json: JsonValue): [string, JsonValue][] {
   return json instanceof Map ? [...json] : [];
 }
 
-/** The texts of a list argument; `undefined` where there is no such list. */
+/** Returns the items of a list argument, or `undefined` if the list does not exist. */
 export function itemsOfArgument(
   argument: Argument | undefined,
   context: FunctionContext,
@@ -68,7 +69,7 @@ export function itemsOfArgument(
   return collection === undefined ? undefined : textsOf(collection, digits);
 }
 
-/** A container from an argument, for functions that merge and walk containers. */
+/** Resolves an argument to JSON, for functions that merge or traverse data containers. */
 export function jsonOfArgument(argument: Argument | undefined, context: FunctionContext): JsonValue | undefined {
   const collection = collectionOf(argument, context);
   return collection === undefined ? undefined : jsonOf(collection);

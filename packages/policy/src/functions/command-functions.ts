@@ -1,4 +1,7 @@
-/** Functions that run commands. They do so only where the configuration allows it: reading a policy is to change nothing. */
+/**
+ * Functions that run commands. The configuration must allow them, because evaluating a policy should have no side
+ * effects.
+ */
 import { data, scalar } from "../evaluate/policy-value.ts";
 import type { CommandResult, CommandStream } from "../evaluate/policy-world.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter } from "./function-types.ts";
@@ -8,7 +11,6 @@ const streams = ["both", "stdout", "stderr"] as const;
 const command = [parameter("command"), parameter("shell", "string", shells)];
 const commandWithStream = [...command, parameter("stream", "string", streams)];
 
-/** Functions that run commands. */
 export const commandFunctions = {
   execresult: {
     parameters: commandWithStream,
@@ -42,7 +44,7 @@ export const commandFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Runs the command in the arguments; undefined where that is not allowed, which is told. */
+/** Runs the command in the arguments. If commands are not allowed, warns and returns undefined. */
 export function runCommand(
   name: string,
   args: readonly Pick<Argument, "text">[],

@@ -1,15 +1,15 @@
 /**
- * CSV as RFC 4180 has it: fields in quotes may hold commas, line ends and doubled quotes. cf-agent reads only files with line
- * ends of DOS; here any line end counts, so that a file means the same whatever program saved it.
+ * Parses CSV according to RFC 4180: quoted fields may contain commas, line breaks and doubled quotes. cf-agent requires
+ * CRLF line endings; Berth accepts any, so that the result does not depend on the program that saved the file.
  */
 export function parseCsv(text: string): string[][] {
   const { separator, start } = separatorOf(text);
   const rows = rowsOf(text, start, separator);
-  // Editors leave blank lines at the end, and spreadsheets rows of empty fields.
+  // Drop trailing blank lines from editors and trailing empty rows from spreadsheets.
   return rows.slice(0, rows.findLastIndex((row) => !isBlank(row)) + 1);
 }
 
-/** The line of the first blank row that other rows follow. */
+/** Returns the line number of the first blank row that is not at the end of the file. */
 export function blankRowLine(text: string): number | undefined {
   let line = separatorOf(text).start === 0 ? 1 : 2;
   for (const row of parseCsv(text)) {
@@ -23,7 +23,7 @@ function isBlank(row: readonly string[]): boolean {
   return row.every((field) => field.trim() === "");
 }
 
-/** What stands between the fields, and where the first row begins. */
+/** The field separator, and the offset of the first row. */
 export interface CsvSeparator {
   readonly separator: string;
   readonly start: number;
@@ -32,8 +32,9 @@ export interface CsvSeparator {
 const otherSeparators = [";", "\t"] as const;
 
 /**
- * A spreadsheet writes semicolons where the comma belongs to numbers, and tabs into "Unicode text"; some say so in a first line, `sep=;`. A text
- * counts as such where its first row has no comma, and all its rows have as many of these fields, two at least.
+ * Detects the field separator. Spreadsheets use semicolons in locales with a decimal comma, and tabs for "Unicode
+ * text"; some declare it in a first line such as `sep=;`. An undeclared separator is assumed only if the first row has
+ * no comma and all rows have the same number of fields, at least two.
  */
 export function separatorOf(text: string): CsvSeparator {
   const stated = /^sep=([,;\t])(?:\r\n|\n|\r)/.exec(text);
@@ -65,7 +66,9 @@ function rowsOf(text: string, start: number, separator: string): string[][] {
   return rows;
 }
 
-/** One field, and where the comma or line end behind it stands. Quotes that do not close are text. */
+/**
+ * Reads one field, and returns the offset of the separator or line break after it. An unclosed quote is literal text.
+ */
 function fieldAt(text: string, at: number, separator: string): { readonly value: string; readonly end: number } {
   const close = text[at] === '"' ? closingQuote(text, at) : -1;
   const isEnd = (index: number) => text[index] === separator || text[index] === "\n" || text[index] === "\r";

@@ -1,4 +1,4 @@
-/** Functions that read containers: JSON, YAML, CSV and files of `NAME=value`. */
+/** Functions that parse data containers from JSON, YAML, CSV and `NAME=value` files. */
 import { isJsonArray, isJsonObject, type JsonParse, type JsonValue, parseJson } from "../evaluate/json-value.ts";
 import { data } from "../evaluate/policy-value.ts";
 import { blankRowLine, parseCsv, separatorOf } from "./csv-text.ts";
@@ -26,7 +26,6 @@ const byLines: ReadonlySet<Reader> = new Set([readers.CSV, readers.ENV]);
 
 const strict = parameter("strict", "string", ["true", "false", "yes", "no", "on", "off"]);
 
-/** Functions that read containers from files and texts. */
 export const dataFileFunctions = {
   parsejson: fromText("JSON", readers.JSON),
   parseyaml: fromText("YAML", readers.YAML),
@@ -79,7 +78,7 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
     const error = `it is longer than the ${numberAt(args, 1)} bytes that are allowed here`;
     return fileContainerOf({ ok: false, error, index: 0 }, textAt(args, 0), context, position);
   }
-  // As observed: of lines the whole ones count.
+  // As observed in CFEngine, a line that the size limit truncates is dropped.
   const whole = part.length < text.length ? part.replace(/[^\r\n]*$/, "") : part;
   if (read === readers.CSV) {
     tellSeparator(whole, textAt(args, 0), context, position);
@@ -88,7 +87,10 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
   return fileContainerOf(read(whole, context), textAt(args, 0), context, position);
 }
 
-/** Guests that depend on a damaged file would drop out of the policy, so for them it is an error. */
+/**
+ * Converts a parsed file to a data container. A damaged file is an error for dependent guests, which would otherwise
+ * vanish from the policy.
+ */
 function fileContainerOf(parsed: JsonParse, path: string, context: FunctionContext, position: Argument["position"]) {
   if (!parsed.ok) {
     const what = `${path}, which cannot be read (${parsed.error}); correct that file`;
@@ -99,7 +101,7 @@ function fileContainerOf(parsed: JsonParse, path: string, context: FunctionConte
 
 const separatorNames: Readonly<Record<string, string>> = { ";": "semicolons", "\t": "tabs", ",": "commas" };
 
-/** cf-agent would take each of its lines for one field. */
+/** Warns about a separator other than a comma, since cf-agent would read each line as one field. */
 function tellSeparator(text: string, path: string, context: FunctionContext, position: Argument["position"]): void {
   const { separator, start } = separatorOf(text);
   if (separator === "," && start === 0) return;
@@ -108,7 +110,7 @@ function tellSeparator(text: string, path: string, context: FunctionContext, pos
   context.fail("POLICY_CSV_SEPARATOR", message, position, "warning");
 }
 
-/** It stays a row, because leaving it out would renumber those after it. */
+/** Warns about a blank row. The row is kept, because dropping it would renumber the following rows. */
 function warnOfBlankRow(text: string, path: string, context: FunctionContext, position: Argument["position"]): void {
   const line = blankRowLine(text);
   if (line === undefined) return;
@@ -144,7 +146,7 @@ function readJson(text: string): JsonParse {
   return onlyContainer(parseJson(text));
 }
 
-/** A text or number alone is no container. */
+/** Rejects a top-level scalar, which is not a data container. */
 function onlyContainer(parsed: JsonParse): JsonParse {
   if (!parsed.ok || isJsonArray(parsed.value) || isJsonObject(parsed.value)) return parsed;
   return { ok: false, error: "it is a single value, not a container", index: 0 };
@@ -154,7 +156,7 @@ function readYaml(text: string, { world }: FunctionContext): JsonParse {
   return onlyContainer(world.parseYaml?.(text) ?? { ok: false, error: "YAML is not supported here", index: 0 });
 }
 
-/** Lines of `NAME=value`, the value in quotes or not, as os-release has them; lines without `=` and comments count for nothing. */
+/** Parses `NAME=value` lines with optional quotes, as in os-release. Comments and lines without `=` are ignored. */
 function environmentOf(text: string): JsonValue {
   const lines = text.split(/\r\n|\n|\r/).flatMap((line): [string, string][] => {
     const [, name, value = ""] = /^\s*([^#=\s][^=]*?)\s*=\s*(.*?)\s*$/.exec(line) ?? [];
@@ -163,7 +165,7 @@ function environmentOf(text: string): JsonValue {
   return new Map(lines);
 }
 
-/** What follows the closing quote does not count, and a quote that does not close lasts to the end of the line. */
+/** Unquotes a value. Text after the closing quote is ignored, and an unclosed quote extends to the end of the line. */
 function environmentValue(text: string): string {
   const quoted = /^"((?:[^"\\]|\\.)*)|^'((?:[^'\\]|\\.)*)/.exec(text);
   const inner = quoted?.[1] ?? quoted?.[2] ?? text;
@@ -174,7 +176,10 @@ function validity(parameters: FunctionFamily[string]["parameters"]): FunctionFam
   return { parameters, optional: 1, returns: "class", apply: (args) => parseJson(textAt(args, 0)).ok };
 }
 
-/** Rows whose class holds, without that column; a heading gives the keys, otherwise the columns are numbered. */
+/**
+ * Implements `classfiltercsv`: returns the rows whose class is true, without the class column. Keys come from the
+ * header row, or else are column numbers.
+ */
 function rowsOfClasses(args: readonly Argument[], context: FunctionContext, position: Argument["position"]) {
   const text = readText(args, 0, context, position);
   if (text === undefined) return undefined;

@@ -3,7 +3,7 @@ import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.t
 import { collectionOf, jsonOfArgument, members, textsOf } from "./collection-argument.ts";
 import { type FunctionFamily, parameter } from "./function-types.ts";
 
-/** Functions of containers and arrays. */
+/** Functions on data containers and classic arrays. */
 export const dataFunctions = {
   getindices: {
     parameters: [parameter("container", "list")],
@@ -53,14 +53,17 @@ export const dataFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** All scalars at any depth, as observed of `getvalues` on a container; `null` is none. */
+/** Returns all scalars at any depth except `null`, as CFEngine's `getvalues` does for a data container. */
 function leavesOf(json: JsonValue): string[] {
   return members(json).flatMap(([, item]) =>
     isJsonArray(item) || isJsonObject(item) ? leavesOf(item) : textsOf({ kind: "data", json: [item] }),
   );
 }
 
-/** Objects merge by key, the later wins; arrays follow each other; an array beside an object is one with its numbers as keys. */
+/**
+ * Merges objects by key, with later values winning, and concatenates arrays. An array that is merged with an object
+ * uses its indices as keys.
+ */
 function merged(parts: readonly JsonValue[]): PolicyValue {
   const [first = null, ...rest] = parts;
   return data(rest.reduce(mergedPair, first));

@@ -1,17 +1,17 @@
-/** `strftime`: a moment as text, with the letters of C in its plain locale. What is no such letter stays as it is. */
+/** Implements `strftime` for the C locale. Unknown conversion specifiers stay as written. */
 import type { BrokenDownTime } from "../hard-classes/host-facts.ts";
 import { dateOf, dayOfYear } from "./calendar.ts";
 
 const weekdays = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const months = "January February March April May June July August September October November December".split(" ");
 
-/** What a letter is made from. */
+/** The time that a conversion specifier formats. */
 interface Moment extends BrokenDownTime {
   readonly epochSeconds: number;
   readonly aheadSeconds: number;
 }
 
-/** @param aheadSeconds how far the clock that is shown is ahead of GMT */
+/** @param aheadSeconds offset of the displayed time zone from GMT */
 export function dateText(format: string, epochSeconds: number, aheadSeconds: number): string {
   const moment = { ...dateOf(epochSeconds + aheadSeconds), epochSeconds, aheadSeconds };
   return fill(format, moment);
@@ -27,7 +27,7 @@ function padded(value: number, width = 2, by = "0"): string {
 
 const twelve = ({ hour }: Moment) => ((hour + 11) % 12) + 1;
 
-/** Weeks of the ISO calendar belong to the year of their Thursday. */
+/** An ISO 8601 week belongs to the year that contains its Thursday. */
 function isoWeek(moment: Moment): { readonly year: number; readonly week: number } {
   const fromMonday = (moment.weekday + 6) % 7;
   const thursday = dateOf(moment.epochSeconds + moment.aheadSeconds + (3 - fromMonday) * 86_400);

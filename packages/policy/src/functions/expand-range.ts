@@ -1,16 +1,14 @@
 /**
- * `expandrange("host[1-3]", 1)`: one name for each number of the range, counting by the step, downwards where the range
- * runs backwards. Only the first range counts,
- * a second stays text, as in CFEngine.
+ * Result of `expandrange("host[1-3]", 1)`: one name per step of the range, which may be descending. As in CFEngine,
+ * only the first range in the string is expanded.
  */
 export type RangeExpansion =
   | { readonly ok: true; readonly items: readonly string[] }
   | { readonly ok: false; readonly error: string };
 
-/** Names that one range may give: ten times the largest fleet that is promised to work. */
+/** Maximum number of names from one range: ten times the number of guests in the largest supported fleet. */
 export const rangeItemsMax = 100_000;
 
-/** Expands the first range in a text, counting by `step`. */
 export function expandRange(text: string, step: number): RangeExpansion {
   const match = /\[(\d{1,15})-(\d{1,15})\]/.exec(text);
   if (match === null) {

@@ -1,4 +1,4 @@
-/** The fields that `filestat` tells of a file, each as the text that CFEngine gives. */
+/** The fields of `filestat`, formatted as in CFEngine. */
 import type { FileDetails } from "../evaluate/policy-world.ts";
 import { baseNameOf, directoryOf } from "./path-functions.ts";
 
@@ -36,10 +36,9 @@ const fields: Readonly<Record<string, (details: FileDetails, path: string) => st
   linktarget_shallow: ({ link }, path) => link?.text ?? path,
 };
 
-/** The fields by name. */
 export const statFields: readonly string[] = Object.keys(fields);
 
-/** One field of a path; empty for a field that there is not. */
+/** Formats one `filestat` field. Returns an empty string for an unknown field. */
 export function statText(path: string, field: string, details: FileDetails): string {
   return String(fields[field]?.(details, path) ?? "");
 }

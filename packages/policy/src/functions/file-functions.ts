@@ -1,11 +1,10 @@
-/** Functions that read the text of files. */
+/** Functions that read the contents of files. */
 import { scalar } from "../evaluate/policy-value.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
 import { selectMatching } from "./pattern-argument.ts";
 import { utf8Prefix } from "./text-bytes.ts";
 
-/** Functions of what stands in a file. */
 export const fileFunctions = {
   readfile: {
     parameters: [parameter("file", "path"), parameter("maximum bytes", "int")],
@@ -14,9 +13,9 @@ export const fileFunctions = {
     apply: (args, context, position) => {
       const text = readText(args, 0, context, position);
       if (text === undefined) return undefined;
-      // As observed: a text ends at its first NUL.
+      // As observed in CFEngine, the string ends at the first NUL.
       const read = withoutOnlyLineEnd(upTo(text, args, 1).split("\0", 1)[0] ?? "");
-      // XML and JSON mean the same with any line end.
+      // Line endings do not matter in XML and JSON, so they need no warning.
       if (read.includes("\r") && !/^\s*[<{[]/.test(read)) {
         const message = `${textAt(args, 0)} has CRLF or CR line endings, which are kept in the string; convert it to LF, or use readstringlist`;
         context.fail("POLICY_LINE_ENDS", message, position, "warning");
@@ -42,7 +41,7 @@ export const fileFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** The text of the file that an argument names; why there is none is told. */
+/** Reads the file that an argument names, and warns if that fails. */
 export function readText(
   args: readonly Argument[],
   at: number,
@@ -56,13 +55,13 @@ export function readText(
   return undefined;
 }
 
-/** As much of a text as the argument at an index allows; 0 or nothing there means all. */
+/** Truncates `text` to the byte limit in the argument at index `at`. A missing or zero limit means no limit. */
 export function upTo(text: string, args: readonly Argument[], at: number): string {
   const bytes = numberAt(args, at);
   return bytes > 0 ? utf8Prefix(text, bytes) : text;
 }
 
-/** As observed: a file of one line loses its line feed, a longer one keeps all of them. */
+/** As observed in CFEngine, a single-line file loses its trailing newline, but a longer file keeps it. */
 function withoutOnlyLineEnd(text: string): string {
   return /^([^\r\n]*)(?:\r\n?|\n)$/.exec(text)?.[1] ?? text;
 }

@@ -1,12 +1,12 @@
 /**
- * Names of files with `*`, `?` and `[a-z]`, as a shell fills them in, but without braces; `**` stands for one to six folders'
- * names. Names that begin with a dot are found only by a pattern that does.
+ * Shell-style globbing with `*`, `?` and `[a-z]`, but without braces. `**` matches from one up to this many path
+ * components. Names with a leading dot match only a pattern with a leading dot.
  */
 import type { FunctionContext } from "./function-types.ts";
 import { compilePattern } from "./pattern.ts";
 
 const depthOfStars = 6;
-/** Names that one pattern may look at: a whole disk is no answer that policy could use. */
+/** Maximum number of directory entries that one pattern may examine, so that it cannot scan a whole disk. */
 const looksMax = 200_000;
 
 interface Search {
@@ -14,7 +14,7 @@ interface Search {
   looks: number;
 }
 
-/** The files that a pattern names, sorted; nothing for a relative one. */
+/** Returns the paths that match a glob, sorted within each directory. A relative pattern matches nothing. */
 export function filesMatching(pattern: string, context: FunctionContext): string[] {
   if (!pattern.startsWith("/") || pattern.includes("\0")) return [];
   const search: Search = { context, looks: 0 };
@@ -52,7 +52,10 @@ function exists(path: string, { context: { world } }: Search): boolean {
   return world.fileStatus(path) !== undefined || world.fileDetails?.(path) !== undefined;
 }
 
-/** By the bounded machine for patterns: `*a*a*a*b` would take the language's own engine minutes on a long name. */
+/**
+ * Uses the step-limited regular expression engine, because `*a*a*a*b` would take JavaScript's engine minutes on a long
+ * name.
+ */
 function nameMatcher(part: string, context: FunctionContext): (name: string) => boolean {
   const source = part.replace(/\\(.)|\*+|\?|\[([!^]?)(\]?[^\]]*)\]|[^\w]/gs, (token, escaped, negated, set) => {
     if (escaped !== undefined) return literal(escaped);

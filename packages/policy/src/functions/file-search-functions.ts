@@ -1,4 +1,4 @@
-/** Functions that look for files by their names. */
+/** Functions that find files by name. */
 import { data, list } from "../evaluate/policy-value.ts";
 import { filesMatching } from "./file-glob.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
@@ -16,7 +16,6 @@ const upwards: FunctionFamily[string] = {
   },
 };
 
-/** Functions that look for files. */
 export const fileSearchFunctions = {
   findfiles: {
     parameters: [parameter("pattern")],
@@ -50,7 +49,7 @@ export const fileSearchFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Looks in a folder, then in the one around it, and so on up to but not the root, or as many levels as are asked for. */
+/** Searches a directory and then its ancestors, excluding the root, up to the requested number of levels. */
 function filesAbove(args: readonly Argument[], context: FunctionContext): string[] {
   const levels = args.length > 2 ? numberAt(args, 2) : Number.POSITIVE_INFINITY;
   const found: string[] = [];

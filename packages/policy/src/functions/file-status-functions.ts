@@ -1,4 +1,4 @@
-/** Functions that ask what a path leads to. What is not there answers no question with yes, and has no value. */
+/** Functions on file metadata. For a missing file, predicates are false and other functions have no result. */
 import { scalar } from "../evaluate/policy-value.ts";
 import type { FileDetails, FileStatus } from "../evaluate/policy-world.ts";
 import { itemsOfArgument } from "./collection-argument.ts";
@@ -8,7 +8,6 @@ import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 const file = parameter("file", "path");
 const twoFiles = [parameter("first file", "path"), parameter("second file", "path")];
 
-/** Functions of what a file is, not of what it holds. */
 export const fileStatusFunctions = {
   fileexists: statusQuestion(() => true),
   isdir: statusQuestion((status) => status.kind === "directory"),
@@ -47,7 +46,7 @@ export const fileStatusFunctions = {
   },
   isnewerthan: comparison((first, second) => first.modifiedSeconds > second.modifiedSeconds),
   accessedbefore: comparison((first, second) => first.accessedSeconds < second.accessedSeconds),
-  // The name says the opposite; this is what cf-agent answers.
+  // The comparison is the opposite of what the name suggests, as in cf-agent.
   changedbefore: comparison((first, second) => first.changedSeconds > second.changedSeconds),
   makerule: {
     parameters: [parameter("target", "path"), parameter("sources", "list")],

@@ -4,9 +4,9 @@ import { fixedText, parseReal } from "./number-text.ts";
 import { utf8Length, utf8Prefix } from "./text-bytes.ts";
 
 /**
- * `format("%-5s %05d", ...)`: C's printf with the conversions d, o, x, f and s, and CFEngine's own S, which prints lists and
- * containers as text. Other letters give `(unhandled format)` as in CFEngine. A missing argument gives no result; a spare one
- * is ignored.
+ * Result of `format("%-5s %05d", ...)`, which supports the printf conversions d, o, x, f and s, and CFEngine's S for
+ * lists and data containers. Other conversions yield `(unhandled format)`, as in CFEngine. A missing argument is an
+ * error, and extra arguments are ignored.
  */
 export type FormatResult =
   | { readonly ok: true; readonly text: string }
@@ -21,13 +21,12 @@ interface Conversion {
   readonly letter: string;
 }
 
-/** A value to be formatted: its text, and what `%S` prints. */
+/** An argument of `format`: its string form, and the full value for `%S`. */
 export interface FormatArgument {
   readonly text: string;
   readonly whole: PolicyValue;
 }
 
-/** Formats; %S takes a list or container. */
 export function formatText(pattern: string, args: readonly FormatArgument[]): FormatResult {
   let next = 0;
   let missing = false;
@@ -47,7 +46,7 @@ export function formatText(pattern: string, args: readonly FormatArgument[]): Fo
       return argument === undefined ? "" : pad(convert(parsed, argument), parsed);
     },
   );
-  // As observed: a sign that begins nothing is dropped at the end.
+  // As observed in CFEngine, a lone trailing `%` is dropped.
   const whole = /(?:^|[^%])(?:%%)*%$/.test(pattern) ? text.slice(0, -1) : text;
   return missing
     ? { ok: false, error: `the pattern takes ${next} values (%S a list or container), ${args.length} are given` }
@@ -86,7 +85,7 @@ function digits(text: string, precision: number | undefined): string {
 }
 
 function pad(text: string, { flags, width, letter }: Conversion): string {
-  // Bytes count, as in C.
+  // The width is in bytes, as in C.
   const blanks = " ".repeat(Math.max(0, width - utf8Length(text)));
   if (flags.includes("-")) return text + blanks;
   if (!flags.includes("0") || letter === "s" || letter === "S") return blanks + text;
@@ -94,7 +93,10 @@ function pad(text: string, { flags, width, letter }: Conversion): string {
   return sign + text.slice(sign.length).padStart(width - sign.length, "0");
 }
 
-/** `%S` quotes the items of a list, as observed: `{ "a", "b" }`, and nothing in them but quotes; a container is JSON. */
+/**
+ * Formats a value for `%S`. As observed in CFEngine, a list prints as `{ "a", "b" }` with only quotes escaped, and a
+ * data container as JSON.
+ */
 function printWhole(value: PolicyValue): string {
   if (value.kind === "data") return printJson(value.json);
   if (value.kind === "list")

@@ -1,6 +1,6 @@
 import type { FunctionName } from "./function-table.ts";
 
-/** What each function gives, in one sentence: for the manual and for editors. */
+/** One-sentence description of each function, for the manual and for editors. */
 export const functionDocs: Readonly<Record<FunctionName, string>> = {
   canonify: "The string with `_` for each character that class names forbid.",
   concat: "The strings concatenated.",
@@ -190,7 +190,7 @@ export const functionDocs: Readonly<Record<FunctionName, string>> = {
   callstack_promisers: "The promisers on the call stack.",
 };
 
-/** The sentence for a word that may be no function. */
+/** Returns the description of a function, or undefined for an unknown name. */
 export function functionDoc(name: string): string | undefined {
   return Object.hasOwn(functionDocs, name) ? functionDocs[name as FunctionName] : undefined;
 }

@@ -26,7 +26,7 @@ import { textFunctions } from "./text-functions.ts";
 import { timeFunctions } from "./time-functions.ts";
 import { versionFunctions } from "./version-functions.ts";
 
-/** Functions by their subject, as the documentation lists them. */
+/** Functions grouped by topic, as in the manual. */
 const groups = {
   strings: { ...textFunctions, ...patternFunctions },
   numbers: { ...numberFunctions, ...rangeFunctions },
@@ -42,12 +42,12 @@ const groups = {
   "not implemented": absentFunctions,
 } satisfies Readonly<Record<string, FunctionFamily>>;
 
-/** The same for those who go through them. */
+/** `groups` with a uniform type, for iteration. */
 export const functionGroups: Readonly<Record<string, FunctionFamily>> = groups;
 
 type Groups = typeof groups;
 
-/** The name of every function: what is kept for each of them lacks none. */
+/** Union of all function names, so that the compiler can check per-function tables for completeness. */
 export type FunctionName = { [Group in keyof Groups]: keyof Groups[Group] }[keyof Groups];
 
 /** Every function of CFEngine 3.21, by name. */

@@ -6,97 +6,109 @@ import type { HostFacts } from "../hard-classes/host-facts.ts";
 import type { Value } from "../syntax/ast.ts";
 
 /**
- * What a parameter takes. `list`: a list or container, by value, by name or as inline JSON. `name`: the name of a
- * variable. `class`: a class expression. `lazy`: a text that the function itself expands for each item.
+ * Type of a function parameter.
+ * - `list`: a list or data container, passed by value, by name or as inline JSON.
+ * - `name`: the name of a variable.
+ * - `class`: a class expression.
+ * - `lazy`: a string that the function itself expands for each item.
  */
 export type ParameterType = "string" | "int" | "real" | "list" | "name" | "class" | "path" | "regex" | "lazy";
 
-/** One parameter of a function. */
 export interface Parameter {
   readonly name: string;
   readonly type: ParameterType;
-  /** The only words that it takes. */
+  /** The allowed values, if the parameter is a menu option. */
   readonly options?: readonly string[];
-  /** For `int`: the lowest and the highest number, inclusive. @default 0 and any number above it */
+  /** For `int`: the inclusive bounds. @default any non-negative integer */
   readonly range?: readonly [min: number, max: number];
 }
 
-/** An argument after evaluation. */
+/** An evaluated argument. */
 export interface Argument {
-  /** Text of a scalar; empty for lists and containers. */
+  /** Value of a scalar. Empty for lists and data containers. */
   readonly text: string;
   readonly value: PolicyValue;
   readonly position: SourcePosition;
-  /** As it stands in the policy, for `lazy` parameters. */
+  /** The unevaluated argument, for `lazy` parameters. */
   readonly source: Value;
 }
 
-/** What functions may see and do: the narrow side of an evaluation. */
+/** The part of the evaluator that functions may access. */
 export interface FunctionContext {
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
   readonly allowCommands: boolean;
-  /** Whether a class expression holds; a text that is none does not hold and is reported. */
+  /** Evaluates a class expression. A malformed expression is reported. */
   holds(expression: string, position: SourcePosition): boolean;
-  /** Every class that holds here. */
+  /** Returns all classes that are visible in the calling bundle. */
   classNames(): readonly string[];
-  /** The value of a variable by name, as used in the calling bundle. */
+  /** Looks up a variable in the scope of the calling bundle. */
   variable(name: string): PolicyValue | undefined;
-  /** The elements of an array by name. */
   arrayElements(name: string): readonly ArrayElement[];
-  /** The names of all variables, qualified. */
+  /** Returns the qualified names of all variables. */
   variableNames(): readonly string[];
-  /** What `meta` says of a variable, class or bundle, `source=promise` and its like included; `undefined` where there is none. */
+  /**
+   * Returns the tags of a variable, class or bundle, including implicit ones such as `source=promise`, or `undefined`
+   * if it does not exist.
+   */
   tagsOf(kind: "variable" | "class" | "bundle", name: string): readonly string[] | undefined;
-  /** Gives an array of the calling bundle these elements, as `readstringarray` and `regextract` do. */
+  /** Sets elements of an array in the calling bundle, as `readstringarray` and `regextract` do. */
   setArray(name: string, elements: readonly ArrayElement[]): void;
-  /** Defines a class as a promise of the calling bundle would, with the scope of a module's classes: the whole namespace. */
+  /** Defines a class in the calling bundle's namespace, which is the scope of classes from modules. */
   defineClass(name: string): void;
-  /** The names of all bundles, qualified. */
+  /** Returns the qualified names of all bundles. */
   bundleNames(): readonly string[];
-  /** Expands a `lazy` argument in which these names, such as `this`, have these texts; `undefined` where it gives nothing. */
+  /**
+   * Expands a `lazy` argument with additional bindings, such as `this`. Returns `undefined` if the result is not a
+   * scalar.
+   */
   expandLazily(source: Value, names: Readonly<Record<string, string>>): string | undefined;
-  /** Counts the steps of pattern matching against what the whole evaluation may cost. */
+  /** Charges regular expression steps to the evaluation budget. */
   spend(patternSteps: number): void;
-  /** Notes that cf-agent may get another result, or a `fault` in the data. @param what completes "this depends on" */
+  /**
+   * Records that cf-agent may compute a different result, or that the data has a `fault`. @param what completes the
+   * message "this depends on ..."
+   */
   doubt(what: string, position: SourcePosition, fault?: Pick<Diagnostic, "code" | "severity">): void;
-  /** Reports why the function gives nothing. */
+  /** Adds a diagnostic for the call. The severity defaults to `error`. */
   fail(code: string, message: string, position: SourcePosition, severity?: "error" | "warning"): void;
 }
 
-/** `true`/`false` from functions that answer a question; `undefined` where there is no result (yet). */
+/** A Boolean for predicates, or `undefined` if the call failed or is still unresolved. */
 export type FunctionResult = PolicyValue | boolean | undefined;
 
-/** One row of the table of functions. */
+/** Signature and implementation of a built-in function. */
 export interface PolicyFunction {
   readonly parameters: readonly Parameter[];
-  /** How many of the parameters may be left out, from the end. @default 0 */
+  /** Number of trailing parameters that are optional. @default 0 */
   readonly optional?: number;
   /** The last parameter may be repeated. @default false */
   readonly variadic?: boolean;
-  /** `class` stands for an answer, usable as a class expression. `any`: as the arguments are. */
+  /** `class` is a Boolean that can be used as a class expression. `any` depends on the arguments. */
   readonly returns: PolicyType | "class" | "any" | "range";
-  /** CFEngine's function is not carried out here, for this reason: the call is checked, and its result stays unknown. */
+  /** Reason why Berth does not implement the function. Calls are still checked, but stay unresolved. */
   readonly absent?: string;
-  /** Called although an argument still contains an unknown variable. @default false: the call waits, as in CFEngine */
+  /**
+   * Whether the function is called even with unresolved variables in its arguments. @default false: the call is
+   * deferred, as in CFEngine
+   */
   readonly takesUnresolved?: boolean;
   apply(args: readonly Argument[], context: FunctionContext, position: SourcePosition): FunctionResult;
 }
 
-/** Functions of one kind, by name. */
+/** A group of related functions, by name. */
 export type FunctionFamily = Readonly<Record<string, PolicyFunction>>;
 
-/** Shorthand for tables of functions. */
 export function parameter(name: string, type: ParameterType = "string", options?: readonly string[]): Parameter {
   return options === undefined ? { name, type } : { name, type, options };
 }
 
-/** A whole number that may be below 0. */
+/** Declares an integer parameter that may be negative. */
 export function signedParameter(name: string): Parameter {
   return { name, type: "int", range: [-99_999_999_999, 99_999_999_999] };
 }
 
-/** The text of the argument at an index; empty where it was left out. */
+/** Returns the string value of an argument, or an empty string if it was omitted. */
 export function textAt(args: readonly Argument[], index: number): string {
   return args[index]?.text ?? "";
 }

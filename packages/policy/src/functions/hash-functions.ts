@@ -1,4 +1,4 @@
-/** Functions that shorten a text or file to a number that stands for it. */
+/** Hash functions, and the pseudorandom functions built on them. */
 import { list, scalar } from "../evaluate/policy-value.ts";
 import { type DigestName, digestNames } from "../evaluate/policy-world.ts";
 import { canonify } from "../hard-classes/canonify.ts";
@@ -15,7 +15,6 @@ import { numberAt } from "./number-functions.ts";
 
 const kind = parameter("kind", "string", digestNames);
 
-/** Functions of digests. */
 export const hashFunctions = {
   hash: { parameters: [parameter("string"), kind], returns: "string", apply: digestOf("text") },
   file_hash: { parameters: [parameter("file", "path"), kind], returns: "string", apply: digestOf("file") },
@@ -36,7 +35,7 @@ export const hashFunctions = {
   shuffle: {
     parameters: [parameter("list", "list"), parameter("seed")],
     returns: "slist",
-    // Each seed gives an order that lasts; it is another one than cf-agent's.
+    // The order is deterministic for a seed, but differs from that of cf-agent.
     apply: (args, context, position) => {
       context.doubt("shuffle, whose order differs from cf-agent's", position);
       const keyed = itemsOfArgument(args[0], context)?.map((item, index) => ({
@@ -54,7 +53,8 @@ export const hashFunctions = {
   randomint: {
     parameters: [signedParameter("from"), signedParameter("below")],
     returns: "int",
-    // One evaluation asks several times and expects one answer, so chance comes from the moment and the place of the call.
+    // Repeated passes must get the same result, so the seed is the evaluation's start time and the position of the
+    // call.
     apply: (args, context, { file, line, column }) =>
       numberIn(`${context.facts.epochSeconds} ${file}:${line}:${column}`, args, context),
   },
@@ -69,7 +69,9 @@ function digestOf(source: "text" | "file") {
   };
 }
 
-/** As observed: the first eight bytes of SHA-256, the smallest first, tell where in the range a text lies. */
+/**
+ * Maps a string into the range. As observed in CFEngine, this uses the first eight bytes of its SHA-256, little-endian.
+ */
 function numberIn(text: string, args: readonly Argument[], { world }: FunctionContext) {
   const [from = 0, below = 0] = [numberAt(args, 0), numberAt(args, 1)].sort((left, right) => left - right);
   const bytes = world.digest?.("sha256", { text })?.slice(0, 16).match(/../g)?.reverse().join("");

@@ -1,12 +1,12 @@
-/** Values with their paths as one container: `[a][x]` = 1 and `[a][y]` = 2 are `{ a: { x: 1, y: 2 } }`. */
+/** Builds nested objects from index paths: `[a][x]` = 1 and `[a][y]` = 2 become `{ a: { x: 1, y: 2 } }`. */
 import type { JsonObject, JsonValue } from "../evaluate/json-value.ts";
 
 type Tree = Map<string, JsonValue>;
 
-/** Builds the container in the order of the entries; of `[a]` and `[a][x]` the deeper one counts. */
+/** Builds the object in entry order. If both `[a]` and `[a][x]` exist, the deeper path wins. */
 export function treeOf(entries: Iterable<readonly [path: readonly string[], value: JsonValue]>): JsonObject {
   const root: Tree = new Map();
-  /** Only maps that were made here may grow: a value may be a container that belongs to a variable. */
+  /** Only maps created here may be modified, because a value may be a data container that belongs to a variable. */
   const branches = new Map<JsonValue | undefined, Tree>();
   for (const [path, value] of entries) {
     let tree = root;

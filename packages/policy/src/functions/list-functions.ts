@@ -1,4 +1,4 @@
-/** Functions of lists. Every one takes a list in any guise, see `collection-argument.ts`, and none changes its argument. */
+/** Functions on lists. Each accepts every form in `collection-argument.ts`, and none modifies its argument. */
 import { jsonScalarText } from "../evaluate/json-value.ts";
 import { list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
 import { collectionOf, itemsOfArgument, members, textsOf } from "./collection-argument.ts";
@@ -8,7 +8,6 @@ import { parseLenientInteger } from "./number-text.ts";
 import { selectMatching } from "./pattern-argument.ts";
 import { sorted, sortings } from "./sorted-texts.ts";
 
-/** Functions of lists. */
 export const listFunctions = {
   join: {
     parameters: [parameter("glue"), parameter("list", "list")],
@@ -90,7 +89,7 @@ function nth(collection: PolicyValue | undefined, key: string): PolicyValue | un
   if (collection === undefined) return undefined;
   const index = parseLenientInteger(key);
   if (collection.kind === "data") {
-    // As observed: a map is asked by its keys alone, and a member that is a list or map has no text.
+    // As observed in CFEngine, an object is indexed only by key, and a nested array or object yields no result.
     const { json } = collection;
     const member = json instanceof Map ? json.get(key) : members(json).at(index ?? members(json).length)?.[1];
     const text = member === null ? "null" : member === undefined ? undefined : jsonScalarText(member, 4);
@@ -148,7 +147,7 @@ function pair(
   };
 }
 
-/** @param at where it stands once the list is sorted */
+/** Implements `min` and `max`. @param at index of the result in the sorted list */
 function extreme(at: number): FunctionFamily[string] {
   return {
     parameters: [parameter("list", "list"), parameter("order", "string", sortings)],

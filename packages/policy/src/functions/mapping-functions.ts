@@ -1,4 +1,4 @@
-/** Functions that make something of each item of a collection, and `string_mustache`, which fills a template with it. */
+/** Functions that expand a pattern for each item of a collection, and `string_mustache`. */
 import { isJsonArray, isJsonObject, type JsonValue, jsonScalarText, parseJson } from "../evaluate/json-value.ts";
 import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
 import { canonify } from "../hard-classes/canonify.ts";
@@ -14,7 +14,6 @@ import {
 import { renderMustache } from "./mustache.ts";
 import { stateAsData } from "./state-functions.ts";
 
-/** Functions that map collections. */
 export const mappingFunctions = {
   maplist: {
     parameters: [parameter("pattern", "lazy"), parameter("list", "list")],
@@ -56,7 +55,7 @@ export const mappingFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** A text for each member of a collection; where one has no text, there is no result. */
+/** Expands the pattern for each item. There is no result if any expansion fails. */
 function mappedList(pattern: Argument | undefined, collection: PolicyValue | undefined, context: FunctionContext) {
   if (pattern === undefined || collection === undefined) return undefined;
   const texts = textsOf(collection, 4).map((item) => context.expandLazily(pattern.source, { this: item }));
@@ -64,8 +63,8 @@ function mappedList(pattern: Argument | undefined, collection: PolicyValue | und
 }
 
 /**
- * A text for each member, with its key. As observed, a member that is a list or map gives one for each of its own texts, but none that is there
- * already.
+ * Expands the pattern for each key and value. As observed in CFEngine, a nested array or object is expanded once per
+ * scalar member, omitting duplicate results.
  */
 function mappedMembers(
   pattern: Argument | undefined,
@@ -116,7 +115,7 @@ function mapData(args: readonly Argument[], context: FunctionContext, position: 
   return data(texts.flatMap(containerIn));
 }
 
-/** As observed: a text that is no JSON is left out. */
+/** Parses one mapped string. As observed in CFEngine, invalid JSON is dropped. */
 function containerIn(text: string): JsonValue[] {
   const parsed = parseJson(text);
   return parsed.ok ? [isJsonArray(parsed.value) ? [...parsed.value] : parsed.value] : [];

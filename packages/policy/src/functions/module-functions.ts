@@ -1,6 +1,7 @@
 /**
- * Modules are programs that hand classes and variables to policy. The lines that a module prints to hand classes and variables to policy: `+class`, `=name=text`, `@name={"a","b"}`,
- * `%name=JSON`, `^context=bundle`. A variable belongs to a bundle that is called like the module.
+ * CFEngine's module protocol. A module is a program that defines classes and variables by printing lines: `+class`,
+ * `=name=text`, `@name={"a","b"}`, `%name=JSON` and `^context=bundle`. By default, its variables belong to a bundle
+ * named after the module.
  */
 import { parseJson } from "../evaluate/json-value.ts";
 import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
@@ -8,7 +9,6 @@ import { canonify } from "../hard-classes/canonify.ts";
 import { runCommand } from "./command-functions.ts";
 import { type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
-/** Functions that listen to modules. */
 export const moduleFunctions = {
   usemodule: {
     parameters: [parameter("module"), parameter("arguments")],
@@ -33,7 +33,10 @@ export const moduleFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** Takes what a module says into the evaluation. @param name the module's file or name, which its variables go by */
+/**
+ * Defines the classes and variables in a module's output. @param name the module's path or name, which gives the
+ * default bundle name
+ */
 function takeModuleLines(text: string, name: string, context: FunctionContext): void {
   let bundle = canonify(name.slice(name.lastIndexOf("/") + 1));
   for (const line of text.split(/\r?\n/)) {

@@ -1,12 +1,12 @@
 /**
- * The parts of a Mustache template. A line that holds nothing but a section's tag or a comment gives no line. Delimiters can be
- * changed with `{{=<% %>=}}`.
+ * Parser for Mustache templates. A line with only a section tag or a comment produces no output. `{{=<% %>=}}` changes
+ * the delimiters.
  */
 
-/** How a tag's value is written. */
+/** How a tag's value is rendered. */
 export type TagStyle = "escaped" | "plain" | "json" | "indented";
 
-/** A text as it stands, a value, or a part that is there once for each item, or only without any. */
+/** Literal text, a variable tag, or a normal or inverted section. */
 export type MustachePart =
   | string
   | { readonly kind: "tag"; readonly name: string; readonly style: TagStyle }
@@ -14,17 +14,15 @@ export type MustachePart =
       readonly kind: "section";
       readonly name: string;
       readonly inverted: boolean;
-      /** `{{@}}` stands in it. */
+      /** Whether the section contains `{{@}}`. */
       readonly usesKey: boolean;
       readonly parts: readonly MustachePart[];
     };
 
-/** The parts of a template, or what is wrong with it. */
 export type MustacheParse =
   | { readonly ok: true; readonly parts: readonly MustachePart[] }
   | { readonly ok: false; readonly error: string };
 
-/** A section that is not closed yet. */
 interface OpenSection {
   readonly name: string;
   readonly inverted: boolean;
@@ -39,10 +37,10 @@ interface Reader {
   close: string;
 }
 
-/** Sections within sections. */
+/** Maximum nesting of sections. */
 const depthMax = 100;
 
-/** Takes a template apart. Never throws. */
+/** Parses a template. Never throws. */
 export function parseMustache(text: string): MustacheParse {
   const reader: Reader = { text, at: 0, open: "{{", close: "}}" };
   const stack: OpenSection[] = [{ name: "", inverted: false, usesKey: false, parts: [] }];
@@ -68,7 +66,7 @@ interface Tag {
 
 const signs = "#^/!=&$%>{";
 
-/** The next tag and the text before it; undefined behind the last one. */
+/** Returns the next tag and the text before it, or undefined after the last tag. */
 function nextTag(reader: Reader): Tag | Extract<MustacheParse, { ok: false }> | undefined {
   const { text, open, close } = reader;
   const start = text.indexOf(open, reader.at);
@@ -86,7 +84,7 @@ function nextTag(reader: Reader): Tag | Extract<MustacheParse, { ok: false }> | 
   return { ok: true, sign, name, before: line === undefined ? before : before.slice(0, before.length - line.indent) };
 }
 
-/** A tag that stands alone on its line: how far it is indented, and where the next line begins. */
+/** If the tag is alone on its line, returns its indentation and the start of the next line. */
 function ownLine(text: string, start: number, after: number): { indent: number; end: number } | undefined {
   const lineStart = text.lastIndexOf("\n", start - 1) + 1;
   const indent = start === 0 ? "" : text.slice(lineStart, start);
@@ -97,7 +95,7 @@ function ownLine(text: string, start: number, after: number): { indent: number; 
   return { indent: indent.length, end: after + match[0].length };
 }
 
-/** @returns what is wrong with the tag; undefined where nothing is */
+/** Applies a tag to the stack of open sections. @returns an error message, or undefined on success */
 function takeTag({ sign, name }: Tag, stack: OpenSection[], reader: Reader): string | undefined {
   const top = stack.at(-1);
   if (top === undefined || sign === "!" || sign === ">") return undefined;

@@ -1,7 +1,8 @@
 /**
- * Templates in CFEngine's Mustache: `{{x}}` with HTML escapes, `{{{x}}}` and `{{&x}}` without, `{{#x}}` and `{{^x}}` sections,
- * and its own additions: `{{-top-}}` for everything, `{{@}}` for the key or number of this round, `{{.}}` for its value,
- * `{{$x}}` and `{{%x}}` for JSON on one line or many. A tag that means a container where a text is needed is an error.
+ * Renders CFEngine's dialect of Mustache: `{{x}}` with HTML escaping, `{{{x}}}` and `{{&x}}` without, and the sections
+ * `{{#x}}` and `{{^x}}`. It also supports `{{-top-}}` for the root, `{{@}}` for the current key or index, `{{.}}` for
+ * the current value, and `{{$x}}` and `{{%x}}` for compact and indented JSON. Any other tag that refers to an array or
+ * object is an error.
  */
 import {
   isJsonArray,
@@ -14,12 +15,11 @@ import {
 } from "../evaluate/json-value.ts";
 import { type MustachePart, parseMustache } from "./mustache-syntax.ts";
 
-/** A filled template, or why it could not be filled. */
 export type MustacheResult =
   | { readonly ok: true; readonly text: string }
   | { readonly ok: false; readonly error: string };
 
-/** Where names are looked up: the innermost value first. */
+/** A level of the context stack. Names are looked up from the innermost frame outward. */
 interface Frame {
   readonly value: JsonValue;
   readonly key?: string;
@@ -31,10 +31,10 @@ interface Rendering {
   error?: string;
 }
 
-/** Characters of one filled template. */
+/** Maximum length of a rendered template. */
 const textMax = 8 * 1024 * 1024;
 
-/** Fills a template. Never throws. */
+/** Renders a template. Never throws. */
 export function renderMustache(template: string, value: JsonValue): MustacheResult {
   const parsed = parseMustache(template);
   if (!parsed.ok) return parsed;
@@ -72,7 +72,7 @@ function renderSection(
     return;
   }
   if (value === undefined || value === false) return;
-  // A map is run through only for the sake of its keys; otherwise its members are names inside of the section.
+  // An object is iterated only if the section uses `{{@}}`. Otherwise it becomes the section's context.
   if (value === true) renderParts(section.parts, frame, rendering);
   else if (isJsonObject(value) && !section.usesKey) renderParts(section.parts, { value, outer: frame }, rendering);
   else for (const [key, item] of entries) renderParts(section.parts, { value: item, key, outer: frame }, rendering);
@@ -103,7 +103,7 @@ function keyOf(frame: Frame | undefined): string | undefined {
   return frame === undefined ? undefined : (frame.key ?? keyOf(frame.outer));
 }
 
-/** `a.b` is the member `b` of `a`, which the innermost frame that knows an `a` has. */
+/** Resolves a dotted name such as `a.b`, starting from the innermost frame that has `a`. */
 function lookUp(name: string, frame: Frame): JsonValue | undefined {
   if (name === ".") return frame.value;
   if (name === "-top-") return frame.outer === undefined ? frame.value : lookUp(name, frame.outer);

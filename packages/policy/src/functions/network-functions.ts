@@ -2,7 +2,7 @@ import { scalar } from "../evaluate/policy-value.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
-/** Functions of addresses and host names. */
+/** Functions on IP addresses and host names. */
 export const networkFunctions = {
   iprange: {
     parameters: [parameter("range"), parameter("interface")],
@@ -58,8 +58,8 @@ export const networkFunctions = {
 } satisfies FunctionFamily;
 
 /**
- * Whether an address lies in a range: `10.1.0.0/16`, `10.1.2.3-9` (a range in any part), `10.1.2.3-10.1.2.9`, `10.1.2.3`, or a prefix
- * `10.1.2`. IPv6 ranges are written with a prefix length.
+ * Whether an address is in a range: `10.1.0.0/16`, `10.1.2.3-9` (a range in any octet), `10.1.2.3-10.1.2.9`,
+ * `10.1.2.3`, or a prefix such as `10.1.2`. IPv6 ranges use a prefix length.
  */
 export function addressInRange(range: string, address: string): boolean {
   const [first = "", last] = range.split("-");
@@ -74,7 +74,7 @@ export function addressInRange(range: string, address: string): boolean {
   return wanted.length <= 4 && wanted.every((part, index) => partMatches(part, Number(parts[index])));
 }
 
-/** As observed: each part of the address lies between the two parts at its place. */
+/** As observed in CFEngine, each octet is compared separately with the same octet of both bounds. */
 function isBetween(address: string, first: string, last: string): boolean {
   const [parts, low, high] = [address, first, last].map((each) => each.split(".").map(Number));
   if (ipv4Bits(address) === undefined || parts === undefined) return false;

@@ -4,12 +4,11 @@ import { itemsOfArgument } from "./collection-argument.ts";
 import { type Argument, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { parseLenientInteger, parseReal, printInteger, printReal } from "./number-text.ts";
 
-/** A whole number argument; 0 where it is none, which the argument check has already reported. */
+/** Returns an integer argument, or 0 if it is invalid, which the argument check has already reported. */
 export function numberAt(args: readonly Argument[], index: number): number {
   return parseLenientInteger(textAt(args, index)) ?? 0;
 }
 
-/** Functions of numbers. */
 export const numberFunctions = {
   sum: aggregate((numbers) => numbers.reduce((total, each) => total + each, 0)),
   product: aggregate((numbers) => numbers.reduce((total, each) => total * each, 1)),
@@ -47,18 +46,18 @@ export const numberFunctions = {
   islessthan: comparison((order) => order < 0),
 } satisfies FunctionFamily;
 
-/** C's words for what is no number. */
+/** Formats a real, with C's spelling of NaN and infinity. */
 function printFloat(value: number): string {
   if (Number.isNaN(value)) return "nan";
   return Number.isFinite(value) ? printReal(value) : value < 0 ? "-inf" : "inf";
 }
 
-/** As observed: the digits at the beginning count, `2k` is 2, and a word is 0. */
+/** Parses a leading number. As observed in CFEngine, `2k` is 2 and a non-numeric string is 0. */
 function numberBefore(text: string): number {
   return /^\s*0x[0-9a-f]/i.test(text) ? Number.parseInt(text, 16) : Number.parseFloat(text) || 0;
 }
 
-/** @param least how many numbers there must be for a result. @default 0 */
+/** @param minCount the number of items required for a result. @default 0 */
 function aggregate(combine: (numbers: readonly number[]) => number, least = 0): FunctionFamily[string] {
   return {
     parameters: [parameter("list", "list")],
@@ -73,13 +72,16 @@ function aggregate(combine: (numbers: readonly number[]) => number, least = 0): 
 
 const beginsAsNumber = /^\s*[-+]?\.?\d/;
 
-/** As observed: a percentage counts below 0, one letter behind a number is passed over, and `1.5.2` is neither more nor less than any number. */
+/**
+ * Parses an operand of a comparison. As observed in CFEngine, a percentage is negative, one trailing letter is ignored,
+ * and `1.5.2` is unordered.
+ */
 function comparedNumber(text: string): number | undefined {
   if (/\d(?:\.\d+\.| +\S)/.test(text)) return undefined;
   return text.endsWith("%") ? -Number.parseFloat(text) : (parseReal(text) ?? parseReal(text.slice(0, -1)));
 }
 
-/** Two numbers compare as numbers, anything else as text. */
+/** Compares numerically if both operands are numbers, and otherwise as strings. */
 function comparison(holds: (order: number) => boolean): FunctionFamily[string] {
   return {
     parameters: [parameter("left"), parameter("right")],

@@ -1,6 +1,6 @@
 /**
- * Numbers as CFEngine writes them: whole numbers with suffixes k m g (powers of 1000) and K M G (powers of 1024), `inf`,
- * and reals. Everything else, trailing letters included, is not a number.
+ * CFEngine's number syntax: integers with the suffixes k, m, g (powers of 1000) or K, M, G (powers of 1024), `inf`, and
+ * reals. Any other trailing text makes a number invalid.
  */
 
 const multipliers: Readonly<Record<string, number>> = {
@@ -13,7 +13,7 @@ const multipliers: Readonly<Record<string, number>> = {
   G: 1024 ** 3,
 };
 
-/** A whole number as written and as it counts. */
+/** A parsed integer, with the suffix already applied to `value`. */
 export interface PolicyInteger {
   /** `Infinity` for `inf`. */
   readonly value: number;
@@ -21,7 +21,7 @@ export interface PolicyInteger {
   readonly suffix: string;
 }
 
-/** Reads `12`, `-3`, `2k`, `512M`, `inf`; `undefined` where the text is none of these. */
+/** Parses an integer such as `12`, `-3`, `2k`, `512M` or `inf`. Returns `undefined` if it is invalid. */
 export function parseInteger(text: string): PolicyInteger | undefined {
   const trimmed = text.trim();
   if (trimmed === "inf") return { value: Number.POSITIVE_INFINITY, suffix: "" };
@@ -32,8 +32,8 @@ export function parseInteger(text: string): PolicyInteger | undefined {
 }
 
 /**
- * The same as cf-agent reads it outside of promises of guests: one letter or sign that is no suffix is passed over, and `%` turns the number's sign.
- * `undefined` where it refuses the text too.
+ * Parses an integer as leniently as cf-agent does, for use outside guest promises: one unknown trailing character is
+ * ignored, and `%` negates the value. Returns `undefined` if cf-agent rejects the string too.
  */
 export function parseLenientInteger(text: string): number | undefined {
   const strict = parseInteger(text)?.value;
@@ -42,19 +42,19 @@ export function parseLenientInteger(text: string): number | undefined {
   return match[2] === "%" ? -Number(match[1]) : Number(match[1]);
 }
 
-/** Reads `1.5`, `-2`, `1e3`, `2k`; `undefined` where the text is no number. */
+/** Parses a real such as `1.5`, `-2`, `1e3` or `2k`. Returns `undefined` if it is invalid. */
 export function parseReal(text: string): number | undefined {
   const match = /^\s*([-+]?(?:\d{1,300}(?:\.\d{0,300})?|\.\d{1,300})(?:[eE][-+]?\d{1,18})?)([kmgKMG]?)\s*$/.exec(text);
   const value = match === null ? Number.NaN : Number(match[1]) * (multipliers[match[2] ?? ""] ?? 1);
   return Number.isFinite(value) ? value : undefined;
 }
 
-/** A real as CFEngine prints it: six digits after the point. */
+/** Formats a real with six decimals, as CFEngine does. */
 export function printReal(value: number): string {
   return Math.abs(value) < 1e21 ? fixedText(value, 6) : String(value);
 }
 
-/** A number with so many digits after the point, rounded as C does: what lies exactly between two goes to the even one. */
+/** Like `toFixed`, but rounds half to even, as C does. */
 export function fixedText(value: number, digits: number): string {
   const text = value.toFixed(digits);
   if (digits > 70 || !Number.isFinite(value) || text.includes("e")) return text;
@@ -65,7 +65,10 @@ export function fixedText(value: number, digits: number): string {
   return /[02468]$/.test(lower) ? lower : text;
 }
 
-/** Whole numbers beyond 2^53 have no exact value here; CFEngine's own limit is of the same order. */
+/**
+ * Formats an integer without an exponent. Values above 2^53 are inexact; CFEngine's own limit is of a similar
+ * magnitude.
+ */
 export function printInteger(value: number): string {
   return Number.isSafeInteger(value) ? String(value) : BigInt(Math.trunc(value)).toString();
 }

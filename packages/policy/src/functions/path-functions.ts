@@ -1,10 +1,9 @@
-/** Functions that take names of files apart. They look at the text alone. */
+/** Functions that manipulate paths without accessing the file system. */
 
 import { scalar } from "../evaluate/policy-value.ts";
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { patternAt, splitByPattern } from "./pattern-argument.ts";
 
-/** Functions of the names of files. */
 export const pathFunctions = {
   basename: {
     parameters: [parameter("path"), parameter("suffix")],
@@ -39,13 +38,13 @@ export const pathFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** The last part of a path: `b` of `/a/b/`. */
+/** Returns the last component of a path, such as `b` for `/a/b/`. */
 export function baseNameOf(path: string): string {
   const bare = path.replace(/\/+$/, "");
   return bare === "" ? path.slice(0, 1) : bare.slice(bare.lastIndexOf("/") + 1);
 }
 
-/** What the last part of a path lies in: `/a` of `/a/b/`. */
+/** Returns the parent directory of a path, such as `/a` for `/a/b/`. */
 export function directoryOf(path: string): string {
   const bare = path.replace(/\/+$/, "");
   if (bare === "") return path.slice(0, 1);

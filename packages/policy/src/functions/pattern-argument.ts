@@ -2,9 +2,12 @@ import { type Argument, type FunctionContext, textAt } from "./function-types.ts
 import { compilePattern, type Pattern } from "./pattern.ts";
 import { controlLetters } from "./pattern-characters.ts";
 
-/** Patterns as arguments: reading them, reporting what is wrong with them, and the questions asked of them most. */
+/** Helpers for regular expression arguments: compiling, error reporting, matching, splitting and replacing. */
 
-/** The pattern in an argument; a broken one is reported. @param flags `i`, `x` and `U` as before a pattern. @default none */
+/**
+ * Compiles the regular expression in an argument, and warns if it is invalid. @param flags any of `i`, `x` and `U`.
+ * @default none
+ */
 export function patternAt(
   args: readonly Argument[],
   index: number,
@@ -27,7 +30,10 @@ export function patternAt(
   return undefined;
 }
 
-/** Whether the pattern in an argument matches a whole text; `undefined` where it is broken or too costly to say. */
+/**
+ * Whether the pattern in an argument matches all of `text`. Returns `undefined` if the pattern is invalid or exceeds
+ * its step limit.
+ */
 export function matches(
   args: readonly Argument[],
   index: number,
@@ -40,7 +46,7 @@ export function matches(
   return matched === "too-costly" ? tooCostly(args[index], context) : matched;
 }
 
-/** The texts that the pattern in an argument matches whole. */
+/** Returns the strings that the pattern in an argument matches in full. */
 export function selectMatching(
   args: readonly Argument[],
   index: number,
@@ -65,7 +71,10 @@ function tooCostly(argument: Argument | undefined, context: FunctionContext): un
   return undefined;
 }
 
-/** Parts between matches, at most `maximum`, the last one holding the rest; `undefined` where matching is too costly. */
+/**
+ * Splits a string into at most `maximum` parts, with the remainder in the last. Returns `undefined` if matching exceeds
+ * its step limit.
+ */
 export function splitByPattern(text: string, pattern: Pattern, maximum: number): string[] | undefined {
   const parts: string[] = [];
   let from = 0;
@@ -81,8 +90,8 @@ export function splitByPattern(text: string, pattern: Pattern, maximum: number):
 }
 
 /**
- * Replaces the first match, or with the option `g` all; `$1` and `\1` stand for groups, `$&` for the match, `\n` for a line feed, `\/`
- * for `/`. With the option `T` the replacement is put in as it is.
+ * Replaces the first match, or all matches with the option `g`. In the replacement, `$1` and `\1` are groups, `$&` is
+ * the match, `\n` is a line feed and `\/` is `/`. The option `T` makes the replacement literal.
  */
 export function replacePattern(
   text: string,
@@ -97,7 +106,7 @@ export function replacePattern(
     if (match.kind === "too-costly") return undefined;
     if (match.kind === "no-match") break;
     result += text.slice(from, match.start) + (options.includes("T") ? replacement : filled(replacement, match.groups));
-    // As observed: an empty match further on is found there once more, then one character is passed over.
+    // As observed in CFEngine, an empty match ahead of `from` is found a second time before one character is skipped.
     const isStuck = match.end === from;
     if (isStuck) result += text.slice(from, from + 1);
     from = match.end + (isStuck ? 1 : 0);

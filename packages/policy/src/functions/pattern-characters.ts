@@ -1,14 +1,13 @@
-/** The sets of characters that a regular expression can name. */
+/** Character classes and escapes of regular expressions. */
 
-/** Whether a character is in a set. */
 export type CharacterTest = (character: string) => boolean;
 
-/** As observed, a no-break space is none. */
+/** As observed in CFEngine, a no-break space is not whitespace. */
 function isBlank(character: string): boolean {
   return character === " " || (character >= "\t" && character <= "\r");
 }
 
-/** `\d`, `\W` and their like. */
+/** Shorthand classes such as `\d` and `\W`. */
 export const classLetters: Readonly<Record<string, CharacterTest>> = {
   d: (character) => /\d/.test(character),
   D: (character) => /\D/.test(character),
@@ -18,7 +17,7 @@ export const classLetters: Readonly<Record<string, CharacterTest>> = {
   S: (character) => !isBlank(character),
 };
 
-/** `\n` and its like. */
+/** Control character escapes such as `\n`. */
 export const controlLetters: Readonly<Record<string, string>> = {
   n: "\n",
   t: "\t",
@@ -28,7 +27,7 @@ export const controlLetters: Readonly<Record<string, string>> = {
   a: "\x07",
 };
 
-/** `[:alpha:]` and its like. */
+/** POSIX classes such as `[:alpha:]`. */
 export const posixClasses: Readonly<Record<string, CharacterTest>> = {
   alpha: (character) => /[a-zA-Z]/.test(character),
   digit: (character) => /[0-9]/.test(character),
@@ -41,7 +40,7 @@ export const posixClasses: Readonly<Record<string, CharacterTest>> = {
   blank: (character) => /[ \t]/.test(character),
 };
 
-/** `\Qa.b\E` is `a\.b`. */
+/** Rewrites quoted sections as escapes, so that `\Qa.b\E` becomes `a\.b`. */
 export function withoutQuoting(source: string): string {
   return source.replace(
     /\\Q(.*?)(?:\\E|$)|\\./gs,

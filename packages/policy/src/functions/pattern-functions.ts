@@ -1,9 +1,8 @@
-/** Functions that take texts apart by a regular expression. A part of the text is enough for a match. */
+/** Functions that extract the groups of a regular expression. The match is not anchored. */
 import { data, scalar } from "../evaluate/policy-value.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { patternAt } from "./pattern-argument.ts";
 
-/** Functions of the groups in a match. */
 export const patternFunctions = {
   regextract: {
     parameters: [parameter("pattern", "regex"), parameter("string"), parameter("array", "name")],
@@ -26,7 +25,9 @@ export const patternFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** The match as `0` and its groups, those with a name by it, otherwise by number; undefined where nothing matches. */
+/**
+ * Returns the match under the key `0`, and each group under its name or number. Returns undefined if nothing matches.
+ */
 function groupsIn(args: readonly Argument[], context: FunctionContext): ReadonlyMap<string, string> | undefined {
   const pattern = patternAt(args, 0, context);
   const match = pattern?.find(textAt(args, 1));

@@ -1,4 +1,4 @@
-/** Regular expression text to a tree that `pattern.ts` walks. Recursive descent, one character at a time. */
+/** Recursive descent parser for regular expressions. `pattern.ts` interprets the resulting tree. */
 import {
   type CharacterTest,
   classLetters,
@@ -7,7 +7,6 @@ import {
   withoutQuoting,
 } from "./pattern-characters.ts";
 
-/** One part of a pattern. */
 export type PatternNode =
   | { readonly kind: "empty" }
   | CharacterNode
@@ -24,24 +23,23 @@ export type PatternNode =
   | { readonly kind: "group"; readonly item: PatternNode; readonly index: number | undefined }
   | { readonly kind: "look-ahead"; readonly item: PatternNode; readonly negated: boolean }
   | { readonly kind: "look-behind"; readonly item: PatternNode; readonly negated: boolean }
-  /** What it matched first stays: nothing in it is tried again. */
+  /** An atomic group, into which matching never backtracks. */
   | { readonly kind: "atomic"; readonly item: PatternNode }
   | { readonly kind: "back-reference"; readonly group: number };
 
 interface CharacterNode {
   readonly kind: "character";
   readonly accepts: (character: string, ignoreCase: boolean) => boolean;
-  /** The one character that is accepted, where there is only one. */
+  /** The accepted character, if the node is a literal. */
   readonly only?: string;
 }
 
-/** What reading a pattern gives. */
 export type PatternParse =
   | {
       readonly ok: true;
       readonly node: PatternNode;
       readonly groups: number;
-      /** By number, for those that have one. */
+      /** Names of the named groups, indexed by group number. */
       readonly groupNames: readonly (string | undefined)[];
       readonly ignoreCase: boolean;
     }
@@ -49,10 +47,10 @@ export type PatternParse =
 
 const lengthMax = 10_000;
 const nestingMax = 100;
-/** Perl's own limit for counted repetition. */
+/** Perl's limit for counted repetition. */
 const countMax = 65_535;
 
-/** Reads a regular expression. Never throws. */
+/** Parses a regular expression. Never throws. */
 export function parsePattern(written: string): PatternParse {
   const source = withoutQuoting(written);
   if (source.length > lengthMax) return { ok: false, error: `it is longer than ${lengthMax} characters` };
@@ -69,7 +67,7 @@ export function parsePattern(written: string): PatternParse {
   }
 }
 
-/** Control flow inside this file only: {@link parsePattern} turns it into a value. */
+/** Thrown only within this file. {@link parsePattern} converts it to a result value. */
 class PatternSyntax extends Error {}
 
 const isWord = (character: string | undefined) => character !== undefined && /\w/.test(character);
@@ -92,7 +90,7 @@ class PatternParser {
   groups = 0;
   readonly groupNames: (string | undefined)[] = [];
 
-  /** `x`: blanks and comments count for nothing. `U`: repetition is lazy, and greedy with a `?`. */
+  /** The flag `x` ignores whitespace and comments. `U` makes quantifiers lazy by default, and greedy with `?`. */
   constructor(source: string, at: number, flags: string) {
     this.#source = source;
     this.#at = at;

@@ -1,16 +1,16 @@
 /**
- * Regular expressions as policy writes them (Perl's), matched by a small backtracking machine of our own: the engine of the
- * language has no bound on time, and `(a+)+$` over thirty letters would stop the agent. Here every match has a budget of
- * steps; past it the answer is "too costly", never a hang.
+ * A small backtracking engine for the Perl-compatible regular expressions of policy. JavaScript's engine has no time
+ * limit, so `(a+)+$` on thirty letters would hang the agent. Here every match has a step budget, and fails as "too
+ * costly" if it exceeds it.
  *
- * Supported: literals, `.` (newlines too), `[...]` with ranges, negation and \d \w \s, `^` and `$` (at every line), `\b`,
- * `\A`, `\z`, groups capturing, named, atomic and neither, alternation, `* + ? {n,m}` greedy, lazy and possessive, looking ahead
- * and behind, back references, `(?i)` at the start. Anything else is refused when the pattern is read.
+ * Supported: literals, `.` (including newlines), `[...]` with ranges, negation and \d \w \s, `^` and `$` (multiline),
+ * `\b`, `\A`, `\z`, capturing, named, atomic and non-capturing groups, alternation, greedy, lazy and possessive `* + ?
+ * {n,m}`, lookahead and lookbehind, backreferences, and a leading `(?i)`. The parser rejects everything else.
  */
 import { type PatternNode, type PatternParse, parsePattern } from "./pattern-syntax.ts";
 import { type QuickPattern, quickBeginning, quickPattern } from "./quick-pattern.ts";
 
-/** What one search gives; `groups[0]` is the whole match. */
+/** Result of a search. `groups[0]` is the whole match. */
 export type PatternMatch =
   | {
       readonly kind: "match";
@@ -21,33 +21,32 @@ export type PatternMatch =
   | { readonly kind: "no-match" }
   | { readonly kind: "too-costly" };
 
-/** A pattern that was read. */
+/** A compiled regular expression. */
 export interface Pattern {
-  /** Names of the groups by their number, for those that have one. */
+  /** Names of the named groups, indexed by group number. */
   readonly groupNames: readonly (string | undefined)[];
   /** The leftmost match at or after an index. */
   find(text: string, from?: number): PatternMatch;
   /**
-   * Whether the leftmost match is the whole text, which is what CFEngine asks: `a|ab` does not match `ab`, because the
-   * first alternative already matched.
+   * Whether the leftmost match covers the whole string, which is how CFEngine anchors patterns. `a|ab` therefore does
+   * not match `ab`, because the first alternative succeeds.
    */
   matchesWhole(text: string): boolean | "too-costly";
 }
 
-/** A pattern, or why the text is none. */
 export type PatternResult =
   | { readonly ok: true; readonly pattern: Pattern }
   | { readonly ok: false; readonly error: string };
 
-/** Steps of one match: some 10 ms. */
+/** Step limit for one match, which amounts to about 10 ms. */
 const stepsMax = 300_000;
-/** Nested continuations before the call stack would end. */
+/** Limit on nested continuations, to prevent a stack overflow. */
 const depthMax = 1_000;
 
 /**
- * Reads a regular expression. Never throws.
+ * Compiles a regular expression. Never throws.
  *
- * @param spend told after each match how many steps it took, so that the caller can bound many matches together
+ * @param spend receives the number of steps after each match, so that the caller can limit their total
  */
 export function compilePattern(source: string, spend: (steps: number) => void = () => {}): PatternResult {
   const { parsed, quick } = readPattern(source);
@@ -69,7 +68,7 @@ export function compilePattern(source: string, spend: (steps: number) => void = 
       matchesWhole(text) {
         if (!text.startsWith(start)) return false;
         if (beginning !== undefined) return true;
-        // A match that begins later is none of the whole.
+        // Only a match at offset 0 can cover the whole string.
         const match = find(text, 0, 0);
         if (match.kind === "too-costly") return "too-costly";
         return match.kind === "match" && match.start === 0 && match.end === text.length;
@@ -83,7 +82,7 @@ interface ReadPattern {
   readonly quick: QuickPattern | undefined;
 }
 
-/** A policy asks the same patterns again, in each pass and each round of a list. */
+/** Cache of parsed patterns, since every pass and iteration uses the same ones. */
 const readPatterns = new Map<string, ReadPattern>();
 const readPatternsMax = 500;
 
@@ -108,7 +107,7 @@ function findQuickly({ here, beyond }: QuickPattern, text: string, from: number,
   return { kind: "match", start: match.index, end: match.index + match[0].length, groups: [match[0]] };
 }
 
-/** What every match begins with: most names that a pattern is held against differ in it. */
+/** Returns the literal prefix of every match, which rejects most candidates without running the engine. */
 function literalStart(node: PatternNode): string {
   const items = node.kind === "sequence" ? node.items : [node];
   const other = items.findIndex((item) => item.kind !== "character" || item.only === undefined);
@@ -125,7 +124,7 @@ interface Machine {
   depth: number;
 }
 
-/** Ends the search at once; caught in {@link findFrom}. */
+/** Aborts the search. Caught in {@link findFrom}. */
 class OutOfSteps extends Error {}
 
 function findFrom(machine: Machine, node: PatternNode, groups: number, from: number, last: number): PatternMatch {
@@ -159,7 +158,7 @@ function groupTexts(machine: Machine, groups: number, start: number, end: number
 
 type Continue = (at: number) => boolean;
 
-/** Matches `node` at `at` and goes on with `next`; every choice that fails is undone and the next one tried. */
+/** Matches `node` at `at` and continues with `next`, backtracking on failure. */
 function run(machine: Machine, node: PatternNode, at: number, next: Continue): boolean {
   machine.steps -= 1;
   if (machine.steps < 0 || machine.depth > depthMax) throw new OutOfSteps();
@@ -238,7 +237,10 @@ function runRepeat(machine: Machine, node: Repeat, count: number, at: number, ne
   return node.lazy ? next(at) || more() : more() || next(at);
 }
 
-/** A repeated single character needs no nesting: it is counted, and the count tried from one end or the other. */
+/**
+ * Matches a repeated single character without recursion: finds the longest run, then tries each length in greedy or
+ * lazy order.
+ */
 function runCharacters(
   machine: Machine,
   node: Repeat,

@@ -1,4 +1,7 @@
-/** Functions that cut a file of host names into groups, in which one host leads: CFEngine's way to spread work without talking. */
+/**
+ * CFEngine's peer functions, which partition a file of host names into groups with one leader each, without any
+ * communication.
+ */
 import { list, scalar } from "../evaluate/policy-value.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 import { readText } from "./file-functions.ts";
@@ -12,7 +15,6 @@ const parameters = [
   { ...parameter("group size", "int"), range: [2, 64] as const },
 ];
 
-/** Functions of groups of hosts. */
 export const peerFunctions = {
   peers: {
     parameters,

@@ -1,13 +1,13 @@
 /**
- * Most patterns of a policy are a row of characters, some of them repeated: `\s+`, `\s*:\s*`, `#[^\n]*`. Where no character fits both a
- * repeated one and its neighbours, there is one way to match only, and the language's own engine finds it in linear time, many times
- * faster than the machine of `pattern.ts`.
+ * Fast path for patterns that are a sequence of characters, some of them repeated, such as `\s+`, `\s*:\s*` or
+ * `#[^\n]*`. If no repeated element overlaps its neighbors, matching never backtracks. JavaScript's engine then runs in
+ * linear time, and much faster than the engine in `pattern.ts`.
  */
 import type { PatternNode } from "./pattern-syntax.ts";
 
-/** One character of the row, by what it accepts. */
+/** One element of the sequence: a character set and its repetition. */
 interface Unit {
-  /** Of the first 128 characters; all others are alike. */
+  /** Membership of each ASCII character. `acceptsOthers` applies to all other characters. */
   readonly accepted: readonly boolean[];
   readonly acceptsOthers: boolean;
   readonly min: number;
@@ -15,18 +15,18 @@ interface Unit {
 }
 
 const ascii = Array.from({ length: 128 }, (_, index) => String.fromCharCode(index));
-/** Letters, blanks and signs beyond ASCII. */
+/** Sample letters, spaces and symbols outside ASCII. */
 const others = ["\u00a0", "\u00e4", "\u00c4", "\u017f", "\u2028", "\u212a", "\u3000", "\ud83d", "\uffff"];
 
-/** A pattern for the language's own engine. */
+/** A pattern translated to native regular expressions. */
 export interface QuickPattern {
-  /** Looks at `lastIndex` alone. */
+  /** Matches only at `lastIndex`. */
   readonly here: RegExp;
-  /** Looks further on, once {@link QuickPattern.here} has found nothing. */
+  /** Searches forward, for use after {@link QuickPattern.anchored} has failed. */
   readonly beyond: RegExp;
 }
 
-/** @returns `undefined` for a pattern that is not of this kind */
+/** @returns `undefined` if the pattern does not qualify for the fast path */
 export function quickPattern(source: string, node: PatternNode, ignoreCase: boolean): QuickPattern | undefined {
   if (beyondAscii.test(source)) return undefined;
   const items = node.kind === "sequence" ? node.items : [node];
@@ -39,13 +39,14 @@ export function quickPattern(source: string, node: PatternNode, ignoreCase: bool
   }
   if (!units.every((unit, index) => unit.max === 1 || isAlone(units, index))) return undefined;
   const [first] = units;
-  // A row that begins in the middle of what its first character repeats would have begun earlier.
+  // A match that starts inside a run of its first element would also have started earlier, so such positions are
+  // skipped.
   const edge = first === undefined || first.max === 1 ? "" : `(?<!${setOf(first)})`;
   const row = units.map((unit) => setOf(unit) + countOf(unit)).join("");
   return { here: new RegExp(row, "y"), beyond: new RegExp(edge + row, "g") };
 }
 
-/** A letter of its own, or the number of one. */
+/** Matches a non-ASCII character, whether literal or as a hexadecimal escape. */
 const beyondAscii = /[^\0-\x7f]|\\x[89a-fA-F]/;
 
 const unitsMax = 32;
@@ -66,9 +67,12 @@ function unitOf(node: PatternNode, ignoreCase: boolean): Unit | undefined {
   return { accepted: ascii.map(accepts), acceptsOthers, min, max };
 }
 
-/** Whether what is repeated at an index could be nothing else of the row, up to the nearest characters that must be there. */
+/**
+ * Whether the repeated element at `index` is disjoint from its neighbors, up to the nearest required element on each
+ * side.
+ */
 function isAlone(units: readonly Unit[], index: number): boolean {
-  // What comes last cannot fail, so nothing is tried again.
+  // If the rest of the pattern is optional, it cannot fail and cause backtracking.
   if (units.slice(index + 1).every(({ min }) => min === 0)) return true;
   for (const step of [1, -1]) {
     for (let at = index + step; ; at += step) {
@@ -99,7 +103,7 @@ function countOf({ min, max }: Unit): string {
 const plain = String.raw`[A-Za-z0-9_:;,=#@/ \t\n"'<>~%&-]|\\[.+*?()|[\]{}^$/:-]`;
 const beginning = new RegExp(String.raw`^(?:${plain})*\.\*$`);
 
-/** The text before the `.*` that a pattern ends with, where everything before it stands for itself. */
+/** Returns the prefix of a pattern that consists of a literal followed by `.*`. */
 export function quickBeginning(source: string): string | undefined {
   return beginning.test(source) ? source.slice(0, -2).replace(/\\(.)/g, "$1") : undefined;
 }

@@ -1,9 +1,11 @@
-/** Functions that give ranges to bodies, such as the age of files. No guest depends on one, so a range is its two ends. */
+/**
+ * Functions that build ranges for bodies, such as file ages. No guest depends on a range, so it is just a string with
+ * both bounds.
+ */
 import { scalar } from "../evaluate/policy-value.ts";
 import { type FunctionFamily, type ParameterType, parameter, textAt } from "./function-types.ts";
 import { parseReal } from "./number-text.ts";
 
-/** Functions of ranges. */
 export const rangeFunctions = { irange: rangeOf("int"), rrange: rangeOf("real") };
 
 function rangeOf(type: ParameterType): FunctionFamily[string] {

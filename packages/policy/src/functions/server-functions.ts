@@ -1,4 +1,4 @@
-/** Functions that ask other hosts. They do so only where the configuration allows it. */
+/** Functions that query other hosts over TCP. The configuration must allow them. */
 
 import { scalar } from "../evaluate/policy-value.ts";
 import type { ServerQuestion } from "../evaluate/policy-world.ts";
@@ -10,7 +10,6 @@ import { patternAt } from "./pattern-argument.ts";
 const question = [parameter("port"), parameter("query")];
 const limit = parameter("maximum bytes", "int");
 
-/** Functions that connect by TCP. */
 export const serverFunctions = {
   readtcp: {
     parameters: [parameter("host"), ...question, limit],

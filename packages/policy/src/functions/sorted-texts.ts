@@ -1,16 +1,19 @@
 /**
- * The orders of `sort`, `max` and `min`. As observed: what is not of the kind asked for comes first, in the order of its characters, and
- * of two that count the same the later one comes first.
+ * Sort orders of `sort`, `max` and `min`. As observed in CFEngine, items that are invalid for the order come first,
+ * sorted lexically, and equal items are reversed.
  */
 
-/** The words for an order. */
+/** Names of the sort orders. */
 export const sortings = ["lex", "int", "real", "IP", "ip", "MAC", "mac"] as const;
 
-/** What a text counts in an order; `undefined` where it is not of its kind. Equal lengths compare as they stand. */
+/**
+ * Computes a sort key, or `undefined` if the item is invalid for the order. String keys are padded to compare
+ * lexically.
+ */
 type Rank = (text: string) => number | string | undefined;
 
 const ranks: Readonly<Record<string, Rank>> = {
-  // What follows the digits does not count, so that 2k comes before 3.
+  // Suffixes are ignored, so 2k sorts before 3.
   int: leadingNumber,
   real: leadingNumber,
   IP: addressRank,
@@ -19,7 +22,7 @@ const ranks: Readonly<Record<string, Rank>> = {
   mac: macRank,
 };
 
-/** The texts in an order of {@link sortings}; any other word is the order of characters. */
+/** Sorts strings in one of the {@link sortings}. Any other order sorts lexically. */
 export function sorted(texts: readonly string[], order: string): readonly string[] {
   const rank = ranks[order];
   if (rank === undefined) return [...texts].sort(compare);
@@ -42,7 +45,7 @@ function leadingNumber(text: string): number | undefined {
   return Number.isNaN(number) ? undefined : number;
 }
 
-/** IPv4 before IPv6. */
+/** IPv4 addresses sort before IPv6 addresses. */
 function addressRank(text: string): string | undefined {
   const parts = /^\d{1,3}(?:\.\d{1,3}){3}$/.test(text) ? text.split(".") : [];
   if (parts.length > 0) {

@@ -1,6 +1,6 @@
 /**
- * A number from 0 to 8191 that is always the same for a text and lies anywhere for different ones (Bob Jenkins' one-at-a-time
- * hash): it spreads hosts over the hours of a day, at the same minutes as cf-agent does.
+ * Bob Jenkins' one-at-a-time hash, reduced to 0 to 8191. `splayclass` uses it to assign hosts the same time slots as
+ * cf-agent does.
  */
 export function spreadNumber(text: string): number {
   let hash = 0;
@@ -15,7 +15,7 @@ export function spreadNumber(text: string): number {
   return hash % 8192;
 }
 
-/** The bytes of a text in UTF-8: CFEngine counts and hashes bytes. */
+/** Encodes a string as UTF-8, because CFEngine counts and hashes bytes. */
 export function utf8Bytes(text: string): number[] {
   const bytes: number[] = [];
   for (const character of text) {

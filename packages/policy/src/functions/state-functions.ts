@@ -1,4 +1,4 @@
-/** Functions that look at the evaluation itself: its variables, classes and bundles, and their tags. */
+/** Functions that inspect the evaluation's variables, classes and bundles, and their tags. */
 import type { JsonObject, JsonValue } from "../evaluate/json-value.ts";
 import { data, list, scalar } from "../evaluate/policy-value.ts";
 import { jsonOf } from "./collection-argument.ts";
@@ -10,7 +10,6 @@ type Kind = Parameters<FunctionContext["tagsOf"]>[0];
 
 const patternAndTags = { parameters: [parameter("pattern", "regex"), parameter("tag")], optional: 1, variadic: true };
 
-/** Functions of what is defined. */
 export const stateFunctions = {
   classesmatching: matchingNames("class", (context) => context.classNames()),
   variablesmatching: matchingNames("variable", (context) => context.variableNames()),
@@ -60,13 +59,13 @@ function matchingNames(kind: Kind, namesOf: (context: FunctionContext) => readon
     apply: (args, context) => {
       const selected = selectTagged(kind, args, namesOf(context), context);
       if (selected === undefined) return undefined;
-      // Bundles keep their order: the one that was read last comes first.
+      // Bundles are not sorted: they are listed in reverse load order.
       return list(kind === "bundle" ? selected : selected.sort());
     },
   };
 }
 
-/** Names that match the pattern and, where tags follow it, have one of them. */
+/** Returns the names that match the pattern and, if tags are given, have at least one of them. */
 function selectTagged(kind: Kind, args: readonly Argument[], names: readonly string[], context: FunctionContext) {
   const selected = selectMatching(args, 0, names, context);
   const wanted = args.slice(1).map(({ text }) => text);
@@ -74,7 +73,7 @@ function selectTagged(kind: Kind, args: readonly Argument[], names: readonly str
   return selected.filter((name) => context.tagsOf(kind, name)?.some((tag) => wanted.includes(tag)));
 }
 
-/** All tags of a name; with a key, what stands behind `key=` in them. */
+/** Builds a function that returns all tags of a name or, given a key, the values of its `key=` tags. */
 function tagsOfName(kind: Kind): FunctionFamily[string] {
   return {
     parameters: [parameter("name", "name"), parameter("key")],
@@ -94,7 +93,7 @@ function namedValue(name: string, context: FunctionContext): [string, JsonValue]
   return value === undefined ? [] : [[name, jsonOf(value)]];
 }
 
-/** `{ classes: { linux: true }, vars: { main: { x: "1" } } }`, which templates without a container of their own see. */
+/** Returns the state as `{ classes: { linux: true }, vars: { main: { x: "1" } } }`, the default data for templates. */
 export function stateAsData(context: FunctionContext): JsonValue {
   const classes: JsonObject = new Map(context.classNames().map((name) => [name, true]));
   const bundles = [...variablesByBundle(context)].map(([name, vars]) => [name.replace(/^default:/, ""), vars] as const);
@@ -104,7 +103,10 @@ export function stateAsData(context: FunctionContext): JsonValue {
   ]);
 }
 
-/** Qualified bundle to its variables; as observed, each element of an array stands for itself: `a[x]`. */
+/**
+ * Groups the variables by qualified bundle. As observed in CFEngine, each array element is a separate key, such as
+ * `a[x]`.
+ */
 function variablesByBundle(context: FunctionContext): JsonObject {
   return treeOf(
     context.variableNames().flatMap((name): [string[], JsonValue][] => {

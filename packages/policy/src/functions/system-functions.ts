@@ -1,14 +1,13 @@
-/** Functions of the running system: the kernel's settings and the processes, both read under `/proc`. */
+/** Functions that read kernel parameters and processes from `/proc`. */
 import type { JsonValue } from "../evaluate/json-value.ts";
 import { data, scalar } from "../evaluate/policy-value.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { patternAt } from "./pattern-argument.ts";
 
 const settings = "/proc/sys";
-/** Settings and processes that are looked at. */
+/** Maximum number of kernel parameters or processes to read. */
 const namesMax = 20_000;
 
-/** Functions of the running system. */
 export const systemFunctions = {
   sysctlvalue: {
     parameters: [parameter("setting")],
@@ -59,7 +58,7 @@ function settingsBelow(directory: string, context: FunctionContext): [string, Js
   return found;
 }
 
-/** A part of the command line is enough, as in the table of processes that CFEngine searches. */
+/** Finds processes by command line. The match is not anchored, as in CFEngine. */
 function processesMatching(args: readonly Argument[], context: FunctionContext): JsonValue[] | undefined {
   const pattern = patternAt(args, 0, context);
   const pids = context.world.folderNames?.("/proc")?.filter((name) => /^\d+$/.test(name));

@@ -1,4 +1,4 @@
-/** Functions that read lines of fields from a file or a text, into arrays, containers or lists. */
+/** Functions that read rows of fields from a file or string into arrays, data containers or lists. */
 import type { JsonValue } from "../evaluate/json-value.ts";
 import { data, list, scalar } from "../evaluate/policy-value.ts";
 import type { ArrayElement } from "../evaluate/variable-table.ts";
@@ -25,7 +25,6 @@ const file = parameter("file", "path");
 const isWhole: IsField = (text) => parseInteger(text) !== undefined;
 const isReal: IsField = (text) => parseReal(text) !== undefined;
 
-/** Functions that read rows of fields. */
 export const tableFunctions = {
   readstringarray: intoArray("file"),
   readstringarrayidx: intoArray("file", { byIndex: true }),
@@ -48,22 +47,24 @@ export const tableFunctions = {
 } satisfies FunctionFamily;
 
 interface ArrayOptions {
-  /** Rows are numbered; otherwise the first field is the key. */
+  /** Whether rows are keyed by their number instead of their first field. */
   readonly byIndex?: boolean;
   readonly isField?: IsField;
 }
 
-/** The number of rows comes back; each row has its fields from 0 on, the key among them. */
+/**
+ * Builds a function that fills an array and returns the number of rows. Fields are indexed from 0, including the key.
+ */
 function intoArray(source: "file" | "text", { byIndex = false, isField }: ArrayOptions = {}): FunctionFamily[string] {
   return {
     parameters: [array, source === "file" ? file : parameter("string"), ...rowParameters],
     returns: "int",
     apply: (args, context, position) => {
-      // As observed: a file that is not there has no rows.
+      // As observed in CFEngine, a missing file yields zero rows.
       const text = source === "text" ? textAt(args, 1) : (readText(args, 1, context, position) ?? "");
       const rows = rowsOf(text, args, 2, context);
       if (rows === undefined) return undefined;
-      // cf-agent cuts through a letter at the limit, and half a letter is no number.
+      // cf-agent truncates within a multibyte character at the byte limit, and that fragment is not a valid number.
       const part = utf8Prefix(text, numberAt(args, 5));
       const isCut = part !== text && utf8Length(part) < numberAt(args, 5) && rows.length === 0 && numberAt(args, 4) > 0;
       if (isCut && !fieldsFit([[text.charAt(part.length)]], isField, context, position)) return undefined;
@@ -119,12 +120,15 @@ function intoList(type: "slist" | "ilist" | "rlist", isField: IsField): Function
   };
 }
 
-/** A file that Windows saved has the same lines as any other, unless the separator asks for its line ends. */
+/** Converts CRLF and CR to LF, unless the separator explicitly matches CR. */
 function withKnownLineEnds(text: string, separator: string): string {
   return /\r|\\r/.test(separator) ? text : text.replace(/\r\n?/g, "\n");
 }
 
-/** The fields of the first line that matches, from 1 on; the number of lines that match comes back. */
+/**
+ * Implements `getfields`: stores the fields of the first matching line, indexed from 1, and returns the number of
+ * matching lines.
+ */
 function fieldsOfLine(args: readonly Argument[], context: FunctionContext, at: Argument["position"]): FunctionResult {
   const lines = readText(args, 1, context, at)?.split(/\r\n|\n|\r/);
   const matching = lines === undefined ? undefined : selectMatching(args, 0, lines, context);

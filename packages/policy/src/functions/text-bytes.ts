@@ -1,13 +1,12 @@
-/** CFEngine counts a text in bytes of UTF-8. Where it would cut through a character, the character is left out here. */
+/** CFEngine measures strings in UTF-8 bytes. Where it would split a character, these functions omit the character. */
 
-/** How many bytes a text has. */
 export function utf8Length(text: string): number {
   let length = 0;
   for (const character of text) length += bytesOf(character);
   return length;
 }
 
-/** As many characters from the start as fit into a number of bytes. */
+/** Returns the longest prefix that fits in `bytes` bytes. */
 export function utf8Prefix(text: string, bytes: number): string {
   if (text.length * 3 <= bytes) return text;
   let left = bytes;
@@ -20,7 +19,7 @@ export function utf8Prefix(text: string, bytes: number): string {
   return text.slice(0, end);
 }
 
-/** As many characters from the end as fit into a number of bytes. */
+/** Returns the longest suffix that fits in `bytes` bytes. */
 export function utf8Suffix(text: string, bytes: number): string {
   const tooMany = utf8Length(text) - bytes;
   if (tooMany <= 0) return text;

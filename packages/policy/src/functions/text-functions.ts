@@ -16,7 +16,6 @@ import { numberAt } from "./number-functions.ts";
 import { patternAt, replacePattern, splitByPattern } from "./pattern-argument.ts";
 import { utf8Length, utf8Prefix, utf8Suffix } from "./text-bytes.ts";
 
-/** Functions that make texts from texts. */
 export const textFunctions = {
   canonify: {
     parameters: [parameter("string")],
@@ -117,7 +116,7 @@ function caseFunction(change: (text: string) => string): FunctionFamily[string] 
   return { parameters: [parameter("string")], returns: "string", apply: (args) => scalar(change(textAt(args, 0))) };
 }
 
-/** Bytes count; a negative number leaves that many out at the other end. */
+/** Returns the first or last `count` bytes. A negative count instead drops that many bytes from the other end. */
 function sliceOf(text: string, count: number, head: boolean): string {
   const bytes = count < 0 ? Math.max(0, utf8Length(text) + count) : count;
   return head ? utf8Prefix(text, bytes) : utf8Suffix(text, bytes);
@@ -127,13 +126,16 @@ function textOf(value: Argument["value"]): string {
   return value.kind === "scalar" ? value.text : "";
 }
 
-/** `%S` takes lists and containers by value or by name; to `%s` a name is a text. */
+/**
+ * Resolves an argument for `%S`, which accepts lists and data containers by value or by name. `%s` prints a name
+ * literally.
+ */
 function wholeValue(argument: Argument, context: FunctionContext): Argument["value"] {
   const named = argument.value.kind === "scalar" ? context.variable(argument.text) : undefined;
   return named === undefined || named.kind === "scalar" ? argument.value : named;
 }
 
-/** `keepsRest`: the last part keeps what follows (`string_split`); otherwise it is dropped (`splitstring`). */
+/** @param keepsRest whether the last part keeps the remainder (`string_split`) or drops it (`splitstring`) */
 function splitFunction(keepsRest: boolean): FunctionFamily[string] {
   return {
     parameters: [parameter("string"), parameter("separator", "regex"), parameter("maximum", "int")],

@@ -1,6 +1,6 @@
 /**
- * Rows of fields in a text, as `readstringarray` and its relatives read them: comments go, empty lines do not count, and a
- * pattern separates the fields. The first field is the row's key.
+ * Parses rows of fields for `readstringarray` and related functions. Comments and empty lines are dropped, and a
+ * regular expression separates the fields.
  */
 import { type Argument, type FunctionContext, parameter, textAt } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
@@ -15,7 +15,7 @@ export const rowParameters = [
   parameter("maximum bytes", "int"),
 ];
 
-/** @param at where {@link rowParameters} begin among the arguments */
+/** @param at index of the first of the {@link rowParameters} among the arguments */
 export function rowsOf(
   text: string,
   args: readonly Argument[],
@@ -23,7 +23,7 @@ export function rowsOf(
   context: FunctionContext,
 ): readonly (readonly string[])[] | undefined {
   const separator = patternAt(args, at + 1, context);
-  // A comment ends at the end of its line, whatever program wrote that.
+  // Normalize line endings, so that a comment pattern stops at the end of its line.
   const part = utf8Prefix(text, numberAt(args, at + 3)).replace(/\r\n?/g, "\n");
   const bare = withoutComments(part, args, at, context);
   if (separator === undefined || bare === undefined) return undefined;
@@ -37,7 +37,7 @@ export function rowsOf(
   return rows;
 }
 
-/** @param at where the pattern of comments stands among the arguments */
+/** @param at index of the comment pattern among the arguments */
 export function withoutComments(
   text: string,
   args: readonly Argument[],

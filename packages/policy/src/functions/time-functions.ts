@@ -1,4 +1,4 @@
-/** Functions of time. They see the moment at which the evaluation began, so that one policy has one `now`. */
+/** Time functions. They all use the start time of the evaluation, so `now` is constant within it. */
 import { scalar } from "../evaluate/policy-value.ts";
 import { daySeconds, secondsOf } from "./calendar.ts";
 import { dateText } from "./date-text.ts";
@@ -13,7 +13,7 @@ import {
 import { numberAt } from "./number-functions.ts";
 import { spreadNumber } from "./spread-number.ts";
 
-/** Years, months, days, hours, minutes and seconds, each in the range that CFEngine takes. */
+/** Declares the parameters from years to seconds, with CFEngine's ranges. */
 function timeParts(years: readonly [number, number], secondsMax: number): readonly Parameter[] {
   return ["years", "months", "days", "hours", "minutes", "seconds"].map((name) => {
     const range = name === "years" ? years : ([0, name === "seconds" ? secondsMax : 1000] as const);
@@ -23,7 +23,6 @@ function timeParts(years: readonly [number, number], secondsMax: number): readon
 
 const span = timeParts([0, 1000], 40_000);
 
-/** Functions of moments and spans of time. */
 export const timeFunctions = {
   now: { parameters: [], returns: "int", apply: (_args, { facts }) => scalar(String(facts.epochSeconds), "int") },
   ago: {
@@ -71,18 +70,21 @@ export const timeFunctions = {
   },
 } satisfies FunctionFamily;
 
-/** A splay class holds for five minutes of its hour or day. */
+/** A splay class is true for one five-minute slot of its hour or day. */
 const slotsPerHour = 12;
-/** {@link spreadNumber} stays below it. */
+/** Exclusive upper bound of {@link splayHash}. */
 const spreadMax = 8192;
 
-/** A year has 365 days there and a month 30, as observed. */
+/** As observed in CFEngine, a year counts as 365 days and a month as 30. */
 function spanSeconds(args: readonly Argument[]): number {
   const days = numberAt(args, 0) * 365 + numberAt(args, 1) * 30 + numberAt(args, 2);
   return days * daySeconds + numberAt(args, 3) * 3600 + numberAt(args, 4) * 60 + numberAt(args, 5);
 }
 
-/** Months and days count from 0, as observed: `on(2020, 0, 0, 0, 0, 0)` is New Year. */
+/**
+ * Converts the arguments to Unix time. As observed in CFEngine, months and days count from 0, so `on(2020, 0, 0, 0, 0,
+ * 0)` is January 1.
+ */
 function momentOf(args: readonly Argument[], { world }: FunctionContext): number {
   const seconds = secondsOf({
     year: numberAt(args, 0),

@@ -1,10 +1,9 @@
-/** Functions that ask for CFEngine's version. Berth answers as the one whose language it speaks. */
+/** Functions that test CFEngine's version. Berth reports the version whose language it implements. */
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
-/** `$(sys.cf_version)` says the same. */
+/** Must match `$(sys.cf_version)`. */
 const spoken = [3, 21, 0];
 
-/** Functions of CFEngine's version. */
 export const versionFunctions = {
   cf_version_minimum: question((order) => order >= 0),
   cf_version_maximum: question((order) => order <= 0),
@@ -22,7 +21,10 @@ function question(holds: (order: number) => boolean): FunctionFamily[string] {
   return { parameters: [parameter("version")], returns: "class", apply: (args) => holds(orderOf(textAt(args, 0))) };
 }
 
-/** Above 0 where this version is later. Only the parts that are written count: 3.21.0 is at 3.21. */
+/**
+ * Returns a positive number if the emulated version is later than `version`. Only the given components are compared, so
+ * 3.21.0 equals 3.21.
+ */
 function orderOf(version: string): number {
   for (const [index, part] of version.split(".").entries()) {
     const difference = (spoken[index] ?? 0) - Number.parseInt(part, 10);

@@ -4,13 +4,12 @@ import { parseInteger } from "../functions/number-text.ts";
 import { closestWord } from "../syntax/closest-word.ts";
 import { classOfHostName } from "./host-name.ts";
 
-/** An image of a cloud: `ami-` in EC2, `emi-` in Eucalyptus. */
+/** ID of a cloud image: `ami-` in EC2, `emi-` in Eucalyptus. */
 export const imageId = /^[ae]mi-[0-9a-f]+$/;
 
-/** A disk in a datastore of vSphere, such as `[datastore1] images/debian.vmdk`. */
+/** A disk in a vSphere datastore, such as `[datastore1] images/debian.vmdk`. */
 export const datastoreDisk = /^\[[^\]]+\] [^/].*\.vmdk$/;
 
-/** What is wrong with the text of an attribute. */
 export interface AttributeProblem {
   readonly code: string;
   readonly severity: "error" | "warning";
@@ -18,7 +17,7 @@ export interface AttributeProblem {
   readonly hint?: string;
 }
 
-/** Checks the text of an attribute, all variables expanded, against its row of the table. Empty where it is fine. */
+/** Validates the expanded value of an attribute against its row in the attribute table. */
 export function attributeProblems(attribute: GuestAttribute, text: string): readonly AttributeProblem[] {
   switch (attribute.type) {
     case "option":
@@ -71,7 +70,7 @@ function integerProblems(attribute: GuestAttribute, text: string): readonly Attr
   return attribute.name === "env_memory" ? memoryProblems(text, number.value, number.suffix) : [];
 }
 
-/** The trap of CFEngine's language: the number is in KiB, and a suffix multiplies it once more. */
+/** Warns about a common CFEngine pitfall: `env_memory` is already in KiB, and a suffix multiplies it again. */
 function memoryProblems(text: string, kib: number, suffix: string): readonly AttributeProblem[] {
   if (kib < memoryKibSuspicious) {
     const hint = kib >= 16 ? String(kib * 1024) : undefined;
@@ -103,7 +102,10 @@ function classProblems(attribute: GuestAttribute, text: string): readonly Attrib
   return [error("GUEST_INVALID_HOST_CLASS", `${attribute.name}: ${parsed.error.message}`, parsed.error.hint)];
 }
 
-/** The same finding before and after the host's own domain is known. */
+/**
+ * Builds the warning for a host name that is used as a class. It is shared by the static check and by evaluation, when
+ * the host's domain is known.
+ */
 export function hostByName({ name }: GuestAttribute, text: string, named: string): AttributeProblem {
   const message = `${name} takes a class; ${text} is taken as the class ${named} of the host with that name or address`;
   return { code: "GUEST_HOST_BY_NAME", severity: "warning", message, hint: named };

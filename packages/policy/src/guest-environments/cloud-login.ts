@@ -8,7 +8,7 @@ export function isUserName(text: string): boolean {
   return /^[a-z_][a-z0-9_-]{0,31}$/.test(text);
 }
 
-/** One line of a `.pub` file: type, key and an optional comment. */
+/** Whether the string is one line of a `.pub` file: type, key and an optional comment. */
 export function isPublicKey(text: string): boolean {
   return /^(?:ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z0-9+/]{32,}={0,2}(?: \P{Cc}*)?$/u.test(text);
 }
@@ -19,7 +19,10 @@ interface Guest {
   readonly resources: EnvironmentResources;
 }
 
-/** A wrong tag is an error: cloud-init creates the login only once, so a guest must not boot without it. */
+/**
+ * Reads the login from the `meta` tags. An invalid tag is an error, because cloud-init creates the login only at first
+ * boot.
+ */
 export function readLogin(round: PromiseRound, reader: AttributeReader, guest: Guest): { readonly login?: CloudLogin } {
   const values = (tag: RegExp) => guest.meta.flatMap((entry) => tag.exec(entry)?.[1]?.trim() ?? []);
   const [users, keys] = [values(/^\s*cloud_user\s*=(.*)$/s), values(/^\s*cloud_key\s*=(.*)$/s)];

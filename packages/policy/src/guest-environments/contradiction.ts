@@ -1,15 +1,19 @@
 /**
- * Two promises about one guest. Said twice, a promise is still one promise. Two that differ would undo each other at
- * every pass, so that is a mistake, wherever the two stand: in one bundle, or in two policies that are used together.
+ * Detects conflicting promises for the same guest or network. Identical promises count as one. Differing promises would
+ * undo each other in every convergence run, so they are an error, whether they are in one bundle or in two policies
+ * that are used together.
  */
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
 
-/** The same for two promises exactly where they are about the same guest or network. */
+/** Returns a key that is equal exactly for promises about the same guest or network. */
 export function environmentKey({ kind, type, name }: EnvironmentPromise): string {
   return `${kind} ${hypervisorOf(type)} ${name}`;
 }
 
-/** What is wrong with two promises of one {@link environmentKey}; `undefined` where they say the same. */
+/**
+ * Compares two promises with the same {@link environmentKey}. Returns an error if they differ, and otherwise
+ * `undefined`.
+ */
 export function contradictionOf(earlier: EnvironmentPromise, later: EnvironmentPromise): Diagnostic | undefined {
   const difference = firstDifference(earlier, later);
   if (difference === undefined) return undefined;

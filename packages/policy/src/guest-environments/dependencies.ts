@@ -1,17 +1,17 @@
-/** What `depends_on` comes to between guests and networks. The handle of a promise over a list stands for all of its guests. */
+/** Resolves `depends_on` between guests and networks. The handle of a promise that iterates covers all its guests. */
 import type { Diagnostic, EnvironmentPromise } from "@berth/model";
 
-/** One handle that a promise depends on. */
+/** One entry of a promise's `depends_on`. */
 export interface Dependency {
   readonly promise: EnvironmentPromise;
   readonly handle: string;
-  /** The promises with that handle. */
+  /** The promises that have the handle. */
   readonly on: readonly EnvironmentPromise[];
-  /** They depend on this one in turn. */
+  /** Whether the dependency is part of a cycle. */
   readonly isCircle: boolean;
 }
 
-/** All of them, in the order of the promises. */
+/** Returns all dependencies, in promise order. */
 export function dependenciesOf(promises: readonly EnvironmentPromise[]): readonly Dependency[] {
   const dependent = promises.filter(({ dependsOn }) => dependsOn.length > 0);
   if (dependent.length === 0) return [];
@@ -33,10 +33,10 @@ export function dependenciesOf(promises: readonly EnvironmentPromise[]): readonl
 }
 
 /**
- * Dependencies that cannot be met here, once for each promise as it is written.
+ * Reports dependencies that cannot be met on this host, once per promise in the source.
  *
- * @param guarded promised on other hosts only
- * @param left handles of promises that are left to cf-agent
+ * @param guarded the promises that apply only to other hosts
+ * @param unhandled the handles of promises that are left to cf-agent
  */
 export function dependencyFindings(
   promises: readonly EnvironmentPromise[],

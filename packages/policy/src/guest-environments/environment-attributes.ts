@@ -9,8 +9,8 @@ import type { Attribute } from "../syntax/ast.ts";
 import { attributeProblems } from "./attribute-problem.ts";
 
 /**
- * Reads the attributes of one promise, from the promise and from the bodies it names, checks each against the table and
- * remembers whether one of them was wrong: a promise with a wrong attribute is reported and not promised.
+ * Reads and validates the attributes of one promise and its bodies, and tracks whether any was invalid. A promise with
+ * an invalid attribute is reported and dropped.
  */
 export class AttributeReader {
   readonly #round: PromiseRound;
@@ -21,7 +21,7 @@ export class AttributeReader {
     this.#round = round;
   }
 
-  /** Whether something that was read is wrong. */
+  /** Whether any attribute read so far has an error. */
   get failed(): boolean {
     return this.#failed;
   }
@@ -31,7 +31,10 @@ export class AttributeReader {
     this.#round.context.state.findings.add(code, position, message, extras);
   }
 
-  /** The text of a scalar attribute and its place; undefined where it is absent, or wrong and reported. */
+  /**
+   * Returns the value and position of a scalar attribute. Returns undefined if it is absent, or unresolved and
+   * reported.
+   */
   text(place: GuestAttribute["place"], name: string): PlacedText | undefined {
     const found = this.#find(place, name);
     if (found === undefined) return undefined;
@@ -57,12 +60,12 @@ export class AttributeReader {
     return { text: value.text, position };
   }
 
-  /** An attribute as it stands in the policy, with the context to look at it in. */
+  /** Returns an unevaluated attribute, with the context in which to evaluate it. */
   raw(place: GuestAttribute["place"], name: string): { attribute: Attribute; context: EvaluationContext } | undefined {
     return this.#find(place, name);
   }
 
-  /** The items of a list attribute; a single text counts as a list of one. */
+  /** Returns the items of a list attribute. A scalar counts as a list of one. */
   items(place: GuestAttribute["place"], name: string): readonly string[] {
     const found = this.#find(place, name);
     const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);
@@ -70,7 +73,7 @@ export class AttributeReader {
     return value.kind === "scalar" ? [value.text] : value.kind === "list" ? value.items : [];
   }
 
-  /** A body's attributes as they hold here; undefined where the promise names none. */
+  /** Resolves the body that an attribute names, or returns undefined if the promise has no such attribute. */
   body(name: string): ResolvedBody | undefined {
     const attribute = this.#round.attributes.get(name);
     if (attribute === undefined) return undefined;
@@ -78,7 +81,7 @@ export class AttributeReader {
     return this.#bodies.get(name);
   }
 
-  /** What comes out of variables is one guest's mistake and not another's: the message says whose. */
+  /** Appends the guest's name to the message if the value is computed, since it may be valid for other guests. */
   #told(message: string, { value }: Attribute): string {
     const isLiteral = value.kind === "string" && !hasReference(value.text);
     return isLiteral ? message : `${message} (for ${this.#name()})`;
@@ -97,7 +100,6 @@ export class AttributeReader {
 
 type FindingAdder = EvaluationContext["state"]["findings"]["add"];
 
-/** A text and where its attribute stands. */
 export interface PlacedText {
   readonly text: string;
   readonly position: SourcePosition;

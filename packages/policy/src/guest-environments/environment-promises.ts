@@ -27,18 +27,18 @@ import { readPlacement } from "./meta-tags.ts";
 import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";
 
-/** Turns rounds of `guest_environments` promises into what the agent keeps: one guest or network each, checked. */
+/** Converts each iteration of a `guest_environments` promise to a validated guest or network for the agent. */
 
-/** Where evaluated guests and networks go. */
+/** Collects the evaluated guests and networks. */
 export interface EnvironmentSink {
   readonly environments: Map<string, EnvironmentPromise>;
-  /** Handles of guests and networks. */
+  /** Handles of guest and network promises. */
   readonly environmentHandles: Set<string>;
-  /** Handles of promises of other types that were carried out. */
+  /** Handles of the executed promises of other types. */
   readonly handles: Set<string>;
 }
 
-/** @param scope the qualified bundle, `default:main` */
+/** @param scope the qualified bundle, such as `default:main` */
 export function runEnvironment(round: PromiseRound, scope: string, sink: EnvironmentSink): void {
   const reader = new AttributeReader(round);
   const promise = readPromise(round, scope, reader, sink);
@@ -92,8 +92,8 @@ function readPromise(
 }
 
 /**
- * libvirt takes no name with a slash, and a control character or a blank at an end is never intended. "." and ".."
- * are no file names, and libvirt keeps files of each guest under its name.
+ * Validates a guest's name. libvirt rejects slashes, and control characters or surrounding whitespace are never
+ * intended. "." and ".." are invalid because libvirt uses the name as a file name.
  */
 function checkName(round: PromiseRound, reader: AttributeReader): void {
   const { promiser, promise } = round;
@@ -139,7 +139,7 @@ function readHost(round: PromiseRound, reader: AttributeReader) {
   return { hostClass, hostHolds };
 }
 
-/** Told here only where it takes the host's own domain to see it. */
+/** Reports a host name that is recognizable only by this host's domain. The static check reports the others. */
 function tellHostByName(reader: AttributeReader, { text, position }: PlacedText, named: string): void {
   const row = guestAttribute("promise", "environment_host");
   const problem = row === undefined ? undefined : hostByName(row, text, named);
@@ -160,11 +160,11 @@ function readAction(reader: AttributeReader, round: PromiseRound): PromiseAction
   };
 }
 
-/** The promise's own action first, then `body agent control`, then ours. */
+/** Reads a duration from the promise's `action` body, then from `body agent control`, and falls back to `otherwise`. */
 function minutes(reader: AttributeReader, round: PromiseRound, name: string, otherwise: number): number {
   const text = reader.text("action", name)?.text ?? agentControlText(name, round.context.state);
   const number = text === undefined ? undefined : parseInteger(text)?.value;
-  // `inf` is as long as any number.
+  // `inf` is clamped to the maximum.
   return number === undefined ? otherwise : Math.min(number, minutesMax);
 }
 
@@ -196,7 +196,7 @@ function readInterface(reader: AttributeReader): EnvironmentInterface | undefine
   });
 }
 
-/** A network runs or not: there is nothing to suspend, and it has no processors. */
+/** Rejects `suspended` for a network, and warns about resource attributes that apply only to guests. */
 function checkNetwork(round: PromiseRound, type: string, state: EnvironmentState, reader: AttributeReader): void {
   const suspended = suspendedNetwork(type, state);
   if (suspended !== undefined) {
@@ -211,7 +211,7 @@ function checkNetwork(round: PromiseRound, type: string, state: EnvironmentState
   }
 }
 
-/** One promise for each guest. The same promise twice is one; two that differ would undo each other for ever. */
+/** Adds a promise, keeping one per guest. An identical duplicate is dropped, and a differing one is an error. */
 function addPromise(promise: EnvironmentPromise, reader: AttributeReader, sink: EnvironmentSink): void {
   const key = environmentKey(promise);
   const earlier = sink.environments.get(key);
@@ -224,10 +224,13 @@ function addPromise(promise: EnvironmentPromise, reader: AttributeReader, sink: 
   if (finding !== undefined) reader.fail(finding.code, finding.position, finding.message, finding);
 }
 
-/** Names that are not of plain letters only, by what they look like. */
+/** Promises with non-ASCII names, keyed by their NFKC form. */
 const looks = new WeakMap<EnvironmentSink["environments"], Map<string, EnvironmentPromise>>();
 
-/** `ä` is one character or two, and a name may be typed either way: libvirt takes them for two guests, a person for one. */
+/**
+ * Warns about names that differ only in Unicode normalization, such as `ä` as one or two code points. They look the
+ * same, but libvirt treats them as two guests.
+ */
 function warnOfTwin(promise: EnvironmentPromise, reader: AttributeReader, { environments }: EnvironmentSink): void {
   if (!/[^ -~]/.test(promise.name)) return;
   const known = looks.get(environments) ?? new Map<string, EnvironmentPromise>();

@@ -1,4 +1,4 @@
-/** The guests' own attributes in the form that all attributes of the language have. */
+/** Converts the guest attribute table to the row format of the language tables. */
 
 import { type GuestAttribute, guestAttributes } from "@berth/model";
 import {
@@ -10,7 +10,10 @@ import {
   texts,
 } from "../language/attribute-type.ts";
 
-/** The attributes of one place. Their values are checked by `attributeProblems`, which knows what a guest needs. */
+/**
+ * Returns the rows for one promise or body type. They have no validation rule, because `attributeProblems` checks their
+ * values.
+ */
 export function guestRows(place: GuestAttribute["place"]): AttributeRows {
   const rows = guestAttributes.filter((attribute) => attribute.place === place);
   return Object.fromEntries(rows.map((row): [string, AttributeRow] => [row.name, [typeOf(row), docOf(row)]]));

@@ -5,8 +5,8 @@ import { canonify } from "../hard-classes/canonify.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 
 /**
- * Classes that are most likely not what was meant: names in another case than the host's classes have, and addresses that
- * every libvirt host has.
+ * Warns about classes that are probably mistakes: names in the wrong letter case, and addresses that every libvirt host
+ * has.
  */
 
 /** libvirt's default network gives every host the bridge virbr0 with this address. */
@@ -17,7 +17,7 @@ const defaultNetworkClasses: ReadonlySet<string> = new Set([
   "net_iface_virbr0",
 ]);
 
-/** Warns of what is suspicious in `environment_host`. */
+/** Warns about likely mistakes in `environment_host`. */
 export function checkHostClass(expression: ClassExpression, position: SourcePosition, state: EvaluationState): void {
   if (expression.kind === "and") warnOfOwnName(expression.operands, position, state);
   for (const name of classNamesOf(expression)) {
@@ -28,7 +28,10 @@ export function checkHostClass(expression: ClassExpression, position: SourcePosi
   }
 }
 
-/** `h1.plant` on the host h1, which does not know that domain: by the text alone it cannot be told from two classes. */
+/**
+ * Warns about a name such as `h1.plant` on the host h1 whose domain is not `plant`. Syntactically it is a conjunction
+ * of two classes.
+ */
 function warnOfOwnName(operands: readonly ClassExpression[], position: SourcePosition, state: EvaluationState): void {
   const [first, ...rest] = operands.map((operand) => (operand.kind === "class" ? operand.name : "any"));
   if (first === undefined || !state.classes.isHard(first) || first !== canonify(hostNames(state.facts).uqhost)) return;
@@ -38,7 +41,9 @@ function warnOfOwnName(operands: readonly ClassExpression[], position: SourcePos
   state.findings.add("GUEST_HOST_BY_NAME", position, message, { severity: "warning", hint: first });
 }
 
-/** Warns where a class is not set and one that differs only by case is: host-name classes are lower case. */
+/**
+ * Warns if a class is undefined but a hard class differs from it only in letter case. Host name classes are lowercase.
+ */
 export function warnOfCase(name: string, position: SourcePosition, state: EvaluationState): void {
   const other = state.classes.spelledOtherwise(name);
   if (other === undefined) return;

@@ -1,23 +1,24 @@
 /**
- * People write the name or the address of a host where `environment_host` wants a class. `h1.example.com` would read as "h1 and example
- * and com", hold nowhere, and have the guest shut down on the host that was meant.
+ * Recognizes a host name or address that is used as the class in `environment_host`. `h1.example.com` would otherwise
+ * mean "h1 and example and com", be false everywhere, and shut down the guest on the intended host.
  */
 import { canonify } from "../hard-classes/canonify.ts";
 
-/** Last labels that are no class: domains of the public net, and those of networks at home and at work. */
+/** Public and private top-level domains that are assumed not to be class names. */
 const domains = /\.(?:com|org|net|edu|gov|mil|int|info|biz|arpa|local|lan|localdomain|intranet|example|invalid)\.?$/i;
 const hostName = /^[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?(?:\.[a-z0-9_](?:[a-z0-9_-]*[a-z0-9_])?)+\.?$/i;
-/** Two letters may be a class, so these count from three labels on. */
+/** Country codes could be class names, so they count only in names with at least three labels. */
 const countries =
   /\..+\.(?:ac|at|au|be|br|ca|ch|cn|cz|de|dk|ee|es|eu|fi|fr|gr|hr|hu|ie|il|in|io|is|it|jp|kr|lt|lu|lv|mx|nl|no|nz|pl|pt|ro|ru|se|sg|si|sk|tr|tw|ua|uk|us|za)\.?$/i;
 const ipv4 = /^\d{1,3}(?:\.\d{1,3}){3}$/;
 const ipv6 = /^[0-9a-f]*(?::[0-9a-f]*){2,}$/i;
 
 /**
- * The class that a host of this name or address has, also within an expression; `undefined` for a text that is a class or a class expression. It follows from
- * the text alone, or from a domain that all hosts of a site share, so that they all read it alike.
+ * Converts host names and addresses to their classes, also within an expression. Returns `undefined` for an ordinary
+ * class or class expression. The result depends only on the string and on the site's shared domain, so all hosts agree
+ * on it.
  *
- * @param domain the host's own, such as `dc1.corp`; empty where it has none
+ * @param domain this host's domain, such as `dc1.corp`, or empty if it has none
  */
 export function classOfHostName(text: string, domain = ""): string | undefined {
   if (/[|&!()]/.test(text)) {
@@ -30,7 +31,7 @@ export function classOfHostName(text: string, domain = ""): string | undefined {
   if (ipv4.test(text) || ipv6.test(text)) return canonify(text.toLowerCase());
   if (!hostName.test(text)) return undefined;
   const isOwn = domain !== "" && text.toLowerCase().endsWith(`.${domain.toLowerCase()}`);
-  // No class has a hyphen.
+  // A class name cannot contain a hyphen.
   if (!isOwn && !text.includes("-") && !domains.test(text) && !countries.test(text)) return undefined;
   return canonify(text.toLowerCase().replace(/\.$/, ""));
 }

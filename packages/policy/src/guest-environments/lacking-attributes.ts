@@ -1,8 +1,8 @@
-/** Attributes that a type of guest has no place for, told where they stand. The table in docs/policy.md has all types. */
+/** Warns about attributes that a guest type does not support. docs/policy.md has the table for all types. */
 import type { EnvironmentState, GuestType } from "@berth/model";
 import type { AttributeReader } from "./environment-attributes.ts";
 
-/** Warns: the rest of the promise holds. */
+/** These are only warnings: the rest of the promise still applies. */
 export function warnOfLacks(type: GuestType, state: EnvironmentState, reader: AttributeReader): void {
   const warn = (place: "environment_resources" | "environment_interface", name: string, why: string) => {
     const position = reader.raw(place, name)?.attribute.value.position;

@@ -1,9 +1,9 @@
-/** The tags of `meta` that Berth reads on a guest. Any other entry is a note of the policy's author. */
+/** The `meta` tags that Berth interprets on a guest. All other tags are ignored. */
 import type { PlacementTags } from "@berth/model";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
 import type { PromiseRound } from "../evaluate/run-promise.ts";
 
-/** What each takes, and what it means. The last three are settings too, so the agent reads them. */
+/** Allowed values and description of each tag. The agent itself reads the tags that are not about placement. */
 export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]> = new Map([
   [
     "priority",
@@ -45,7 +45,7 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
   ["data", ["persistent or disposable", "disposable: it may start from a fresh or per-host image on any host."]],
 ]);
 
-/** Reads the tags of placement. One that cannot be read is a warning, and is left out. */
+/** Reads the placement tags. An invalid tag causes a warning and is ignored. */
 export function readPlacement(round: PromiseRound, meta: readonly string[]): { readonly placement?: PlacementTags } {
   let placement: PlacementTags = {};
   for (const entry of meta) {

@@ -15,7 +15,7 @@ import type { AttributeReader } from "./environment-attributes.ts";
 import { definitionAndSize, sizeAttributes } from "./guest-combinations.ts";
 import { statedFields } from "./stated-fields.ts";
 
-/** `body environment_resources`: sizes, or a definition, but not both. */
+/** Reads `body environment_resources`, which may have sizes or a definition, but not both. */
 export function readResources(reader: AttributeReader, world: PolicyWorld, type: string): EnvironmentResources {
   const resources = statedFields<EnvironmentResources>({
     cpus: integer(reader, "env_cpus"),
@@ -33,7 +33,9 @@ function integer(reader: AttributeReader, name: GuestAttributeAt<"environment_re
   return read === undefined ? undefined : parseInteger(read.text)?.value;
 }
 
-/** A file on a host, or an image in a cloud: neither can be the other. */
+/**
+ * Reads `env_baseline`, whose form must match the guest type: a cloud image ID, a datastore disk or an absolute path.
+ */
 function readBaseline(reader: AttributeReader, type: string): string | undefined {
   const read = reader.text("environment_resources", "env_baseline");
   const form = isCloudType(type) ? imageId : type === "esx" ? datastoreDisk : /^\//;
@@ -81,14 +83,17 @@ function readSpec(reader: AttributeReader, world: PolicyWorld): EnvironmentSpec 
     : { xml: value.text, position };
 }
 
-/** XML may hold `$(...)` of its own, so an unknown variable in it is not an error. */
+/** An unresolved variable is only a warning, because the XML may contain a literal `$(...)`. */
 function warnOfUnknown(reader: AttributeReader, name: string, text: string, position: SourcePosition): void {
   const reference = /\$[({][^\s(){}]*[)}]/.exec(text)?.[0] ?? "$(...)";
   const message = `${name} contains the unknown variable ${reference}, which stays in the definition as it is`;
   reader.fail("POLICY_UNRESOLVED_VARIABLE", position, message, { severity: "warning" });
 }
 
-/** A definition may lie only on the hosts that run the guest: a file that is missing fails the promise, not the policy. */
+/**
+ * Reads a definition file. A missing file fails only this promise, because it may exist only on the hosts that run the
+ * guest.
+ */
 function readSpecFile(
   path: string,
   position: SourcePosition,
@@ -113,7 +118,10 @@ function readSpecFile(
   return { xml: "", path, problem, position };
 }
 
-/** XML that says nothing is UTF-8, for libvirt too. The first line whose letters had to be guessed, counted from 1. */
+/**
+ * Returns the first line, from 1, with a non-ASCII character whose encoding had to be guessed. libvirt assumes UTF-8 if
+ * the XML declares no encoding.
+ */
 function guessedLine({ text, encoding }: { readonly text: string; readonly encoding?: string }): number | undefined {
   if (encoding !== "Windows-1252" || /^\s*<\?xml\s[^>]*\bencoding\b/.test(text)) return undefined;
   return text.slice(0, text.search(/[^\0-\x7f]/)).split("\n").length;

@@ -1,12 +1,12 @@
-/** Names of hosts, addresses and releases become class names by losing every character that a class name cannot have. */
+/** Converts host names, addresses and versions to valid class names. */
 const outsideOfClassNames = /[^a-zA-Z0-9_]/;
 const eachOutside = /[^a-zA-Z0-9_]/g;
 const outsideOfAscii = /[^ -~]/;
 const utf8LeadBytes = [0x80, 0x800, 0x10000] as const;
 
 /**
- * Makes a text usable as a class name: every byte outside `[a-zA-Z0-9_]` becomes `_`. CFEngine counts bytes of UTF-8, so
- * `é` becomes two underscores. Observed: `canonify("a-b.c dé")` is `a_b_c_d__`.
+ * Converts a string to a class name by replacing each UTF-8 byte outside `[a-zA-Z0-9_]` with `_`. As observed in
+ * CFEngine, `é` becomes two underscores: `canonify("a-b.c dé")` is `a_b_c_d__`.
  */
 export function canonify(text: string): string {
   if (!outsideOfClassNames.test(text)) return text;

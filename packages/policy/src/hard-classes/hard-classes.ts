@@ -4,12 +4,11 @@ import type { HostFacts, InterfaceFacts } from "./host-facts.ts";
 import { timeClasses } from "./time-classes.ts";
 
 /**
- * Hard classes: what is true of this host whatever the policy says. Each fact of the host becomes one or more names that a
- * policy can stand on: its names, addresses, operating system, the time. Names are lower case, as CFEngine makes them;
- * addresses come with every prefix, so that `ipv4_10_1` holds on the whole of 10.1/16.
+ * Derives hard classes from the facts of the host: its names, addresses, operating system and time. Host names are
+ * lowercased, as in CFEngine. An address defines a class for each prefix, so `ipv4_10_1` is true on all of 10.1/16.
  */
 
-/** All hard classes of a host at one moment. A wrong or empty fact gives no class, never an error. */
+/** Returns all hard classes of a host. An invalid or empty fact yields no class rather than an error. */
 export function hardClasses(facts: HostFacts): ReadonlySet<string> {
   const classes = new Set<string>();
   const groups = [agentClasses, nameClasses, networkClasses, systemClasses, hypervisorClasses, momentClasses];
@@ -35,13 +34,13 @@ function agentClasses(): string[] {
   ];
 }
 
-/** `a_b_c` gives `a`, `a_b` and `a_b_c`. */
+/** Returns all prefixes of a name: `a`, `a_b` and `a_b_c` for `a_b_c`. */
 function prefixes(name: string): string[] {
   const parts = name.split("_");
   return parts.map((_, index) => parts.slice(0, index + 1).join("_"));
 }
 
-/** The fully qualified name in lower case, and the short one. */
+/** Returns the host's fully qualified name, short name and domain, in lowercase. */
 export function hostNames(facts: HostFacts): { fqhost: string; uqhost: string; domain: string } {
   const hostName = facts.hostName.toLowerCase();
   const resolved = (facts.fqdn ?? "").toLowerCase();
@@ -116,7 +115,10 @@ function distributionClasses(facts: HostFacts): string[] {
   return [id, ...versions];
 }
 
-/** Ours in addition: `kvm_host`, `libvirt_9_0_0` and its prefixes, one `hypervisor_<type>` for each that can be reached. */
+/**
+ * Classes that Berth adds: `libvirt_9_0_0` and its prefixes, and `<type>_host` and `hypervisor_<type>` for each
+ * reachable hypervisor.
+ */
 function hypervisorClasses(facts: HostFacts): string[] {
   const reachable = facts.hypervisors.flatMap((type) => [`hypervisor_${type}`, `${type}_host`]);
   const parts = facts.libvirtVersion === undefined ? [] : facts.libvirtVersion.split(".");

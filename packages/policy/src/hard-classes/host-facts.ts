@@ -1,37 +1,34 @@
 import type { GuestType } from "@berth/model";
 
-/** A moment taken apart by the caller, who alone reads clocks. */
+/** A calendar date and time. The caller supplies it, because this package never reads a clock. */
 export interface BrokenDownTime {
   /** Full year, such as 2026. */
   readonly year: number;
-  /** 1 to 12. */
+  /** Month, 1 to 12. */
   readonly month: number;
   /** Day of the month, 1 to 31. */
   readonly day: number;
   /** 0 is Sunday, 6 is Saturday. */
   readonly weekday: number;
-  /** 0 to 23. */
   readonly hour: number;
-  /** 0 to 59. */
   readonly minute: number;
-  /** 0 to 60. */
+  /** 0 to 60, to allow for a leap second. */
   readonly second: number;
 }
 
-/** One network interface as the host sees it. */
 export interface InterfaceFacts {
   readonly name: string;
-  /** Interfaces that are down give no classes. */
+  /** An interface that is down defines no classes. */
   readonly up: boolean;
   /** Dotted addresses without a prefix length. */
   readonly ipv4: readonly string[];
   /** Compressed addresses (`fd00::5`) without a prefix length or zone. */
   readonly ipv6: readonly string[];
-  /** `52:54:00:ab:cd:ef`; absent where the interface has none. */
+  /** MAC address such as `52:54:00:ab:cd:ef`, if the interface has one. */
   readonly mac?: string;
 }
 
-/** A user of the host, as the table of accounts has it. */
+/** A user account, as in `/etc/passwd`. */
 export interface UserFacts {
   readonly name: string;
   readonly uid: number;
@@ -41,20 +38,19 @@ export interface UserFacts {
   readonly shell: string;
 }
 
-/** Everything that policy may know of the host it runs on. The caller gathers it, this package only reads it. */
+/** Facts about the host that are visible to policy. The caller gathers them. */
 export interface HostFacts {
-  /** As the kernel has it, any case, qualified or not. */
+  /** The kernel's host name, in any letter case and possibly qualified. */
   readonly hostName: string;
-  /** As the resolver says. @default the host name, where the resolver knows nothing */
+  /** The fully qualified name from the resolver. @default the host name */
   readonly fqdn?: string;
-  /** Names that the hosts file gives to this host's own addresses. */
+  /** Names that `/etc/hosts` lists for this host's addresses. */
   readonly aliases: readonly string[];
   readonly interfaces: readonly InterfaceFacts[];
-  /** The IPv4 default gateway. */
   readonly gatewayIpv4?: string;
   /** `uname -s`, `-r` and `-v`: `{ name: "Linux", release: "6.1.0-38-amd64", version: "#1 SMP ..." }`. */
   readonly kernel: { readonly name: string; readonly release: string; readonly version: string };
-  /** From os-release: `ID`, `VERSION_ID`, `VERSION_CODENAME`, and all that it says by name. */
+  /** `ID`, `VERSION_ID` and `VERSION_CODENAME` from os-release. `values` has all of its fields. */
   readonly distribution?: {
     readonly id: string;
     readonly versionId?: string;
@@ -63,20 +59,20 @@ export interface HostFacts {
   };
   /** `uname -m`, such as `x86_64`. */
   readonly arch: string;
-  /** Logical processors. */
+  /** Number of logical CPUs. */
   readonly cpus: number;
-  /** Dotted, such as `9.0.0`; absent where no hypervisor could be asked. */
+  /** Version such as `9.0.0`. Absent if no hypervisor could be queried. */
   readonly libvirtVersion?: string;
-  /** The types whose connection can be opened on this host. */
+  /** Hypervisor types to which this host can connect. */
   readonly hypervisors: readonly GuestType[];
   readonly localTime: BrokenDownTime;
   readonly gmtTime: BrokenDownTime;
-  /** Seconds since 1970, whole. */
+  /** Current time in whole seconds since the Unix epoch. */
   readonly epochSeconds: number;
-  /** When the host was started, in the same seconds. */
+  /** Boot time in seconds since the Unix epoch. */
   readonly bootSeconds?: number;
-  /** Who runs the agent. */
+  /** The user that the agent runs as. */
   readonly user?: UserFacts;
-  /** Where the agent keeps its state; `$(sys.workdir)`. */
+  /** The agent's state directory, exposed as `$(sys.workdir)`. */
   readonly workDir: string;
 }

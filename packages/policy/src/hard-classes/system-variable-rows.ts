@@ -1,6 +1,6 @@
 /**
- * The one table of `$(sys.*)`: evaluation, completion, explanations and the manual come from it. What CFEngine has and Berth does not
- * know is in it with the reason.
+ * The table of `$(sys.*)` variables, from which evaluation, completion, hover text and the manual derive. CFEngine
+ * variables that Berth does not define are listed with the reason.
  */
 import type { JsonObject, JsonValue } from "../evaluate/json-value.ts";
 import { canonify } from "./canonify.ts";
@@ -8,17 +8,17 @@ import { hostNames } from "./hard-classes.ts";
 import type { HostFacts, InterfaceFacts } from "./host-facts.ts";
 import { monthName, weekdayName } from "./time-classes.ts";
 
-/** What the rows are read from. */
+/** Input from which the system variables are computed. */
 export interface HostPlace {
   readonly facts: HostFacts;
-  /** The absolute name of the policy that is started, and its folder. */
+  /** Absolute path of the policy's entry file. */
   readonly entryFile: string;
   readonly entryFolder: string;
 }
 
 type Elements = (host: HostPlace) => readonly (readonly [index: string, text: string])[];
 
-/** A variable with a value of its own; `undefined` where this host has none. */
+/** A variable with a scalar, list or data value. `value` returns `undefined` if the host has none. */
 export interface ValueRow {
   readonly doc: string;
   readonly type: "string" | "int" | "slist" | "data";
@@ -33,7 +33,7 @@ export interface ArrayRow {
   readonly elements: Elements;
 }
 
-/** A variable that has no value here, and why. */
+/** A CFEngine variable that Berth leaves undefined, with the reason. */
 export interface AbsentRow {
   readonly doc: string;
   readonly absent: string;
@@ -81,7 +81,7 @@ const dateText = ({ facts: { localTime: time } }: HostPlace) => {
   return `${day} ${String(time.day).padStart(2, " ")} ${clock} ${time.year}`;
 };
 
-/** The start of each interface's first address: one, two or three numbers of it. */
+/** Returns the first `parts` octets of each interface's first IPv4 address. */
 const addressStarts =
   (parts: number): Elements =>
   ({ facts }) =>
@@ -89,7 +89,7 @@ const addressStarts =
       return address === undefined ? [] : [[canonify(name), address.split(".").slice(0, parts).join(".")] as const];
     });
 
-/** CFEngine's own spelling of distributions that are not written like their `ID`. */
+/** CFEngine's display names for distributions, where they are not just the capitalized `ID`. */
 const humanNames: Readonly<Record<string, string>> = { rhel: "RHEL", centos: "CentOS", sles: "SUSE", opensuse: "SUSE" };
 
 const humanName = ({ facts }: HostPlace) => {
@@ -231,7 +231,7 @@ export const systemVariableRows = {
   winsysdir: windows("The Windows system directory."),
 } satisfies Readonly<Record<string, ValueRow | ArrayRow | AbsentRow>>;
 
-/** The same by name, for words that may be none of them. */
+/** `systemVariableRows` as a map, for looking up arbitrary names. */
 export const systemVariableTable: ReadonlyMap<string, ValueRow | ArrayRow | AbsentRow> = new Map(
   Object.entries(systemVariableRows),
 );

@@ -8,9 +8,9 @@ import {
   type ValueRow,
 } from "./system-variable-rows.ts";
 
-/** `$(sys.*)` and `$(const.*)`: what the host is called, has and runs, as variables. The table is in `system-variable-rows.ts`. */
+/** Builds the `$(sys.*)` and `$(const.*)` variables from the table in `system-variable-rows.ts`. */
 
-/** A variable to be set: `sys.ipv4[eth0]` is `{ scope: "sys", name: "ipv4", index: "eth0" }`. */
+/** A variable to define. For example, `sys.ipv4[eth0]` is `{ scope: "sys", name: "ipv4", index: "eth0" }`. */
 export interface SystemVariable {
   readonly scope: "sys" | "const";
   readonly name: string;
@@ -18,7 +18,7 @@ export interface SystemVariable {
   readonly value: PolicyValue;
 }
 
-/** All special variables of a host. `entryFile` is the absolute name of the policy that is started. */
+/** Returns all special variables of a host. `entryFile` is the absolute path of the policy's entry file. */
 export function systemVariables(facts: HostPlace["facts"], entryFile: string): readonly SystemVariable[] {
   const slash = entryFile.lastIndexOf("/");
   const host = { facts, entryFile, entryFolder: slash < 0 ? "." : entryFile.slice(0, Math.max(1, slash)) };
@@ -38,7 +38,7 @@ function policyValue(own: string | readonly string[] | JsonObject, type: string)
   return isJsonObject(own) ? data(own) : list(own);
 }
 
-/** `$(const.n)` and the like: signs that a policy's strings cannot say. */
+/** Values of `$(const.*)`: characters that are hard to write in a policy string. */
 export const constantTexts = { dollar: "$", at: "@", dirsep: "/", endl: "\n", n: "\n", r: "\r", t: "\t" };
 
 const constants: readonly SystemVariable[] = Object.entries(constantTexts).map(([name, text]) => ({

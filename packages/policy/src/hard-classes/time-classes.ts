@@ -1,8 +1,7 @@
 import type { BrokenDownTime } from "./host-facts.ts";
 
 /**
- * Time as classes: a policy says `Hr16_Q3::` or `Sunday.Night::` and needs no clock of its own. Each class names one
- * property of the moment; the same set exists once in local time and once, with the prefix `GMT_`, in GMT.
+ * Time classes, such as `Hr16_Q3` or `Sunday`. They are defined for local time and, with the prefix `GMT_`, for GMT.
  */
 
 const weekdays = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"] as const;
@@ -33,9 +32,9 @@ export function weekdayName(weekday: number): string {
 }
 
 /**
- * The classes of one moment, without a prefix: `Sunday`, `Day22`, `November`, `Yr2026`, `Hr16`, `Min40`, `Min40_45`, `Q3`,
- * `Hr16_Q3`, `Afternoon`, `Lcycle_1`. The last range of an hour is `Min55_00`, and `Lcycle_n` is the year modulo 3, as
- * CFEngine has them.
+ * Returns the time classes without a prefix: `Sunday`, `Day22`, `November`, `Yr2026`, `Hr16`, `Min40`, `Min40_45`,
+ * `Q3`, `Hr16_Q3`, `Afternoon`, `Lcycle_1`. As in CFEngine, the last range of an hour is `Min55_00`, and `Lcycle_n` is
+ * the year modulo 3.
  */
 export function timeClasses(time: BrokenDownTime): string[] {
   const hour = `Hr${pad(time.hour)}`;

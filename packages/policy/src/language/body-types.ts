@@ -1,4 +1,4 @@
-/** Body types that promises of several kinds use, those of guests among them. */
+/** Body types and their attributes. Those for files are in `file-body-types.ts`. */
 import { guestRows } from "../guest-environments/guest-rows.ts";
 import {
   type AttributeRows,
@@ -22,7 +22,7 @@ import {
 } from "./attribute-type.ts";
 import { fileBodyRows } from "./file-body-types.ts";
 
-/** Attributes of every body that is no control body. */
+/** Attributes common to all bodies except control bodies. */
 export const bodyCommonAttributes: AttributeRows = {
   inherit_from: [body, "A body of the same type that supplies the attributes not set here."],
   meta: [anything, "Tags for inventories and searches."],
@@ -33,7 +33,6 @@ const logFile = like(/^(?:stdout|udp_syslog|"?[a-zA-Z]:\\.*|\/.*)$/, "stdout, ud
 const logLevel = oneOf("inform", "verbose", "error", "log");
 const processParts = "process_owner|pid|ppid|pgid|rsize|vsize|status|command|ttime|stime|tty|priority|threads";
 
-/** Body types by name. */
 export const bodyTypeRows = {
   ...fileBodyRows,
   action: {

@@ -1,4 +1,7 @@
-/** `body TYPE control`: the settings of CFEngine's programs. Berth heeds some of `common`, `agent` and `file`. */
+/**
+ * Attributes of `body TYPE control`, which configure CFEngine's components. Berth honors some of those in `common`,
+ * `agent` and `file`.
+ */
 import {
   condition,
   facility,
@@ -20,7 +23,6 @@ import {
 const port = int(1, 65_535);
 const protocol = oneOf("1", "classic", "2", "tls", "3", "cookie", "latest");
 
-/** Control bodies by type. */
 export const controlTypeRows = {
   agent: {
     doc: "Settings of the agent.",

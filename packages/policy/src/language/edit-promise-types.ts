@@ -1,4 +1,4 @@
-/** Promise types of `bundle edit_line` and `bundle edit_xml`: they edit a file and never concern a guest. */
+/** Promise types of `bundle edit_line` and `bundle edit_xml`. They edit files and never affect guests. */
 import { type AttributeRow, body, oneOf, someOf, type TypeRow, text, yesNo } from "./attribute-type.ts";
 
 const region: AttributeRow = [body, "The part of the file that is edited."];
@@ -6,7 +6,6 @@ const builds: AttributeRow = [text, "XPath of elements to create if missing."];
 const selects: AttributeRow = [text, "XPath of the element to edit."];
 const paths = { build_xpath: builds, select_xpath: selects };
 
-/** Promise types by name. */
 export const editPromiseRows = {
   build_xpath: { doc: "Creates missing XML elements.", attributes: paths },
   delete_attribute: { doc: "Deletes an XML attribute.", attributes: paths },

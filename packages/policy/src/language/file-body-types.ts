@@ -1,4 +1,4 @@
-/** Body types of `files` promises and of edits. */
+/** Body types of `files` promises and file edits. */
 import {
   between,
   filled,
@@ -29,7 +29,7 @@ const linkKind = oneOf("symlink", "hardlink", "relative", "absolute");
 const fileParts =
   "leaf_name|path_name|file_types|mode|size|owner|group|atime|ctime|mtime|issymlinkto|exec_regex|exec_program|bsdflags";
 
-/** Six ways to compare a line with a list of texts, for lines that go and for lines that come. */
+/** Builds the six line-matching attributes of `delete_select` or `insert_select`. */
 function selections(verb: "delete" | "insert", line: string) {
   return {
     [`${verb}_if_contains_from_list`]: [texts, `${line} if it contains one of these strings.`],
@@ -41,7 +41,6 @@ function selections(verb: "delete" | "insert", line: string) {
   } as const;
 }
 
-/** Body types by name. */
 export const fileBodyRows = {
   acl: {
     doc: "An access control list.",

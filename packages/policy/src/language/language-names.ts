@@ -1,6 +1,6 @@
 /**
- * The names that CFEngine 3.21 knows, looked up in the tables beside this file: bundle types, promise types, body types and
- * their attributes. What cf-promises calls a name is a name here.
+ * Lookups in the language tables of CFEngine 3.21: bundle types, promise types, body types and their attributes. Berth
+ * accepts every name that cf-promises accepts.
  */
 import type { AttributeRows, AttributeType, TypeRow } from "./attribute-type.ts";
 import { bodyCommonAttributes, bodyTypeRows } from "./body-types.ts";
@@ -8,25 +8,22 @@ import { controlTypeRows } from "./control-types.ts";
 import { editPromiseRows } from "./edit-promise-types.ts";
 import { commonAttributes, promiseBlockRows, promiseTypeRows } from "./promise-types.ts";
 
-/** One attribute of a promise type or of a body type. */
 export interface KnownAttribute extends AttributeType {
-  /** One sentence on what it does. */
+  /** One-sentence description. */
   readonly doc: string;
-  /** CFEngine removed it: it does nothing. */
+  /** Whether CFEngine has removed the attribute, so that it has no effect. */
   readonly removed: boolean;
-  /** Every promise or body takes it, of whatever type. */
+  /** Whether the attribute is common to all promise types or all body types. */
   readonly common: boolean;
 }
 
-/** Attributes by name. */
 export type AttributeTable = ReadonlyMap<string, KnownAttribute>;
 
-/** Every built-in promise type. */
 export type PromiseType = keyof typeof promiseRows;
 
 const promiseRows = { ...promiseTypeRows, ...editPromiseRows };
 
-/** Promise types that every bundle may hold. */
+/** Promise types that are allowed in every bundle. */
 const everywhere = ["classes", "defaults", "meta", "reports", "vars"] as const;
 
 const bundlePromiseTypes = {
@@ -47,28 +44,27 @@ const bundlePromiseTypes = {
 
 const removedAttributes: ReadonlySet<string> = new Set(["host_licenses_paid"]);
 
-/** Every bundle type. */
 export const bundleTypes: readonly string[] = Object.keys(bundlePromiseTypes);
-/** Every built-in promise type, of whatever bundle. */
+/** Built-in promise types of all bundle types. */
 export const promiseTypes: readonly string[] = Object.keys(promiseRows);
-/** Every body type but those that stand only in `body TYPE control`. */
+/** Body types, except those that exist only as `body TYPE control`. */
 export const bodyTypes: readonly string[] = Object.keys(bodyTypeRows);
-/** Every type that `body TYPE control` takes. */
+/** Valid types for `body TYPE control`. */
 export const controlTypes: readonly string[] = Object.keys(controlTypeRows);
 
 const homes = new Map(Object.entries(bundlePromiseTypes).map(([type, promises]) => [type, new Set<string>(promises)]));
 
-/** The built-in promise types of a bundle type; empty for an unknown one. */
+/** Returns the built-in promise types that a bundle type allows, or none for an unknown bundle type. */
 export function promiseTypesOf(bundleType: string): ReadonlySet<string> {
   return homes.get(bundleType) ?? new Set();
 }
 
-/** What a promise type is for; undefined for an unknown one. */
+/** Returns the description of a promise type, or undefined if it is unknown. */
 export function promiseTypeDoc(promiseType: string): string | undefined {
   return rowOf(promiseRows, promiseType)?.doc;
 }
 
-/** What a body type is for, `body TYPE control` included; undefined for an unknown one. */
+/** Returns the description of a body type or control body, or undefined if it is unknown. */
 export function bodyTypeDoc(bodyType: string, isControl: boolean): string | undefined {
   return rowOf(isControl ? controlTypeRows : bodyTypeRows, bodyType)?.doc;
 }
@@ -99,7 +95,7 @@ function rowOf(rows: Readonly<Record<string, TypeRow>>, type: string): TypeRow |
 
 const tables = new Map<string, AttributeTable>();
 
-/** Tables are made when first asked for: most policies use a few of them, and starting up should cost nothing. */
+/** Builds tables on first use, because most policies need only a few and startup should be fast. */
 function cached(key: string, make: () => AttributeTable): AttributeTable {
   const known = tables.get(key) ?? make();
   tables.set(key, known);

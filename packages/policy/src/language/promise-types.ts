@@ -1,4 +1,4 @@
-/** Promise types of `bundle agent`, `monitor` and `server`, and those that every bundle takes, with their own attributes. */
+/** Promise types of `bundle agent`, `monitor` and `server` and those common to all bundles, with their attributes. */
 import { guestRows } from "../guest-environments/guest-rows.ts";
 import {
   type AttributeRows,
@@ -22,7 +22,7 @@ import {
   yesNo,
 } from "./attribute-type.ts";
 
-/** Attributes of every promise. `meta` and `depends_on` take one string too, as in CFEngine. */
+/** Attributes common to all promises. As in CFEngine, `meta` and `depends_on` also accept a single string. */
 export const commonAttributes: AttributeRows = {
   action: [body, "Whether the promise is enforced or only warns, and how often it is evaluated."],
   classes: [body, "Classes that the outcome of the promise sets."],
@@ -44,7 +44,6 @@ const signal = like(
   "a signal, or seconds to wait such as 5s",
 );
 
-/** Promise types by name. */
 export const promiseTypeRows = {
   access: {
     doc: "Access rules of cf-serverd.",

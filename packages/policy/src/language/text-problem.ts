@@ -1,17 +1,16 @@
-/** Whether a text fits what its attribute takes. What is not literal is looked at when it is known. */
+/** Validates a string against an attribute's rule. Values with variables are validated after expansion. */
 import { parseInteger, parseLenientInteger, parseReal } from "../functions/number-text.ts";
 import { closestWord } from "../syntax/closest-word.ts";
 import type { TextRule } from "./attribute-type.ts";
 
-/** Why a text does not fit. */
 export interface TextProblem {
   readonly code: "POLICY_UNKNOWN_OPTION" | "POLICY_TYPE_MISMATCH" | "POLICY_OUT_OF_RANGE";
-  /** Follows the name of the attribute: `must be ...`. */
+  /** Continues a sentence that starts with the attribute's name: `must be ...`. */
   readonly message: string;
   readonly hint?: string;
 }
 
-/** @returns undefined where the text is fine */
+/** @returns undefined if the string is valid */
 export function textProblem(rule: TextRule, text: string): TextProblem | undefined {
   const shown = JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}...` : text);
   switch (rule.kind) {
@@ -45,7 +44,7 @@ function numberProblem(rule: NumberRule, text: string, shown: string): TextProbl
   return fits(rule, number) ? undefined : outOfRange(rule, shown);
 }
 
-/** `inf` is a number that every range takes. */
+/** `inf` is accepted regardless of the upper bound. */
 function fits({ min, max }: NumberRule, number: number): boolean {
   return number >= min && (number <= max || number === Number.POSITIVE_INFINITY);
 }

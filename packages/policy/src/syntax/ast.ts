@@ -1,32 +1,34 @@
 import type { SourcePosition } from "@berth/model";
 
 /**
- * The shape of a policy text after parsing. A file is a row of blocks; a bundle holds sections of promises; promises and
- * bodies hold attributes; an attribute's right side is a value. The tree keeps the order of the text and everything that
- * evaluation needs, and nothing is evaluated yet: variables stay as text inside strings, and `name(...)` on a right side
- * is a {@link Call} whether it turns out to be a function, a body or a bundle.
+ * Root of the syntax tree. A file is a sequence of blocks, a bundle has sections of promises, promises and bodies have
+ * attributes, and each attribute has a value. The tree preserves source order and is not evaluated: variable references
+ * stay inside strings, and `name(...)` is a {@link Call} whether it refers to a function, a body or a bundle.
  *
- * Every node has a `kind` to switch on and a `position` that a person can open.
+ * Every node has a `kind` and a source `position`.
  */
 export interface PolicyFile {
   readonly kind: "policy-file";
   readonly position: SourcePosition;
-  /** Bundles, bodies and promise blocks in the order of the text. A block that could not be read is left out. */
+  /** The top-level blocks in source order. A block that could not be parsed is omitted. */
   readonly blocks: readonly Block[];
 }
 
-/** What stands at the top of a file. */
+/** A top-level block of a policy file. */
 export type Block = Bundle | Body | PromiseBlock;
 
-/** `bundle agent name(parameter, ...) { ... }` */
+/** A bundle: `bundle agent name(parameter, ...) { ... }`. */
 export interface Bundle {
   readonly kind: "bundle";
-  /** Where the word `bundle` stands. */
+  /** Position of the keyword `bundle`. */
   readonly position: SourcePosition;
-  /** `agent`, `common`, `edit_line`, ... */
+  /** The bundle type, such as `agent`, `common` or `edit_line`. */
   readonly bundleType: Identifier;
   readonly name: Identifier;
-  /** From the nearest `body file control { namespace => "..."; }` above in the file. @default "default" as in CFEngine */
+  /**
+   * Namespace set by the closest preceding `body file control { namespace => "..."; }` in the file. @default "default",
+   * as in CFEngine
+   */
   readonly namespace: string;
   readonly parameters: readonly Identifier[];
   readonly sections: readonly Section[];
@@ -36,7 +38,7 @@ export interface Bundle {
 export interface Section {
   readonly kind: "section";
   readonly position: SourcePosition;
-  /** `guest_environments`, `vars`, ... without the colon. */
+  /** The promise type without the colon, such as `guest_environments` or `vars`. */
   readonly promiseType: Identifier;
   readonly promises: readonly PolicyPromise[];
 }
@@ -44,12 +46,12 @@ export interface Section {
 /** One promise: `"promiser" -> promisee attribute => value, ... ;` */
 export interface PolicyPromise {
   readonly kind: "promise";
-  /** Where the promiser stands. */
+  /** Position of the promiser. */
   readonly position: SourcePosition;
-  /** The guard above it in the same section; absent means `any`. */
+  /** The closest preceding class guard in the section. Absent means `any`. */
   readonly guard?: Guard;
   readonly promiser: StringLiteral;
-  /** After `->`: a string or a list. */
+  /** The string or list after `->`. */
   readonly promisee?: Value;
   readonly attributes: readonly Attribute[];
 }
@@ -57,16 +59,16 @@ export interface PolicyPromise {
 /** `body type name(parameter, ...) { attribute => value; ... }`, `body agent control` and `body file control` included. */
 export interface Body {
   readonly kind: "body";
-  /** Where the word `body` stands. */
+  /** Position of the keyword `body`. */
   readonly position: SourcePosition;
-  /** `common`, `file`, `environment_resources`, `action`, ... */
+  /** The body type, such as `common`, `file`, `environment_resources` or `action`. */
   readonly bodyType: Identifier;
-  /** `control` for the control bodies. */
+  /** The body's name, which is `control` for control bodies. */
   readonly name: Identifier;
-  /** As for {@link Bundle.namespace}. */
+  /** See {@link Bundle.namespace}. */
   readonly namespace: string;
   readonly parameters: readonly Identifier[];
-  /** In the order of the text, each with its own guard. The same name may stand under different guards. */
+  /** The attributes in source order, each with its own guard. A name may be repeated under different guards. */
   readonly attributes: readonly Attribute[];
 }
 
@@ -75,7 +77,7 @@ export interface PromiseBlock {
   readonly kind: "promise-block";
   readonly position: SourcePosition;
   readonly blockType: Identifier;
-  /** The promise type that it declares. */
+  /** The name of the declared promise type. */
   readonly name: Identifier;
   readonly attributes: readonly Attribute[];
 }
@@ -83,41 +85,44 @@ export interface PromiseBlock {
 /** `name => value` in a promise or in a body. */
 export interface Attribute {
   readonly kind: "attribute";
-  /** Where the name stands. */
+  /** Position of the attribute's name. */
   readonly position: SourcePosition;
   readonly name: Identifier;
   readonly value: Value;
-  /** In a body, the guard above it; absent means `any`. A promise's attributes have none: the promise has it. */
+  /**
+   * In a body, the closest preceding class guard; absent means `any`. In a promise, the guard is on the promise
+   * instead.
+   */
   readonly guard?: Guard;
 }
 
 /**
- * `linux.!ubuntu::` or `"$(list)"::`. Its text is a class expression; a quoted one may hold variables and is to be
- * expanded first.
+ * A class guard, such as `linux.!ubuntu::` or `"$(list)"::`. A quoted guard may contain variables, which must be
+ * expanded before it is parsed as a class expression.
  */
 export interface Guard {
   readonly kind: "guard";
   readonly position: SourcePosition;
-  /** Without `::` and without quotes, escapes removed. */
+  /** The class expression, without `::`, quotes and escapes. */
   readonly text: string;
   readonly quoted: boolean;
 }
 
-/** A right side, a list element or an argument. */
+/** An attribute value, list element or argument. */
 export type Value = StringLiteral | ListLiteral | Call | Name | VariableReference;
 
-/** `"..."`, `'...'` or a backtick string. */
+/** A string in double quotes, single quotes or backticks. */
 export interface StringLiteral {
   readonly kind: "string";
-  /** Where the opening quote stands. */
+  /** Position of the opening quote. */
   readonly position: SourcePosition;
-  /** Escapes removed; `$(x)` and `@(x)` still in it, unexpanded. */
+  /** The contents with escapes resolved. `$(x)` and `@(x)` are not expanded. */
   readonly text: string;
   /** Exactly as written, quotes and escapes included. */
   readonly raw: string;
 }
 
-/** `{ a, b }` */
+/** A list: `{ a, b }`. */
 export interface ListLiteral {
   readonly kind: "list";
   readonly position: SourcePosition;
@@ -128,7 +133,7 @@ export interface ListLiteral {
 export interface Call {
   readonly kind: "call";
   readonly position: SourcePosition;
-  /** May be qualified: `namespace:name`. */
+  /** The name being called, optionally qualified as `namespace:name`. */
   readonly name: Identifier;
   readonly args: readonly Value[];
 }
@@ -144,20 +149,19 @@ export interface Name {
 export interface VariableReference {
   readonly kind: "variable";
   readonly position: SourcePosition;
-  /** `$` takes the value as text, `@` takes the list or container whole. */
+  /** `$` refers to a scalar, and `@` to a whole list or data container. */
   readonly sigil: "$" | "@";
-  /** What stands between the brackets: `bundle.name[key]`. */
+  /** The name between the brackets, such as `bundle.name[key]`. */
   readonly name: string;
-  /** Exactly as written, so `$(x)` again. */
+  /** The reference as written, such as `$(x)`. */
   readonly raw: string;
 }
 
-/** A word of the policy that is not a value: a type, a name, a parameter. */
+/** A word that is not a value, such as a type, a block name or a parameter. */
 export interface Identifier {
   readonly kind: "identifier";
   readonly position: SourcePosition;
   readonly text: string;
 }
 
-/** Every node of the tree. */
 export type PolicyNode = PolicyFile | Block | Section | PolicyPromise | Attribute | Guard | Value | Identifier;

@@ -1,13 +1,16 @@
 /**
- * Right sides whose quotes are missing. Each is reported once and taken as the string that was meant, so that the rest of
- * the promise is still read.
+ * Error recovery for values with missing quotes. Each is reported once and treated as the intended string, so that the
+ * rest of the promise is still parsed.
  */
 import type { StringLiteral } from "./ast.ts";
 import type { ParseContext } from "./parse-context.ts";
 import { stringNode } from "./parse-string.ts";
 import { closingAngle } from "./text-search.ts";
 
-/** `kvm",`: from `start` up to the current quote, behind which the value ends. Undefined where that is not the case. */
+/**
+ * Recovers a string without an opening quote, such as `kvm",`, from `start` to the current quote. Returns undefined if
+ * that quote does not end a value.
+ */
 export function takeMissingOpeningQuote(context: ParseContext, start: number): StringLiteral | undefined {
   const { lexer, sink, source } = context;
   const quote = lexer.start;
@@ -21,7 +24,7 @@ export function takeMissingOpeningQuote(context: ParseContext, start: number): S
   return stringNode(context, start, quote + 1, text);
 }
 
-/** Whether only blanks stand between `at` and a mark that ends a value, or the line's end. */
+/** Whether only whitespace separates `at` from a value terminator or the end of the line. */
 function isValueEnd(text: string, at: number, lineEnd: number): boolean {
   let next = at;
   while (next < lineEnd && " \t\r".includes(text[next] ?? "")) next++;
@@ -29,8 +32,8 @@ function isValueEnd(text: string, at: number, lineEnd: number): boolean {
 }
 
 /**
- * Unquoted text such as `4.5`, `-1`, `/srv/x.xml`, `kvm-01`, `$(x y)`.
- * @param start where it starts; the current token is its first or its second one
+ * Recovers an unquoted value such as `4.5`, `-1`, `/srv/x.xml`, `kvm-01` or `$(x y)`.
+ * @param start offset of the value; the current token is its first or second
  */
 export function takeUnquoted(context: ParseContext, start: number): StringLiteral {
   const { lexer, sink } = context;
@@ -56,7 +59,7 @@ export function takeUnquoted(context: ParseContext, start: number): StringLitera
   return stringNode(context, start, start + written.length, written);
 }
 
-/** XML without quotes around it: up to the `>` that ends the statement. */
+/** Recovers unquoted XML, up to the `>` that ends the statement. */
 export function takeUnquotedXml(context: ParseContext): StringLiteral {
   const { lexer, sink, source } = context;
   const { start } = lexer;
@@ -70,7 +73,7 @@ export function takeUnquotedXml(context: ParseContext): StringLiteral {
 
 const typographicQuotes = "\u201c\u201d\u201e\u201f\u2018\u2019\u201a\u00ab\u00bb";
 
-/** A string in the curly quotes that word processors write; undefined where the current word starts with none. */
+/** Recovers a string in typographic quotes. Returns undefined if the current word does not start one. */
 export function takeTypographicString(context: ParseContext): StringLiteral | undefined {
   const { lexer, sink, source } = context;
   const { start, text } = lexer;
@@ -87,13 +90,13 @@ export function takeTypographicString(context: ParseContext): StringLiteral | un
   return stringNode(context, start, close + 1, inner);
 }
 
-/** A promiser without quotes, before an attribute, an arrow or a semicolon. */
+/** Matches an unquoted promiser that is followed by an attribute, an arrow or a semicolon. */
 const promiserPattern = /^[^\s"'`;,{}=#]+(?=\s*(?:;|->|[a-z_]+\s*=>))/;
 
-/** Longer words are not looked at. */
+/** Maximum length to scan for an unquoted promiser. */
 const promiserLengthMax = 256;
 
-/** Takes the current word as the promiser that lost its quotes; undefined where it does not look like one. */
+/** Recovers the current word as an unquoted promiser. Returns undefined if it does not look like one. */
 export function takeUnquotedPromiser(context: ParseContext): StringLiteral | undefined {
   const { lexer, sink } = context;
   const { start } = lexer;

@@ -1,7 +1,7 @@
 /**
- * Which characters make words, guards and blanks. Everything above 0x7f counts as a letter, as bytes above 0x7f do in
- * CFEngine. The functions are for places that are rarely passed; the lexer's inner loops look into {@link wordTable}
- * themselves, because one command reads one policy and most of its code runs before it is compiled.
+ * Character classes of the lexer. As in CFEngine, everything above 0x7f counts as a letter. The functions are for cold
+ * paths. The lexer's inner loops index {@link wordTable} directly, because a short-lived command runs mostly before the
+ * JIT can inline them.
  */
 const wordBit = 1;
 const guardBit = 2;
@@ -23,7 +23,10 @@ function buildClasses(): Uint8Array {
   return table;
 }
 
-/** 1 for every UTF-16 code unit that may stand in a word, else 0. Reading past a text's end gives NaN, which is no index. */
+/**
+ * 1 for each UTF-16 code unit that is allowed in a word, otherwise 0. The NaN from reading past the end of a string
+ * yields undefined.
+ */
 export const wordTable = buildWordTable();
 
 function buildWordTable(): Uint8Array {
@@ -37,15 +40,15 @@ export function isWordCode(code: number): boolean {
   return code < 128 ? ((classes[code] ?? 0) & wordBit) !== 0 : code >= 128;
 }
 
-/** What may stand inside an unquoted guard: words, `.|&!():`, blanks and tabs. */
+/** Whether the character is allowed in an unquoted guard: word characters, `.|&!():`, spaces and tabs. */
 export function isGuardCode(code: number): boolean {
   return code < 128 ? ((classes[code] ?? 0) & guardBit) !== 0 : code >= 128;
 }
 
-/** Blank, tab, carriage return, line feed. */
+/** Whether the character is a space, tab, carriage return or line feed. */
 export function isBlankCode(code: number): boolean {
   return code < 128 && ((classes[code] ?? 0) & blankBit) !== 0;
 }
 
-/** Blanks that web pages and word processors put in; to CFEngine they are letters. */
+/** Unicode spaces, as pasted from web pages and word processors. CFEngine treats them as letters. */
 export const oddBlanks = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000\ufeff]/;

@@ -1,4 +1,4 @@
-/** Attribute names, and whether a right side is a list, one value, a body or a bundle as its attribute wants. */
+/** Checks attribute names, and that each value has the right shape: scalar, list, body or bundle. */
 import type { Diagnostic } from "@berth/model";
 import type { AttributeShape } from "../language/attribute-type.ts";
 import type { AttributeTable } from "../language/language-names.ts";
@@ -7,7 +7,7 @@ import { oddBlanks } from "./character-class.ts";
 import type { CheckFindings } from "./check-findings.ts";
 import { closestWord } from "./closest-word.ts";
 
-/** @param where names the promise or body in messages, as in `guest_environments promise` */
+/** @param where describes the promise or body in messages, such as `guest_environments promise` */
 export function checkAttributes(
   attributes: readonly Attribute[],
   table: AttributeTable,
@@ -50,7 +50,10 @@ function unknownAttribute(attribute: Attribute, table: AttributeTable, where: st
   };
 }
 
-/** `state` for `environment_state`, where only one name ends like that; otherwise the nearest spelling. */
+/**
+ * Suggests a name: the only one with this suffix, such as `environment_state` for `state`, or else the closest
+ * spelling.
+ */
 function meantName(text: string, known: readonly string[]): string | undefined {
   const longer = known.filter((name) => name.endsWith(`_${text}`));
   return longer.length === 1 ? longer[0] : closestWord(text, known);
@@ -111,7 +114,7 @@ function wrongShape(value: Value, message: string, hint: string | undefined): Di
   };
 }
 
-/** A longer right side is not repeated as a hint. */
+/** Longer hints are omitted. */
 const hintLengthMax = 60;
 
 function onlyElement(value: Value): string | undefined {
@@ -119,7 +122,7 @@ function onlyElement(value: Value): string | undefined {
   return first === undefined ? undefined : written(first);
 }
 
-/** The value as the policy has it, where that is short to say. */
+/** Returns the source text of a value, abbreviated for calls and lists. */
 function written(value: Value): string {
   switch (value.kind) {
     case "string":

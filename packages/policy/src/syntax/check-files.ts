@@ -1,7 +1,6 @@
 /**
- * What can be said about a policy once all its files are read and before anything is evaluated: whether the names it uses
- * exist, whether a name is given twice, and whether right sides have the shape that their attribute takes. Values are not
- * looked at.
+ * Static checks on the complete policy, before evaluation: undefined names, duplicate definitions, and the shape of
+ * attribute values. The contents of values are checked elsewhere.
  */
 import type { Diagnostic } from "@berth/model";
 import {
@@ -27,11 +26,10 @@ import { blockWords } from "./parse-context.ts";
 /**
  * Checks the files of one policy together.
  *
- * @param files the entry file and everything that `inputs` named, in the order of reading
- * @param complete false where the parser found errors in any file: then only names are checked, and nothing that a missing
- *   definition would make wrong
- * @param part where further files of the policy may be missing: names that are not defined are warnings then
- * @returns findings in the order of the files and of their text; `POLICY_UNKNOWN_...` carry a hint where a known name is near
+ * @param files the entry file and all its inputs, in load order
+ * @param complete false if any file had syntax errors; checks that a missing definition could mislead are then skipped
+ * @param part set if the files may be only part of a policy; undefined names are then warnings
+ * @returns diagnostics in file and source order; `POLICY_UNKNOWN_...` has a hint if a known name is similar
  */
 export function checkFiles(files: readonly PolicyFile[], complete = true, part?: PolicyPart): readonly Diagnostic[] {
   const findings = new CheckFindings(complete, part);
@@ -97,7 +95,7 @@ function checkSection(
       [...allowed, ...custom],
       guardAdvice,
     );
-    // A type that another file may declare is no slip; one that is nearly a known one is.
+    // An unknown type may be declared in another file, but one that resembles a known type is a typo.
     const severity = finding.hint === undefined ? found.severityOfMissing(undefined, finding.code) : "error";
     found.add({ ...finding, severity });
     return;

@@ -1,29 +1,32 @@
 import type { Diagnostic, Severity } from "@berth/model";
 import { promiseTypes } from "../language/language-names.ts";
 
-/** What a policy's files are known to be. */
+/** Role of an incomplete set of policy files: an `entry` has an entry point, and a `library` has none. */
 export type PolicyPart = "entry" | "library";
 
-/** Promise types that are read and not carried out. */
+/** Promise types that Berth parses but does not execute. */
 const leftToOthers: ReadonlySet<string> = new Set(
   promiseTypes.filter(
     (type) => !/^(?:vars|classes|meta|defaults|methods|reports|services|guest_environments)$/.test(type),
   ),
 );
 
-/** Findings that are kept: a person mends a handful before looking again. */
+/** Maximum number of diagnostics kept. Authors fix a few at a time anyway. */
 const findingsMax = 200;
 
-/** Known names that "did you mean" compares with, at most: keeps hostile policies from costing time. */
+/** Maximum number of candidates for a spelling suggestion, which bounds the time spent on hostile policies. */
 export const candidatesMax = 1000;
 
-/** Collects findings up to a limit. A check asks {@link CheckFindings.isFull} before the next piece of work. */
+/** Collects diagnostics up to a limit. Checks stop early once {@link CheckFindings.isFull} is true. */
 export class CheckFindings {
   readonly found: Diagnostic[] = [];
-  /** False where the parser found errors: right sides may be mended ones, and definitions may be missing. */
+  /**
+   * False if there were syntax errors, in which case values may come from error recovery and definitions may be
+   * missing.
+   */
   readonly complete: boolean;
 
-  /** Files of a policy of which others may be missing: an `entry` says what runs, a `library` does not. */
+  /** Set if other files of the policy may be missing. */
   readonly part: PolicyPart | undefined;
 
   constructor(complete: boolean, part?: PolicyPart) {
@@ -31,12 +34,15 @@ export class CheckFindings {
     this.part = part;
   }
 
-  /** Whether a `body common control` is among the files: then, as for cf-promises, they must have every body that they use. */
+  /**
+   * Whether the files have a `body common control`. If so, as for cf-promises, they must define every body that they
+   * use.
+   */
   isControlled = false;
 
   /**
-   * How bad it is that a name is not defined. What Berth leaves to CFEngine may name anything; what decides on guests may not,
-   * unless the definition may stand in a file that is not looked at.
+   * Returns the severity of an undefined name. It is generally a warning in promises that are left to CFEngine, and an
+   * error in those that affect guests, unless a file that was not loaded may define the name.
    */
   severityOfMissing(promiseType: string | undefined, code: string): Severity {
     if (this.isControlled && code === "POLICY_UNDEFINED_BODY") return "error";
@@ -46,7 +52,10 @@ export class CheckFindings {
     return this.part === undefined ? "error" : "warning";
   }
 
-  /** A body that `inherit_from` lacks adds nothing, which matters to guests alone. */
+  /**
+   * Returns the severity of an undefined `inherit_from` body. It contributes no attributes, which matters only for
+   * guests.
+   */
   severityOfInheritance(bodyType: string): Severity {
     return bodyType.startsWith("environment_") && this.part === undefined ? "error" : "warning";
   }

@@ -1,8 +1,10 @@
-/** What must hold between all promises of a policy: no handle twice, and a comment on each where the policy asks for that. */
+/** Checks across all promises: handles must be unique, and comments must be present if `require_comments` is set. */
 import type { Attribute, PolicyFile, PolicyPromise, StringLiteral } from "./ast.ts";
 import type { CheckFindings } from "./check-findings.ts";
 
-/** Adds a finding for each handle that an earlier promise under the same guard has, and for each comment that is missing. */
+/**
+ * Reports each handle that duplicates an earlier one under the same guard, and each required comment that is missing.
+ */
 export function checkHandles(files: readonly PolicyFile[], findings: CheckFindings): void {
   const handles = new Map<string, { readonly guard: string; readonly handle: StringLiteral }>();
   const wantsComments = files.some(requiresComments);

@@ -1,4 +1,4 @@
-/** Whether the bodies and bundles that a block uses exist, and get as many arguments as they take. */
+/** Checks that referenced bodies and bundles exist and receive the right number of arguments. */
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import { type AttributeTable, bodyAttributesOf, bodyTypes, promiseAttributesOf } from "../language/language-names.ts";
 import type { Attribute, Body, Bundle, Identifier, Value } from "./ast.ts";
@@ -6,14 +6,14 @@ import { type CheckFindings, candidatesMax } from "./check-findings.ts";
 import { closestWord } from "./closest-word.ts";
 import { bodyKey, type Definitions, qualifiedName } from "./definitions.ts";
 
-/** A name that is used, with the arguments it gets. */
+/** A reference to a body or bundle. */
 interface Reference {
   readonly name: string;
   readonly position: SourcePosition;
   readonly argumentCount: number;
 }
 
-/** Adds one finding for every unknown name and every wrong number of arguments in the block. */
+/** Reports each undefined name and wrong argument count in the block. */
 export function checkReferences(block: Bundle | Body, definitions: Definitions, findings: CheckFindings): void {
   if (block.kind === "body") {
     const table = bodyAttributesOf(block.bodyType.text);
@@ -30,7 +30,7 @@ export function checkReferences(block: Bundle | Body, definitions: Definitions, 
   }
 }
 
-/** Where attributes stand. */
+/** The block and promise type that contain the attributes. */
 interface Place {
   readonly block: Bundle | Body;
   readonly promiseType: string | undefined;
@@ -49,7 +49,7 @@ function checkRow(
     if (shape !== "body" && shape !== "bundle") continue;
     const finding = checkReference(attribute, shape, block, definitions);
     if (finding === undefined) continue;
-    // As in cf-agent, these matter only if the promise is reached, which evaluation finds out.
+    // As in cf-agent, these problems matter only if the promise is reached, which evaluation determines.
     if (shape === "bundle" && (finding.code === "POLICY_UNDEFINED_BUNDLE" || attribute.value.kind !== "call")) {
       findings.add({ ...finding, severity: "warning" });
       continue;
@@ -74,7 +74,7 @@ function checkReference(
   return attribute.value.kind === "string" ? undefined : checkBodyReference(attribute, reference, block, definitions);
 }
 
-/** The name that a right side refers to; undefined where variables decide it. */
+/** Returns the reference in an attribute value, or undefined if its name depends on variables. */
 function referenceOf(value: Value): Reference | undefined {
   switch (value.kind) {
     case "name":
@@ -104,7 +104,10 @@ function checkBodyReference(
   return undefinedName("POLICY_UNDEFINED_BODY", `there is no body ${bodyType} ${reference.name}`, reference, hint);
 }
 
-/** An attribute's body type is its name, but `inherit_from` takes the type of the body that it stands in. */
+/**
+ * Returns the body type that an attribute refers to: its own name or, for `inherit_from`, the type of the enclosing
+ * body.
+ */
 function bodyTypeOf(attribute: Attribute, block: Bundle | Body): string {
   const name = attribute.name.text;
   return !bodyTypes.includes(name) && block.kind === "body" ? block.bodyType.text : name;
@@ -130,7 +133,7 @@ function checkBundleReference(
   return undefinedName("POLICY_UNDEFINED_BUNDLE", `there is no bundle ${reference.name}`, reference, hint);
 }
 
-/** A name in another namespace that is spelt the same comes first, then the nearest spelling. */
+/** Suggests the same name in another namespace, or else the closest spelling. */
 function nearestName(name: string, namespace: string, known: readonly (Body | Bundle)[]): string | undefined {
   const bare = name.slice(name.indexOf(":") + 1);
   const elsewhere = known.find((block) => block.name.text === bare);

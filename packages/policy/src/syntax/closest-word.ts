@@ -1,14 +1,11 @@
-/**
- * "Did you mean": the known word that takes the fewest typing slips (insert, drop, replace or swap a letter) to reach.
- * Only near misses count: a suggestion that needs a third of the word rewritten helps no author.
- */
+/** Spelling suggestions by edit distance. Only near misses qualify, because a distant suggestion does not help. */
 
-/** Longest word that is compared; a longer one is no typing slip. */
+/** Maximum length of a word to compare. */
 const lengthMax = 64;
 
 /**
- * @returns the candidate nearest to `word`, or undefined where none is near. A candidate that differs only by case, or by
- * `-` and `_`, always counts. Of equally near ones the first in the order of `candidates`.
+ * @returns the candidate closest to `word`, or undefined if none is close. A candidate that differs only in letter
+ * case, or in `-` and `_`, always qualifies. Ties go to the first candidate.
  */
 export function closestWord(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length === 0 || word.length > lengthMax) return undefined;
@@ -32,7 +29,7 @@ function fold(word: string): string {
   return word.toLowerCase().replaceAll("-", "_");
 }
 
-/** Damerau-Levenshtein distance, the variant in which no letter is edited twice. */
+/** Restricted Damerau-Levenshtein distance, in which no substring is edited twice. */
 function slipsBetween(from: string, to: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: to.length + 1 }, (_, index) => index);

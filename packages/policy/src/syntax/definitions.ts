@@ -1,19 +1,18 @@
-/** What a policy's files define, by name, and the names that are defined twice. */
+/** Indexes the definitions in a policy and reports duplicates. */
 import type { Diagnostic } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "./ast.ts";
 import type { CheckFindings } from "./check-findings.ts";
 
-/** Everything that the files of one policy define. */
 export interface Definitions {
-  /** By `namespace:name`, every type of bundle. */
+  /** Bundles of all types, keyed by `namespace:name`. */
   readonly bundles: ReadonlyMap<string, readonly Bundle[]>;
-  /** By `type namespace:name`, control bodies left out. */
+  /** Bodies, keyed by `type namespace:name`. `body file control` is omitted. */
   readonly bodies: ReadonlyMap<string, Body>;
   /** Custom promise types, declared by `promise agent name { ... }`. */
   readonly promiseTypes: ReadonlySet<string>;
 }
 
-/** Collects the definitions of all files; a second one of the same type and name is an error at its heading. */
+/** Collects the definitions of all files, and reports each duplicate of the same type and name as an error. */
 export function definitionsOf(files: readonly PolicyFile[], findings: CheckFindings): Definitions {
   const bundles = new Map<string, Bundle[]>();
   const bodies = new Map<string, Body>();
@@ -43,17 +42,20 @@ export function bodyKey(bodyType: string, namespace: string, name: string): stri
   return `${bodyType} ${qualifiedName(namespace, name)}`;
 }
 
-/** `name` as it is, if it names its namespace; otherwise in `namespace`. */
+/** Qualifies `name` with `namespace` unless it is already qualified. */
 export function qualifiedName(namespace: string, name: string): string {
   return name.includes(":") ? name : `${namespace}:${name}`;
 }
 
-/** `body file control` may stand in a file as often as it changes namespace. */
+/** `body file control` may appear several times, to switch namespaces within a file. */
 function isRepeatable(block: Bundle | Body): boolean {
   return block.kind === "body" && block.bodyType.text === "file" && block.name.text === "control";
 }
 
-/** Every file may bring its own `__main__`; only the entry file's counts, and it counts as `main`. */
+/**
+ * Returns the key for detecting duplicates. Each file may have its own `__main__`, and that of the entry file counts as
+ * `main`.
+ */
 function definitionKey(block: Bundle | Body, entry: string | undefined): string {
   const type = block.kind === "body" ? block.bodyType.text : block.bundleType.text;
   const isOwnMain = block.name.text === "__main__";

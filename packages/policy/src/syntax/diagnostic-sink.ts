@@ -2,21 +2,18 @@ import type { Diagnostic, RelatedPosition, Severity, SourcePosition } from "@ber
 import { oddBlanks } from "./character-class.ts";
 import type { SourceText } from "./source-text.ts";
 
-/** What a caller may add to a finding. */
+/** Optional fields of a diagnostic. */
 export interface FindingDetails {
-  /** "did you mean". */
+  /** Suggested replacement, printed as "did you mean". */
   readonly hint?: string;
   readonly severity?: Severity;
   readonly related?: readonly RelatedPosition[];
 }
 
-/**
- * Findings kept per text. A person mends a handful before looking again; the limit keeps a binary file that was taken for a
- * policy from printing its every byte.
- */
+/** Maximum number of diagnostics per file. The limit prevents a flood when a binary file is parsed by mistake. */
 const findingsMax = 100;
 
-/** Collects what is wrong with one text, by offsets, and hands it out in the order of the text. */
+/** Collects the syntax diagnostics of one file by offset, and returns them in source order. */
 export class DiagnosticSink {
   readonly #source: SourceText;
   readonly #findings: { readonly offset: number; readonly diagnostic: Diagnostic }[] = [];
@@ -27,13 +24,16 @@ export class DiagnosticSink {
     this.#source = source;
   }
 
-  /** Reports at a place that a node carries. */
+  /** Reports a problem at a node's position. */
   reportAt(code: string, position: SourcePosition, length: number, message: string, details?: FindingDetails): void {
     const start = this.#source.offsetOf(position);
     this.report(code, start, start + length, message, details);
   }
 
-  /** @param start offset of the caret @param end offset after the last character that is wrong */
+  /**
+   * @param start offset of the caret
+   * @param end offset just past the last offending character
+   */
   report(code: string, start: number, end: number, message: string, details: FindingDetails = {}): void {
     if (this.#findings.length >= findingsMax) {
       this.#drop(details.severity ?? "error");
@@ -52,7 +52,10 @@ export class DiagnosticSink {
     this.#findings.push({ offset: start, diagnostic });
   }
 
-  /** A blank that a web page or a word processor put in looks like any other, and is part of a word here. */
+  /**
+   * Returns a message suffix if the line has a Unicode space outside strings. Such a space is invisible but is lexed as
+   * part of a word.
+   */
   #oddBlank(offset: number): string {
     const line = this.#source.text.slice(this.#source.lineStart(offset), this.#source.lineEnd(offset));
     const at = line.replace(/"[^"]*"|'[^']*'/g, (text) => "x".repeat(text.length)).search(oddBlanks);
@@ -61,7 +64,7 @@ export class DiagnosticSink {
       : ` (column ${at + 1} of this line contains a no-break space or similar character: replace it with a plain space)`;
   }
 
-  /** Everything found, first in the text first. */
+  /** Returns all diagnostics in source order. */
   finish(): readonly Diagnostic[] {
     const sorted = this.#findings
       .sort((left, right) => left.offset - right.offset)

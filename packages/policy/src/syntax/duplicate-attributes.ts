@@ -1,16 +1,17 @@
 import type { Attribute } from "./ast.ts";
 import type { ParseContext } from "./parse-context.ts";
 
-/** The promise or body whose attributes are looked at. */
+/** The promise or body whose attributes are checked. */
 export interface AttributeHolder {
   readonly what: "promise" | "body";
-  /** `guest_environments`, `environment_resources`, ... */
+  /** The promise or body type, such as `guest_environments` or `environment_resources`. */
   readonly type: string;
 }
 
 /**
- * Reports every attribute that stands twice in one promise, or twice under one guard of a body. The later one holds, so the
- * reader may be mistaken: about a guest that is an error. What an `@if` keeps is meant to replace what stands outside of it.
+ * Reports attributes that are repeated in one promise, or under one guard of a body. The last one wins, which can
+ * mislead a reader, so it is an error for guests. Attributes inside an `@if` are exempt, since they are meant to
+ * override.
  */
 export function reportDuplicates(
   context: ParseContext,

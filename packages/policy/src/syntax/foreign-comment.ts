@@ -1,8 +1,8 @@
 import type { ParseContext } from "./parse-context.ts";
 
 /**
- * Goes past a comment in the manner of C, where a statement should start, and reports it.
- * @returns false where none stands here; nothing is taken then
+ * Reports and skips a C-style comment at the start of a statement.
+ * @returns false, without consuming input, if there is no such comment
  */
 export function takeForeignComment(context: ParseContext): boolean {
   const { lexer, source, sink } = context;

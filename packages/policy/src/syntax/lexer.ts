@@ -1,9 +1,9 @@
 /**
- * Text to tokens, one at a time, by character codes: no token is built, the lexer only says of what kind the current one is
- * and where it starts and ends. Blanks, comments and macros (see macro.ts) vanish here.
+ * The lexer. It allocates no tokens, and exposes only the kind and offsets of the current one. It skips whitespace,
+ * comments and macros (see macro.ts).
  *
- * The language is not regular: `linux.debian` is three junk characters and two words on a right side but a guard where a
- * promise may start. So the parser asks for a guard where one may stand ({@link Lexer.guardEnd}); all other tokens look the
+ * Lexing is context-sensitive: `linux.debian` is a class guard where a promise may start, but separate tokens in a
+ * value. The parser therefore asks for a guard where one is allowed ({@link Lexer.guardEnd}). All other tokens are the
  * same everywhere.
  */
 import { isBlankCode, isGuardCode, isWordCode, wordTable } from "./character-class.ts";
@@ -12,8 +12,10 @@ import { MacroState } from "./macro-state.ts";
 import type { SourceText } from "./source-text.ts";
 
 /**
- * `word`: an identifier, qualified (`ns:name`) or not, or a bare number. `variable`: `$(x)` and its kin outside quotes.
- * `unterminated`: a string whose closing quote never comes. `unknown`: a character that starts no token.
+ * - `word`: an identifier, optionally qualified (`ns:name`), or a bare number.
+ * - `variable`: an unquoted reference such as `$(x)`.
+ * - `unterminated`: a string without a closing quote.
+ * - `unknown`: a character that starts no token.
  */
 export type TokenKind =
   | "word"
@@ -58,27 +60,29 @@ const code = {
   closeBrace: 125,
 } as const;
 
-/** A pattern is machine code from the start, and most policies are read before a loop would be. */
+/**
+ * A regular expression runs as native code at once, whereas most policies are parsed before the JIT would compile a
+ * loop.
+ */
 const word = /[\w\x80-\uffff]+(?::[\w\x80-\uffff]+)?/y;
 
 const punctuation: Readonly<Record<number, TokenKind>> = { 40: "(", 41: ")", 44: ",", 59: ";", 123: "{", 125: "}" };
 
-/** Reads one text. The current token is looked at through its fields; {@link Lexer.advance} goes to the next one. */
+/** Tokenizes one file. The fields describe the current token, and {@link Lexer.advance} moves to the next. */
 export class Lexer {
   readonly source: SourceText;
   readonly text: string;
-  /** The current token. */
   kind: TokenKind = "end";
-  /** Offset of its first character. */
+  /** Offset of the current token's first character. */
   start = 0;
-  /** Offset after its last character. */
+  /** Offset just past the current token. */
   end = 0;
-  /** Offset after the last character of the token before. */
+  /** Offset just past the previous token. */
   previousEnd = 0;
   readonly #macros: MacroState;
   #backslash = -1;
   #backslashSearchedFrom = 0;
-  /** No `::` stands in the run of guard characters up to here: saves scanning the same run twice. */
+  /** Offset before which no guard can start, cached so that a run of guard characters is scanned only once. */
   #noGuardBefore = 0;
 
   constructor(source: SourceText, sink: DiagnosticSink) {
@@ -89,7 +93,7 @@ export class Lexer {
     this.previousEnd = 0;
   }
 
-  /** Moves to the next token; at the end it stays there. */
+  /** Moves to the next token. At the end of the input, the token stays `end`. */
   advance(): void {
     this.previousEnd = this.end;
     const at = this.#skipBlanks(this.end);
@@ -103,15 +107,17 @@ export class Lexer {
     else this.#readMark(first);
   }
 
-  /** Moves back (or on) to `offset` and reads the token there. For recovery: the caller makes sure that it ends. */
+  /**
+   * Moves to `offset` and reads the token there. Error recovery may move backward, and must itself guarantee progress.
+   */
   moveTo(offset: number): void {
     this.end = offset;
     this.advance();
   }
 
   /**
-   * The kind of the token after the current one, told from its first two characters; undefined where a comment, a macro or
-   * anything else stands there that takes a real look.
+   * Returns the kind of the next token from its first two characters, or undefined if that needs full lexing, as for a
+   * comment or macro.
    */
   peek(): TokenKind | undefined {
     const { text } = this;
@@ -127,8 +133,8 @@ export class Lexer {
   }
 
   /**
-   * The offset after the `::` of the unquoted guard that starts with the current token, or -1 where no guard starts here.
-   * A guard ends at its line's end.
+   * Returns the offset after the `::` of an unquoted guard that starts at the current token, or -1. A guard cannot span
+   * lines.
    */
   guardEnd(): number {
     if (this.start < this.#noGuardBefore || !isGuardCode(this.text.charCodeAt(this.start))) return -1;
@@ -142,13 +148,13 @@ export class Lexer {
     }
   }
 
-  /** Whether the current word is a heading: a colon right behind it, and not the first of two. */
+  /** Whether the current word is a promise type heading, that is, directly followed by a single colon. */
   atHeading(): boolean {
     if (this.kind !== "word" || this.text.charCodeAt(this.end) !== code.colon) return false;
     return this.text.charCodeAt(this.end + 1) !== code.colon;
   }
 
-  /** Whether `::` stands right behind the current string, which makes it a guard. */
+  /** Whether the current string is a quoted guard, that is, directly followed by `::`. */
   atQuotedGuard(): boolean {
     return (
       this.kind === "string" &&
@@ -158,12 +164,11 @@ export class Lexer {
     );
   }
 
-  /** Whether an offset that was passed lies between an `@if` and its `@endif`. */
+  /** Whether an offset that was already lexed is between an `@if` and its `@endif`. */
   isInBranch(offset: number): boolean {
     return this.#macros.isInBranch(offset);
   }
 
-  /** The current token as written. */
   tokenText(): string {
     return this.text.slice(this.start, this.end);
   }
@@ -197,7 +202,9 @@ export class Lexer {
     this.#finish("unterminated", text.length);
   }
 
-  /** The next backslash at or after `from`. Most policies have none, so the last answer is kept. */
+  /**
+   * Returns the offset of the next backslash at or after `from`. The result is cached, because most policies have none.
+   */
   #backslashFrom(from: number): number {
     if (this.#backslash < from || from < this.#backslashSearchedFrom) {
       const found = this.text.indexOf("\\", from);
@@ -207,7 +214,7 @@ export class Lexer {
     return this.#backslash;
   }
 
-  /** In a backtick string a backslash does not save the closing backtick. */
+  /** A backslash does not escape the closing backtick. */
   #readBacktick(): void {
     const close = this.text.indexOf("`", this.start + 1);
     if (close === -1) this.#finish("unterminated", this.text.length);
@@ -226,7 +233,10 @@ export class Lexer {
     else this.#finish("unknown", this.start + 1);
   }
 
-  /** `$(name)`, `@{name}`: letters, dots, colons, indices, and variables nested in them. Anything else is no variable. */
+  /**
+   * Reads a reference such as `$(name)` or `@{name}`. The name may contain word characters, dots, colons, indices and
+   * nested references.
+   */
   #readVariable(bracket: number): void {
     const close = closerOf(bracket);
     if (close === 0) {
@@ -278,7 +288,7 @@ export class Lexer {
   }
 }
 
-/** `$(a[$(b[...])])` deeper than this is no variable. Real policies nest two or three deep. */
+/** Maximum nesting of variable references. Real policies nest two or three deep. */
 const nestedVariablesMax = 16;
 
 function closerOf(bracket: number): number {

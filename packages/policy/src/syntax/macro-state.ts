@@ -2,18 +2,18 @@ import type { DiagnosticSink } from "./diagnostic-sink.ts";
 import { type Macro, macroConditions, readMacro } from "./macro.ts";
 import type { SourceText } from "./source-text.ts";
 
-/**
- * The `@if` that is open while a text is lexed, and what its branches keep. There is at most one: `@if` does not nest in
- * CFEngine, so an inner one is an error here too.
- */
+/** Tracks the open `@if` during lexing and skips inactive branches. As in CFEngine, `@if` cannot be nested. */
 export class MacroState {
   readonly #source: SourceText;
   readonly #sink: DiagnosticSink;
   #open: { readonly start: number; readonly length: number; elseSeen: boolean } | undefined;
-  /** Where each macro leads. Lexing looks ahead and goes back; a macro acts, and is said to be wrong, only the first time. */
+  /**
+   * Resume offset of each processed macro. The lexer backtracks, so this ensures that a macro takes effect and is
+   * reported only once.
+   */
   readonly #ends = new Map<number, number>();
 
-  /** From each `@if` to its `@endif`. */
+  /** Offset range of each `@if` up to its `@endif`. */
   readonly #branches: { readonly start: number; end: number }[] = [];
 
   constructor(source: SourceText, sink: DiagnosticSink) {
@@ -23,7 +23,7 @@ export class MacroState {
 
   /**
    * @param at offset of an `@` outside strings and comments
-   * @returns the offset to go on from: behind the macro and the lines that it drops, or `at` where it is no macro
+   * @returns the offset after the macro and any lines that it excludes, or `at` if there is no macro
    */
   skip(at: number): number {
     const macro = readMacro(this.#source.text.slice(at, Math.min(this.#source.lineEnd(at), at + lineLengthMax)));
@@ -53,7 +53,7 @@ export class MacroState {
     this.#open = undefined;
   }
 
-  /** To be called at the end of the text. */
+  /** Reports an unclosed `@if`. Must be called at the end of the input. */
   finish(): void {
     if (this.#open === undefined) return;
     const { start, length } = this.#open;
@@ -112,7 +112,7 @@ export class MacroState {
     return this.#source.lineEnd(at);
   }
 
-  /** Goes to the macro that ends the dropped lines. What they hold is no policy, so quotes and comments mean nothing there. */
+  /** Skips an inactive branch up to its `@else` or `@endif`. Quotes and comments are not interpreted within it. */
   #skipDropped(from: number): number {
     const { text } = this.#source;
     for (let at = text.indexOf("\n@", from); at !== -1; at = text.indexOf("\n@", at + 1)) {
@@ -160,7 +160,7 @@ export class MacroState {
   }
 }
 
-/** A macro line longer than this is cut: no condition needs more. */
+/** Maximum number of characters to read of a macro line, which is enough for any condition. */
 const lineLengthMax = 512;
 
 function macroName(macro: Macro): string {

@@ -1,14 +1,14 @@
 /**
- * `@if`, `@else`, `@endif`: lines that start at column 1 and keep or drop the lines between them by the language's version
- * or features. CFEngine's evaluator settled this at lexing time, so the tree knows nothing of it.
+ * The macros `@if`, `@else` and `@endif`, which start at column 1 and select lines by language version or feature. As
+ * in CFEngine, they are resolved during lexing and do not appear in the syntax tree.
  */
 
-/** The language version that `@if minimum_version(...)` compares with: the release that this front end was held against. */
+/** The CFEngine version that Berth is tested against, and that `@if minimum_version(...)` compares with. */
 export const languageVersion = [3, 21, 0] as const;
 
 /**
- * Features that `@if feature(...)` finds here. Names of things that Berth has no use for (curl, libraries) are absent, so a
- * policy takes its `@else` branch.
+ * Features for which `@if feature(...)` is true. Features that Berth lacks, such as curl, are omitted so that policy
+ * takes the `@else` branch.
  */
 export const languageFeatures: ReadonlySet<string> = new Set([
   "xml",
@@ -22,7 +22,7 @@ export const languageFeatures: ReadonlySet<string> = new Set([
   "copyfrom_restrict_keys",
 ]);
 
-/** What one macro line says. */
+/** A parsed macro line. */
 export type Macro =
   | { readonly kind: "if"; readonly holds: boolean; readonly length: number }
   | { readonly kind: "else" | "endif"; readonly length: number }
@@ -30,7 +30,7 @@ export type Macro =
 
 type Version = readonly number[];
 
-/** Each test gets how this version compares (-1, 0, 1) with the one or two versions of the macro. */
+/** Each test receives the sign (-1, 0, 1) of comparing `languageVersion` with each version argument. */
 const versionTests: Readonly<
   Record<string, { readonly versions: number; holds(first: number, second: number): boolean }>
 > = {
@@ -42,14 +42,14 @@ const versionTests: Readonly<
   between_versions: { versions: 2, holds: (first, second) => first >= 0 && second <= 0 },
 };
 
-/** Names of the conditions that `@if` knows, for "did you mean". */
+/** Names of the `@if` conditions, for error messages. */
 export const macroConditions: readonly string[] = [...Object.keys(versionTests), "feature"];
 
 const conditionPattern = /^@if ([a-z_]{1,32})\(([^()\n]{0,128})\)/;
 
 /**
- * Reads the macro at the start of `line` (a text from the `@` to its line end).
- * @returns undefined where the line starts with something else, such as the variable `@(list)`
+ * Parses the macro at the start of `line`, which runs from the `@` to the end of the line.
+ * @returns undefined if the line does not start with a macro, as with `@(list)`
  */
 export function readMacro(line: string): Macro | undefined {
   if (/^@else(?![a-zA-Z0-9_])/.test(line)) return { kind: "else", length: "@else".length };
@@ -74,7 +74,7 @@ function readVersion(text: string): Version | undefined {
   return /^\d{1,9}(\.\d{1,9}){0,2}$/.test(text) ? text.split(".").map(Number) : undefined;
 }
 
-/** Only as many parts as the macro names take part: 3.21.7 is at version 3.21. */
+/** Compares only the components that the macro gives, so 3.21.7 equals 3.21. */
 function compareLanguageWith(version: Version): number {
   for (const [index, part] of version.entries()) {
     const difference = (languageVersion[index] ?? 0) - part;

@@ -1,4 +1,4 @@
-/** One `name => value`, in a promise or in a body, and what goes wrong around the arrow and behind the value. */
+/** Parses `name => value` in a promise or body, with error recovery around the arrow and after the value. */
 import type { Attribute, Guard, Identifier, StringLiteral, Value } from "./ast.ts";
 import { blockWords, type ParseContext } from "./parse-context.ts";
 import { stringNode } from "./parse-string.ts";
@@ -7,8 +7,8 @@ import { closingQuote } from "./text-search.ts";
 
 /**
  * Parses the attribute whose name is the current word.
- * @param guard the guard above it, in a body
- * @returns undefined where the value could not be read; that is reported
+ * @param guard the class guard in effect, in a body
+ * @returns undefined, after reporting an error, if the value cannot be parsed
  */
 export function parseAttribute(context: ParseContext, guard: Guard | undefined): Attribute | undefined {
   const { lexer } = context;
@@ -27,7 +27,10 @@ export function parseAttribute(context: ParseContext, guard: Guard | undefined):
   return withGuard({ kind: "attribute", position: name.position, name, value: mended }, guard);
 }
 
-/** The attribute's name; `environment-type` is reported and taken as `environment_type`. */
+/**
+ * Consumes the attribute's name. A hyphenated name such as `environment-type` is reported and read as
+ * `environment_type`.
+ */
 function takeName(context: ParseContext): Identifier {
   const { lexer, sink } = context;
   const { start } = lexer;
@@ -44,14 +47,14 @@ function takeName(context: ParseContext): Identifier {
 
 const hyphenedPattern = /^(\w+(?:-\w+)+)[ \t]*=>/;
 
-/** Longer words are no attributes. */
+/** Maximum length to scan for a hyphenated attribute name. */
 const nameLengthMax = 80;
 
 function withGuard(attribute: Attribute, guard: Guard | undefined): Attribute {
   return guard === undefined ? attribute : { ...attribute, guard };
 }
 
-/** Goes past the `=>`, or past what stands in its place. False where no value follows either. */
+/** Consumes `=>`, or reports and skips a mistyped arrow. Returns false if no value follows. */
 function takeArrow(context: ParseContext, name: string): boolean {
   const { lexer, sink } = context;
   if (context.take("=>")) return true;
@@ -75,7 +78,7 @@ function takeArrow(context: ParseContext, name: string): boolean {
   return false;
 }
 
-/** Looks at what stands right behind a string that should be a whole value. */
+/** Detects and recovers from quoting mistakes, based on the token that follows a string value. */
 function mendString(context: ParseContext, name: string, value: StringLiteral, start: number): Value {
   const { lexer } = context;
   const glued = lexer.start === lexer.previousEnd;
@@ -94,12 +97,12 @@ function mendString(context: ParseContext, name: string, value: StringLiteral, s
   }
 }
 
-/** Whether the current character joins strings in other languages: `+`, `.`, `~`. */
+/** Whether the current character is a concatenation operator in other languages: `+`, `.` or `~`. */
 function isJoinMark(context: ParseContext): boolean {
   return "+.~".includes(context.lexer.text[context.lexer.start] ?? " ");
 }
 
-/** `"a" + "b"`: reported once, and read past. */
+/** Reports a concatenation such as `"a" + "b"` once, and skips it. */
 function takeJoined(context: ParseContext, first: StringLiteral): StringLiteral {
   const { lexer } = context;
   const mark = lexer.tokenText();
@@ -113,7 +116,7 @@ function takeJoined(context: ParseContext, first: StringLiteral): StringLiteral 
   return first;
 }
 
-/** Whether the current string begins a promise of its own: the value before it lacks its semicolon. */
+/** Whether the current string starts the next promise, which means that a semicolon is missing. */
 function isNextPromiser(context: ParseContext): boolean {
   const { lexer, source } = context;
   const sameLine = source.lineStart(lexer.start) === source.lineStart(lexer.previousEnd);
@@ -121,7 +124,9 @@ function isNextPromiser(context: ParseContext): boolean {
   return !sameLine && context.nextIs(";");
 }
 
-/** `attribute => " " <text> "`: an empty string, then the text that was meant, up to the next such quote. */
+/**
+ * Recovers from `attribute => " " <text> "`: a stray blank string, followed by the intended text up to the next quote.
+ */
 function takeTextAfterStray(context: ParseContext, name: string, stray: StringLiteral, start: number): Value {
   const { lexer, sink } = context;
   const message = `the value of ${name} ends here: ${stray.raw} is a whole string, and the text after it is outside the quotes; remove this ${stray.raw} and open the quote right before the text`;
@@ -133,7 +138,7 @@ function takeTextAfterStray(context: ParseContext, name: string, stray: StringLi
   return stringNode(context, from, close + 1, lexer.text.slice(from, close));
 }
 
-/** `"... "inner" ..."`: a quote inside the text ended the string. Goes on behind the quote that ends the statement. */
+/** Recovers from an unescaped quote, as in `"... "inner" ..."`, by resuming after the quote that ends the statement. */
 function takeTextBehind(context: ParseContext, value: StringLiteral, start: number): Value {
   const { lexer, sink } = context;
   const quote = value.raw[0] ?? '"';
@@ -145,7 +150,7 @@ function takeTextBehind(context: ParseContext, value: StringLiteral, start: numb
   return stringNode(context, start, close + 1, lexer.text.slice(start + 1, close));
 }
 
-/** `attribute => "a" "b"`: CFEngine does not join strings. The last one counts, as the value that was meant. */
+/** Recovers from adjacent strings, as in `attribute => "a" "b"`. The first is the value, unless it is blank. */
 function takeAdjacent(context: ParseContext, name: string, first: StringLiteral, start: number): Value {
   const { lexer, sink } = context;
   const stray = first.text.trim() === "";

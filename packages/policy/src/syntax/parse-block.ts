@@ -1,4 +1,4 @@
-/** `bundle type name(parameters) { ... }` and its two kin, `body` and `promise`. */
+/** Parses the top-level blocks `bundle`, `body` and `promise`. */
 
 import { bundleTypes } from "../language/language-names.ts";
 import type { Attribute, Block, Body, Identifier } from "./ast.ts";
@@ -7,13 +7,13 @@ import { parseBundleBody } from "./parse-bundle.ts";
 import { blockWords, type ParseContext } from "./parse-context.ts";
 import { skipToBlock } from "./recovery.ts";
 
-/** The first word of a block. */
+/** The keyword that starts a block. */
 export type BlockWord = "bundle" | "body" | "promise";
 
 /**
- * Parses one block, whose first word is the current token.
- * @param word what the first word says, or was meant to say
- * @returns undefined where its heading could not be read; that is reported, and the block is skipped
+ * Parses the block whose keyword is the current token.
+ * @param word the keyword, or the intended one if it is misspelled
+ * @returns undefined if the header is invalid, in which case the block is reported and skipped
  */
 export function parseBlock(context: ParseContext, word: BlockWord): Block | undefined {
   const position = context.here();
@@ -21,7 +21,7 @@ export function parseBlock(context: ParseContext, word: BlockWord): Block | unde
   return parseBlockAfterWord(context, word, position);
 }
 
-/** Parses a block from its type on: the current token is the first one behind `bundle`, `body` or `promise`. */
+/** Parses a block whose keyword has already been consumed, starting at its type. */
 export function parseBlockAfterWord(
   context: ParseContext,
   word: BlockWord,
@@ -74,12 +74,12 @@ function parseInside(context: ParseContext, word: BlockWord, type: Identifier, h
   }
 }
 
-/** The type of a bundle that names none, so that its promises are still checked. */
+/** Assumes the type `agent` for a bundle without a type, so that its promises are still checked. */
 function agentType(name: Identifier): Identifier {
   return { ...name, text: "agent" };
 }
 
-/** A `body file control` names the namespace of every block below it in its file. */
+/** Applies the `namespace` of a `body file control` to all following blocks in the file. */
 function readNamespace(context: ParseContext, attributes: readonly Attribute[]): void {
   for (const { name, value } of attributes) {
     if (name.text !== "namespace" || (value.kind !== "string" && value.kind !== "name")) continue;
@@ -107,7 +107,10 @@ function takeHeadingWord(context: ParseContext, word: BlockWord, part: "type" | 
   return undefined;
 }
 
-/** `bundle main {`: the only word is the name, and the type is missing. Gives the name; undefined where both are there. */
+/**
+ * Recovers from a missing type, as in `bundle main {`. Returns the single word as the name, or undefined if this is not
+ * that case.
+ */
 function takeNameForType(context: ParseContext, word: BlockWord, type: Identifier): Identifier | undefined {
   const { kind } = context.lexer;
   if ((kind !== "{" && kind !== "(") || word !== "bundle" || bundleTypes.includes(type.text)) return undefined;
@@ -150,7 +153,7 @@ function parseParameters(context: ParseContext): Identifier[] {
   return names;
 }
 
-/** True where the inside can be read: the brace is there, or its lack is reported and the inside begins all the same. */
+/** Consumes the opening brace, or reports that it is missing. Returns whether the block's contents follow. */
 function takeOpeningBrace(context: ParseContext, word: BlockWord, name: string): boolean {
   const { lexer } = context;
   if (context.take("{")) return true;

@@ -1,4 +1,4 @@
-/** The inside of a body or of a promise block: guards, and attributes that each end with a semicolon. */
+/** Parses the contents of a body or promise block: guards, and attributes that each end with a semicolon. */
 import type { Attribute, Guard } from "./ast.ts";
 import { reportDuplicates } from "./duplicate-attributes.ts";
 import { takeForeignComment } from "./foreign-comment.ts";
@@ -7,7 +7,7 @@ import type { ParseContext } from "./parse-context.ts";
 import { takeGuard } from "./parse-guard.ts";
 import { skipStatement } from "./recovery.ts";
 
-/** Parses the statements of a body of a type up to its `}`, which is left to the caller. */
+/** Parses a body's statements up to its `}`, which the caller consumes. */
 export function parseBodyAttributes(context: ParseContext, type = ""): readonly Attribute[] {
   const { lexer } = context;
   const attributes: Attribute[] = [];

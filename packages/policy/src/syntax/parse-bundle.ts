@@ -1,4 +1,4 @@
-/** The inside of a bundle: headings, guards, promises; and how to go on after a broken promise. */
+/** Parser state within a bundle, whose contents are promise type headings, guards and promises. */
 
 import { promiseTypes } from "../language/language-names.ts";
 import type { Guard, Identifier, Section, StringLiteral } from "./ast.ts";
@@ -13,15 +13,15 @@ import { skipStatement } from "./recovery.ts";
 interface BundleState {
   readonly context: ParseContext;
   readonly sections: Section[];
-  /** The section that is being filled. */
+  /** Promise type of the current section. */
   heading: Identifier | undefined;
   drafts: PromiseDraft[];
   guard: Guard | undefined;
-  /** A promise without a heading was reported: once is enough. */
+  /** Whether a promise without a heading was already reported, which happens once per bundle. */
   headless: boolean;
 }
 
-/** Parses the statements of a bundle up to its `}`, which is left to the caller. */
+/** Parses a bundle's statements up to its `}`, which the caller consumes. */
 export function parseBundleBody(context: ParseContext): readonly Section[] {
   const state: BundleState = {
     context,
@@ -87,8 +87,8 @@ function reportUnexpected(context: ParseContext): void {
 }
 
 /**
- * `guest-environments:`, `reports :` and `reports` without a colon are no headings, but were meant as such. Takes one; false
- * where none is here.
+ * Recovers from a malformed heading, such as `guest-environments:`, `reports :` or `reports` without a colon. Returns
+ * false if there is none.
  */
 function takeBrokenHeading(state: BundleState): boolean {
   const { context } = state;
@@ -111,7 +111,7 @@ function takeBrokenHeading(state: BundleState): boolean {
   return true;
 }
 
-/** Longer words are no promise types. */
+/** Maximum length to scan for a malformed heading. */
 const headingLengthMax = 80;
 
 function openSection(state: BundleState): void {
@@ -142,7 +142,7 @@ function parsePromise(state: BundleState, promiser: StringLiteral): void {
   state.drafts.push(parsePromiseRest(state.context, promiser, state.guard));
 }
 
-/** An empty promiser is how people write a promise whose attributes say everything. A guest needs a name. */
+/** Consumes the promiser. An empty promiser is a common idiom, but is an error for a guest, which needs a name. */
 function takePromiser(state: BundleState): StringLiteral {
   const { context } = state;
   const { lexer } = context;
@@ -155,7 +155,7 @@ function takePromiser(state: BundleState): StringLiteral {
   return promiser;
 }
 
-/** To be called where a guard or a promise starts: both need a heading above them. */
+/** Reports a guard or promise that has no promise type heading above it. */
 function checkHeading(state: BundleState, guard: Guard | undefined): void {
   if (state.heading !== undefined || state.headless) return;
   state.headless = true;
@@ -171,7 +171,7 @@ function checkHeading(state: BundleState, guard: Guard | undefined): void {
   context.sink.reportAt("POLICY_MISSING_PROMISE_TYPE", position, 1, message);
 }
 
-/** A guard that is spelt like a promise type is most likely one colon too long. */
+/** Warns about a guard that is named like a promise type, which usually means one colon too many. */
 function warnOfHeadingLikeGuard(state: BundleState, guard: Guard): void {
   if (guard.quoted || state.heading === undefined || !promiseTypes.includes(guard.text)) return;
   const message = "two colons make this a class guard; if it is a promise type, write one";
@@ -181,7 +181,7 @@ function warnOfHeadingLikeGuard(state: BundleState, guard: Guard): void {
   });
 }
 
-/** An attribute where a promise should start: the semicolon before it came too early. */
+/** Recovers from an attribute that follows a premature semicolon, by adding it to the previous promise. */
 function parseLateAttributes(state: BundleState): void {
   const { context } = state;
   const draft = state.drafts.at(-1);

@@ -4,33 +4,30 @@ import { DiagnosticSink, type FindingDetails } from "./diagnostic-sink.ts";
 import { Lexer, type TokenKind } from "./lexer.ts";
 import { SourceText } from "./source-text.ts";
 
-/** Words that start a block and can name nothing. */
+/** Reserved words that start a block. */
 export const blockWords: ReadonlySet<string> = new Set(["bundle", "body", "promise"]);
 
-/** Letters that {@link blockWords} start with: nearly every word is told apart by its first letter. */
+/** Character codes of the initials of {@link blockWords}, which rule out most words cheaply. */
 const blockFirst = { b: 98, p: 112 } as const;
 
-/**
- * How often one text may be read on after a string that never ends. Each time costs a scan to the end of the text; a policy
- * with more than a few such strings is no policy.
- */
+/** Maximum number of recoveries from unterminated strings in one file. Each costs a scan to the end of the file. */
 const unterminatedMax = 8;
 
-/** How often one text may be searched ahead for the quote that a broken string was meant to end with. Same reason. */
+/** Maximum number of forward searches for a missing quote in one file. Each may scan to the end of the file. */
 const searchesMax = 32;
 
-/** The words that a large policy has thousands of times. */
+/** Interned attribute names, which occur thousands of times in a large policy. */
 const languageWords = new Map(guestAttributes.map(({ name }) => [name, name]));
 
-/** CFEngine reads no longer one. */
+/** CFEngine's limit on the length of a name. */
 const nameLengthMax = 1023;
 
-/** What all parts of the parser share: the lexer, the place for findings, and the state that outlives one block. */
+/** State shared by all parts of the parser: the lexer, the diagnostics, and the current namespace. */
 export class ParseContext {
   readonly source: SourceText;
   readonly sink: DiagnosticSink;
   readonly lexer: Lexer;
-  /** Set by `body file control { namespace => "..."; }` for the blocks below it. */
+  /** Set by `body file control { namespace => "..."; }` for the following blocks. */
   namespace = "default";
   #unterminatedLeft = unterminatedMax;
   #searchesLeft = searchesMax;
@@ -46,25 +43,25 @@ export class ParseContext {
     return this.source.positionAt(this.lexer.start);
   }
 
-  /** Reports the current token. */
+  /** Reports a problem at the current token. */
   reportHere(code: string, message: string, details?: FindingDetails): void {
     this.sink.report(code, this.lexer.start, this.lexer.end, message, details);
   }
 
-  /** Reports that something is missing right behind the token before the current one. */
+  /** Reports something missing directly after the previous token. */
   reportMissing(code: string, message: string, details?: FindingDetails): void {
     const at = this.lexer.previousEnd;
     this.sink.report(code, at, at + 1, message, details);
   }
 
-  /** Whether the current token is of this kind; if so, goes past it. */
+  /** Consumes the current token if it is of this kind, and returns whether it was. */
   take(kind: TokenKind): boolean {
     if (this.lexer.kind !== kind) return false;
     this.lexer.advance();
     return true;
   }
 
-  /** The current word as a node; goes past it. */
+  /** Consumes the current word as an identifier. */
   takeIdentifier(): Identifier {
     const node: Identifier = { kind: "identifier", position: this.here(), text: this.#word() };
     if (node.text.length > nameLengthMax)
@@ -76,7 +73,10 @@ export class ParseContext {
     return node;
   }
 
-  /** V8 compares the table's own strings by their address, and slices of a text letter by letter. */
+  /**
+   * Returns the current word, interned if possible. V8 compares interned strings by address, but slices character by
+   * character.
+   */
   #word(): string {
     const text = this.lexer.tokenText();
     return languageWords.get(text) ?? text;
@@ -96,7 +96,7 @@ export class ParseContext {
     return found;
   }
 
-  /** Whether the current token is a block's first word: `bundle`, `body` or `promise`, then two words. */
+  /** Whether a block starts here: `bundle`, `body` or `promise`, followed by two words. */
   atBlock(): boolean {
     const { lexer } = this;
     if (lexer.kind !== "word") return false;
@@ -105,7 +105,7 @@ export class ParseContext {
     return blockWords.has(lexer.tokenText()) && this.source.twoWordsFollow(lexer.end);
   }
 
-  /** The current token as a message shows it, cut to one short line. */
+  /** Describes the current token for a message, truncated to one short line. */
   found(): string {
     const { lexer } = this;
     if (lexer.kind === "end") return "the end of the file";
@@ -114,15 +114,15 @@ export class ParseContext {
   }
 
   /**
-   * Goes past a string that never ends, to the end of the line it starts on or to `offset`. After a few such strings goes to
-   * the end of the text instead: see {@link unterminatedMax}.
+   * Resumes after an unterminated string, at `offset` or the end of its first line. After {@link unterminatedMax}
+   * recoveries, skips to the end of the file instead.
    */
   leaveUnterminated(offset = this.source.lineEnd(this.lexer.start)): void {
     this.#unterminatedLeft--;
     this.lexer.moveTo(this.#unterminatedLeft < 0 ? this.lexer.text.length : offset);
   }
 
-  /** Whether one more search through the rest of the text may be made: see {@link searchesMax}. */
+  /** Counts a forward search against {@link searchesMax}, and returns whether it is allowed. */
   maySearch(): boolean {
     return this.#searchesLeft-- > 0;
   }

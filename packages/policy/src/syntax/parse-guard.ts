@@ -1,4 +1,4 @@
-/** Guards: the `linux.debian::` and `"$(list)"::` that stand above promises and above attributes in bodies. */
+/** Parses class guards, such as `linux.debian::` and `"$(list)"::`, in bundles and bodies. */
 import type { Severity } from "@berth/model";
 import { classExpressionDiagnostic, parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import type { Guard } from "./ast.ts";
@@ -6,8 +6,8 @@ import type { ParseContext } from "./parse-context.ts";
 import { takeString } from "./parse-string.ts";
 
 /**
- * Takes the guard that starts with the current token.
- * @returns undefined where none starts here; nothing is taken then
+ * Consumes the guard that starts at the current token.
+ * @returns undefined, without consuming input, if there is no guard
  */
 export function takeGuard(context: ParseContext): Guard | undefined {
   const { lexer } = context;
@@ -55,7 +55,10 @@ function holdsVariable(text: string): boolean {
   return /[$@][({]/.test(text);
 }
 
-/** @param cutShort - how bad it is that something follows the first part that makes sense: CFEngine finds that out while it runs */
+/**
+ * @param trailingTextSeverity severity of text after a valid prefix, which CFEngine detects only at run time in a
+ * quoted guard
+ */
 function checkExpression(context: ParseContext, text: string, start: number, cutShort: Severity = "error"): void {
   const result = parseClassExpression(text);
   if (result.ok) return;
@@ -67,7 +70,7 @@ function checkExpression(context: ParseContext, text: string, start: number, cut
   });
 }
 
-/** The offset behind a `::` on this line, where what stands before it was meant as a guard (`a-b::`, `$(x)::`), or -1. */
+/** Returns the offset after the `::` of a malformed guard on this line, such as `a-b::` or `$(x)::`, or -1. */
 function junkGuardEnd(context: ParseContext): number {
   const { lexer } = context;
   const { text } = lexer;

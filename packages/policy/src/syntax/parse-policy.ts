@@ -1,6 +1,6 @@
 /**
- * One policy text to a tree. A text is a row of blocks; whatever stands between them is reported once and skipped, so that
- * one slip at the top does not hide the ten below it.
+ * Parses a policy file into a syntax tree. Invalid text between blocks is reported once and skipped, so that one error
+ * does not hide later ones.
  */
 import type { Diagnostic } from "@berth/model";
 import { bundleTypes, promiseTypes } from "../language/language-names.ts";
@@ -11,21 +11,21 @@ import { type BlockWord, parseBlock, parseBlockAfterWord } from "./parse-block.t
 import { blockWords, ParseContext } from "./parse-context.ts";
 import { skipToBlock } from "./recovery.ts";
 
-/** What parsing one text gives: always a tree, however broken the text was, and what was wrong with it. */
+/** The syntax tree, which exists even for invalid input, and the diagnostics. */
 export interface ParseResult {
   readonly ast: PolicyFile;
-  /** In the order of the text. An `error` among them means that the tree is incomplete and must not be acted on. */
+  /** Diagnostics in source order. If one is an `error`, the tree is incomplete and must not be applied. */
   readonly diagnostics: readonly Diagnostic[];
 }
 
-/** Longest text that is parsed, in UTF-16 code units: 8 Mi, some 40,000 guests. More is no policy that a person wrote. */
+/** Maximum size of a policy file in UTF-16 code units, which is enough for about 40,000 guests. */
 export const policyLengthMax = 8 * 1024 * 1024;
 
 /**
- * Parses one policy text. Never throws and ends in time linear in the text's length, whatever the text holds.
+ * Parses one policy file. Never throws, and takes linear time on any input.
  *
  * @param text the policy, at most {@link policyLengthMax} long
- * @param file the name that positions carry
+ * @param file the file name to use in positions
  */
 export function parsePolicy(text: string, file: string): ParseResult {
   const position = { file, line: 1, column: 1 };
@@ -41,7 +41,7 @@ export function parsePolicy(text: string, file: string): ParseResult {
   return { ast, diagnostics };
 }
 
-/** A text that is not worth a look: too long, or not a text at all. */
+/** Rejects input that cannot be parsed at all: too long, binary, or with a byte order mark or CR line endings. */
 function findUnreadable(text: string): Omit<Diagnostic, "position"> | undefined {
   if (text.length > policyLengthMax) {
     const message = `this file is longer than ${policyLengthMax} characters; split it using inputs`;
@@ -59,7 +59,7 @@ function findUnreadable(text: string): Omit<Diagnostic, "position"> | undefined 
     return { severity: "error", code: "POLICY_BYTE_ORDER_MARK", message };
   }
   if (text.includes("\r") && !text.includes("\n")) {
-    // The first comment would hold all that follows it.
+    // Without line feeds, the first comment would extend to the end of the file.
     const message = "this file has CR line endings; convert it to LF or CRLF";
     return { severity: "error", code: "POLICY_LINE_ENDS", message };
   }

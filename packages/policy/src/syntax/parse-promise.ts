@@ -1,4 +1,4 @@
-/** One promise, from its promiser to its semicolon. */
+/** Parses one promise, from its promiser to its semicolon. */
 import type { Attribute, Guard, PolicyPromise, StringLiteral, Value } from "./ast.ts";
 import { reportDuplicates } from "./duplicate-attributes.ts";
 import { takeForeignComment } from "./foreign-comment.ts";
@@ -7,17 +7,17 @@ import type { ParseContext } from "./parse-context.ts";
 import { parseValue } from "./parse-value.ts";
 import { skipStatement } from "./recovery.ts";
 
-/** A promise that may still get attributes: those behind a semicolon that came too early. */
+/** A promise under construction. Attributes after a premature semicolon can still be added. */
 export interface PromiseDraft {
   readonly guard: Guard | undefined;
   readonly promiser: StringLiteral;
   readonly promisee: Value | undefined;
   readonly attributes: Attribute[];
-  /** Offset of the `;` that ended it, or -1. */
+  /** Offset of the terminating `;`, or -1. */
   semicolon: number;
 }
 
-/** Parses what follows a promiser. */
+/** Parses the promisee and attributes that follow a promiser. */
 export function parsePromiseRest(
   context: ParseContext,
   promiser: StringLiteral,
@@ -34,11 +34,11 @@ export function parsePromiseRest(
   return draft;
 }
 
-/** The finished node. */
+/** Checks a draft for duplicate attributes and builds its node. */
 export function finishPromise(context: ParseContext, draft: PromiseDraft, promiseType: string): PolicyPromise {
   const { guard, promiser, promisee, attributes } = draft;
   reportDuplicates(context, attributes, { what: "promise", type: promiseType });
-  // A copy has no room to grow, which is most of an array of three.
+  // Copying drops the array's spare capacity, which is most of the memory of a short array.
   const promise: PolicyPromise = {
     kind: "promise",
     position: promiser.position,
@@ -54,7 +54,7 @@ function parsePromisee(context: ParseContext): Value | undefined {
   return parseValue(context, "right-side");
 }
 
-/** From the first attribute's name to behind the `;`. */
+/** Parses a promise's attributes and its closing `;`. */
 export function parsePromiseAttributes(context: ParseContext, draft: PromiseDraft): void {
   const { lexer } = context;
   if (lexer.kind === "=>") {
@@ -82,7 +82,7 @@ function atAttribute(context: ParseContext): boolean {
   return context.nextIs("=>") || lexer.guardEnd() === -1;
 }
 
-/** Goes past a comma. `ended`: what follows is no attribute, so the promise ended here. */
+/** Consumes a comma. Returns `ended` if the comma was written in place of the promise's semicolon. */
 function takeComma(context: ParseContext, value: Value | undefined): "goes-on" | "ended" {
   const { lexer, sink } = context;
   const comma = lexer.start;
@@ -112,7 +112,7 @@ function startsPromise(context: ParseContext): boolean {
   return context.nextIs("word") || context.nextIs("->") || context.nextIs("::");
 }
 
-/** Whether the promise cannot go on at the current token. */
+/** Whether the current token cannot be part of the promise. */
 function atStatementEnd(context: ParseContext): boolean {
   const { lexer } = context;
   const { kind } = lexer;
@@ -120,7 +120,7 @@ function atStatementEnd(context: ParseContext): boolean {
   return lexer.atHeading() || context.atBlock() || (kind !== "unknown" && lexer.guardEnd() !== -1);
 }
 
-/** `slist => "a", "b"`: the values behind the first comma, without braces around all of them. */
+/** Recovers from a list without braces, as in `slist => "a", "b"`. */
 function takeBareList(context: ParseContext, first: StringLiteral): void {
   const { lexer, sink } = context;
   const { line, column } = first.position;

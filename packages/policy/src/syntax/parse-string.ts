@@ -1,7 +1,7 @@
 /**
- * Strings, and what is done about a quote too many or too few. A lost quote turns the rest of a text inside out, so the
- * parser looks at what stands right behind a closing quote: where a word follows without a blank and the string runs over
- * several lines up to an opening place (`=>`, `,`, `{`), the quote is missing on the string's first line.
+ * Parses strings and recovers from unbalanced quotes. One missing quote swaps strings and code in the rest of the file.
+ * If text directly follows a closing quote, and the string ends where a value would start (`=>`, `,`, `{`), the parser
+ * therefore assumes that a quote is missing on the string's first line.
  */
 import type { SourcePosition } from "@berth/model";
 import type { StringLiteral } from "./ast.ts";
@@ -10,8 +10,8 @@ import type { ParseContext } from "./parse-context.ts";
 import { closingAngle } from "./text-search.ts";
 
 /**
- * Takes the current `string` or `unterminated` token. A string that probably lacks its closing quote is reported and cut at
- * the end of its first line, so that what follows is read as policy again.
+ * Consumes the current `string` or `unterminated` token. A string that probably lacks its closing quote is reported and
+ * truncated at the end of its first line, so that parsing can resume.
  */
 export function takeString(context: ParseContext): StringLiteral {
   const { lexer } = context;
@@ -22,7 +22,7 @@ export function takeString(context: ParseContext): StringLiteral {
   return node;
 }
 
-/** Whether the string that ends before `end` ends at a quote that was meant to open the next one. */
+/** Whether the string's closing quote was probably meant to open the next string. */
 function looksRunaway(context: ParseContext, start: number, end: number): boolean {
   const { text } = context.lexer;
   const behind = text[end] ?? "\n";
@@ -34,10 +34,7 @@ function looksRunaway(context: ParseContext, start: number, end: number): boolea
   return context.source.lineEnd(start) < end && (before === "->" || "{,(;:".includes(text[last] ?? '"'));
 }
 
-/**
- * Reads the string as ending on its first line: before an attribute that it has swallowed, or before a `,` or `;` at the
- * line's end.
- */
+/** Truncates an unterminated string on its first line: before a following attribute, or before a final `,` or `;`. */
 function cutString(context: ParseContext, start: number): StringLiteral {
   const { lexer, source } = context;
   const { text } = lexer;
@@ -56,7 +53,7 @@ function cutString(context: ParseContext, start: number): StringLiteral {
   return node;
 }
 
-/** Behind the last `>` of XML that an unclosed string holds, or -1 where it holds none. */
+/** Returns the offset after the last `>` of the XML in an unterminated string, or -1 if it is not XML. */
 function endOfXml(context: ParseContext, start: number): number {
   const { text } = context.lexer;
   let first = start + 1;
@@ -76,10 +73,10 @@ function cutXml(context: ParseContext, start: number, end: number): StringLitera
   return stringNode(context, start, end, lexer.text.slice(start + 1, end));
 }
 
-/** A line is searched for a swallowed attribute this far. */
+/** Maximum length to scan for an attribute within an unterminated string. */
 const lineLengthMax = 1024;
 
-/** How many characters of the line are the string, its opening quote included. */
+/** Returns how many characters of the line belong to the string, including its opening quote. */
 function cutLength(line: string, lineLength: number): number {
   const attribute = /[ \t]+[a-z_]+[ \t]*=>/.exec(line);
   if (attribute !== null) return Math.max(1, attribute.index);
@@ -87,7 +84,7 @@ function cutLength(line: string, lineLength: number): number {
   return lineLength > 1 && line.length === lineLength && (mark === "," || mark === ";") ? lineLength - 1 : lineLength;
 }
 
-/** The node for a string whose text between the quotes is known. */
+/** Builds a string node. `inner` is the source text between the quotes. */
 export function stringNode(context: ParseContext, start: number, end: number, inner: string): StringLiteral {
   return {
     kind: "string",
@@ -97,7 +94,9 @@ export function stringNode(context: ParseContext, start: number, end: number, in
   };
 }
 
-/** `\"`, `\'` and `\\` lose their backslash, backslash-newline vanishes, any other pair stays: `\n` is two characters. */
+/**
+ * Unescapes `\"`, `\'` and `\\`, and removes backslash-newline. Other sequences are kept, so `\n` stays two characters.
+ */
 function removeEscapes(inner: string): string {
   return inner.includes("\\")
     ? inner.replaceAll(/\\(["'\\\n])/g, (_, after: string) => (after === "\n" ? "" : after))
@@ -105,10 +104,10 @@ function removeEscapes(inner: string): string {
 }
 
 /**
- * Where in the file a character of a string's text stands: for findings inside a string, such as XML. An escaped character
- * stands at its backslash.
+ * Maps an index in a string's value to its source position, for diagnostics inside strings such as XML. An escaped
+ * character maps to its backslash.
  *
- * @param index into {@link StringLiteral.text}, 0 up to and including its length
+ * @param index index into {@link StringLiteral.text}, from 0 up to and including its length
  */
 export function positionInString(literal: StringLiteral, index: number): SourcePosition {
   const { raw } = literal;
@@ -120,7 +119,7 @@ export function positionInString(literal: StringLiteral, index: number): SourceP
   return positionInRaw(literal, Math.min(at, raw.length));
 }
 
-/** A backslash at a line's end joins it with the next: neither is part of the text. */
+/** Skips line continuations (backslash-newline), which are not part of the value. */
 function pastJoinedLines(raw: string, from: number): number {
   let at = from;
   while (raw[at] === "\\" && raw[at + 1] === "\n") at += 2;

@@ -1,18 +1,20 @@
-/** Right sides, list elements and arguments. */
+/** Parses attribute values, list elements and arguments. */
 import type { Call, Identifier, ListLiteral, Name, Value, VariableReference } from "./ast.ts";
 import { takeMissingOpeningQuote, takeTypographicString, takeUnquoted, takeUnquotedXml } from "./broken-value.ts";
 import { blockWords, type ParseContext } from "./parse-context.ts";
 import { takeString } from "./parse-string.ts";
 
-/** Calls may nest this deep in one another. People nest four deep; the limit keeps hostile text off the call stack. */
+/**
+ * Maximum nesting of calls. Real policy nests about four deep; the limit prevents a stack overflow on hostile input.
+ */
 const callDepthMax = 64;
 
-/** Where a value stands decides which values are possible there. */
+/** Syntactic context of a value, which determines the allowed kinds of value. */
 export type ValuePlace = "right-side" | "element" | "argument";
 
 /**
- * Parses the value that starts with the current token.
- * @returns undefined where no value starts here; that is reported, and nothing is taken
+ * Parses the value that starts at the current token.
+ * @returns undefined, after reporting an error and without consuming input, if there is no value
  */
 export function parseValue(context: ParseContext, place: ValuePlace, depth = 0): Value | undefined {
   const { lexer } = context;
@@ -42,7 +44,7 @@ function reportMissingValue(context: ParseContext): undefined {
   return undefined;
 }
 
-/** A right side that starts with a character that starts no value. */
+/** Recovers from a value that starts with an unexpected character. */
 function parseUnknown(context: ParseContext, depth: number): Value {
   const { lexer } = context;
   const first = lexer.text[lexer.start];
@@ -52,7 +54,7 @@ function parseUnknown(context: ParseContext, depth: number): Value {
     : takeUnquoted(context, lexer.start);
 }
 
-/** `[ ... ]` or `( ... )` where a list was meant. */
+/** Recovers from a list in `[ ... ]` or `( ... )`. */
 function parseWrongList(context: ParseContext, close: "]" | ")", depth: number): ListLiteral {
   const position = context.here();
   context.reportHere("POLICY_LIST_BRACKETS", "a list must be in braces", { hint: "{ ... }" });
@@ -128,7 +130,7 @@ function parseCall(context: ParseContext, name: Identifier, depth: number): Valu
   return node;
 }
 
-/** What ends a row of values; `]` only where a list was opened with the wrong bracket. */
+/** Closing bracket of a list or argument list. `]` occurs only in error recovery. */
 type Closer = "}" | ")" | "]";
 
 function isCloser(context: ParseContext, close: Closer): boolean {
@@ -140,13 +142,13 @@ function isBracketClose(context: ParseContext): boolean {
   return lexer.kind === "unknown" && lexer.text[lexer.start] === "]";
 }
 
-/** From the opening bracket to behind the closing one. */
+/** Parses a comma-separated sequence, including both brackets. */
 function parseElements(context: ParseContext, close: Closer, place: ValuePlace, depth: number): Value[] {
   const { lexer } = context;
   const open = lexer.start;
   const values: Value[] = [];
   lexer.advance();
-  /** Offset of the comma before the current token, or the opening bracket; -1 where neither stands there. */
+  /** Offset of the comma or opening bracket before the current token, or -1 if a value precedes it. */
   let comma = open;
   let valueEnd = open + 1;
   for (;;) {
@@ -176,7 +178,7 @@ function parseElements(context: ParseContext, close: Closer, place: ValuePlace, 
   return values;
 }
 
-/** Whether the row of elements may hold the current token: a value, but not the next attribute's name. */
+/** Whether the current token continues the sequence: a value, but not the name of the next attribute. */
 function canGoOn(context: ParseContext): boolean {
   const { kind } = context.lexer;
   if (kind === "word") return !context.nextIs("=>") && !context.atBlock();
@@ -203,13 +205,16 @@ function reportUnclosed(context: ParseContext, open: number, close: Closer): voi
   if (lexer.kind === "}" || lexer.kind === ")") if (closesOnThisLine(context)) lexer.advance();
 }
 
-/** A `)` for a `}` or the other way round is taken as the closer that was meant, unless it ends the block. */
+/**
+ * A mismatched `)` or `}` on the same line is taken as the intended closing bracket. On another line it may end the
+ * block.
+ */
 function closesOnThisLine(context: ParseContext): boolean {
   const { lexer, source } = context;
   return source.lineStart(lexer.start) === source.lineStart(lexer.previousEnd);
 }
 
-/** Skips the rest of a bracketed text, brackets inside it included, without taking anything from it. */
+/** Skips past the matching closing bracket, including nested brackets. */
 function skipToClose(context: ParseContext, close: Closer): void {
   const { lexer } = context;
   const open = close === "}" ? "{" : "(";

@@ -1,8 +1,8 @@
 import type { ParseContext } from "./parse-context.ts";
 
 /**
- * Goes on to the place where the next statement can start: behind a `;`, or before the block's `}`, before the next block,
- * or before a heading or a guard that begins its line. Takes at least one token unless it stands at such an end already.
+ * Skips to the start of the next statement: after a `;`, or before the block's `}`, the next block, or a heading or
+ * guard at the start of a line. Consumes at least one token unless it is already at the end of the block.
  */
 export function skipStatement(context: ParseContext): void {
   const { lexer } = context;
@@ -23,7 +23,7 @@ export function skipStatement(context: ParseContext): void {
   }
 }
 
-/** Goes on to the next block or the end of the text. */
+/** Skips to the next block or the end of the file. */
 export function skipToBlock(context: ParseContext): void {
   const { lexer } = context;
   while (lexer.kind !== "end" && !context.atBlock()) {

@@ -1,12 +1,12 @@
 import type { SourcePosition } from "@berth/model";
 import { isBlankCode, isWordCode } from "./character-class.ts";
 
-/** A policy text that can say on which line and column an offset stands. Line starts are found once, in one sweep. */
+/** Source text with an index of line starts, for converting between offsets and positions. */
 export class SourceText {
   readonly text: string;
   readonly file: string;
   readonly #lineStarts: number[] = [0];
-  /** The line that the last question fell on: questions come nearly in order. */
+  /** Line of the previous lookup, cached because lookups are mostly sequential. */
   #lineIndex = 0;
 
   constructor(text: string, file: string) {
@@ -22,23 +22,21 @@ export class SourceText {
     return { file: this.file, line: index + 1, column: offset - (this.#lineStarts[index] ?? 0) + 1 };
   }
 
-  /** The offset of a position in this text. */
   offsetOf(position: SourcePosition): number {
     return (this.#lineStarts[position.line - 1] ?? 0) + position.column - 1;
   }
 
-  /** The offset of the line end (of its `\n`, or the text's end) at or after `offset`. */
+  /** Returns the offset of the `\n`, or of the end of the file, at or after `offset`. */
   lineEnd(offset: number): number {
     const next = this.#lineStarts[this.#lineIndexOf(offset) + 1];
     return next === undefined ? this.text.length : next - 1;
   }
 
-  /** The offset at which the line of `offset` begins. */
   lineStart(offset: number): number {
     return this.#lineStarts[this.#lineIndexOf(offset)] ?? 0;
   }
 
-  /** Whether `word word` follows `offset`, blanks between: the rest of a block's heading. */
+  /** Whether two words follow `offset`, as in the rest of a block header. */
   twoWordsFollow(offset: number): boolean {
     const second = this.#pastBlanks(offset);
     if (second === offset || !isWordCode(this.text.charCodeAt(second))) return false;
@@ -48,8 +46,8 @@ export class SourceText {
   }
 
   /**
-   * Whether the colon at `offset`, right behind a word, was meant as `=>`: a value and then a comma or semicolon follow on
-   * the same line, as in `comment: "text",`. A heading is followed by a line end, a guard or a promiser.
+   * Whether the colon at `offset` was meant as `=>`, because a value and a comma follow on the same line, as in
+   * `comment: "text",`.
    */
   headingIsAttribute(offset: number): boolean {
     const rest = this.text.slice(offset, Math.min(this.lineEnd(offset), offset + 512));

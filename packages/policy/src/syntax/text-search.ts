@@ -1,11 +1,13 @@
-/** Where a text that lost a quote was meant to end: the next mark behind which only blanks stand before a statement's end. */
+/**
+ * Finds the likely end of a string with a missing quote: the next delimiter that is followed by a statement terminator.
+ */
 
-/** The next `quote` before a `;`, `,` or `}`, or -1. */
+/** Returns the offset of the next `quote` that is followed by `;`, `,` or `}`, or -1. */
 export function closingQuote(text: string, quote: string, from: number): number {
   return markBefore(text, quote, ";,}", from);
 }
 
-/** The next `>` before a `;` or `,`, or -1. */
+/** Returns the offset of the next `>` that is followed by `;` or `,`, or -1. */
 export function closingAngle(text: string, from: number): number {
   return markBefore(text, ">", ";,", from);
 }

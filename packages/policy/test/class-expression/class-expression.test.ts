@@ -24,7 +24,7 @@ function errorOf(text: string): string {
   return `${code.slice("CLASS_EXPRESSION_".length)} ${index}+${length}${hint === undefined ? "" : ` ${hint}`}`;
 }
 
-describe("a class expression", () => {
+describe("class expressions", () => {
   it.each([
     ["linux", ["linux"], true],
     ["linux", ["debian"], false],
@@ -43,7 +43,7 @@ describe("a class expression", () => {
     ["\ta\t||\tb\t", ["b"], true],
     ["ns:a.default:b", ["ns:a", "default:b"], true],
     ["10_1_2_3", ["10_1_2_3"], true],
-  ])("%s over %j is %j", (text, set, expected) => {
+  ])("evaluates %s with the classes %j to %j", (text, set, expected) => {
     expect(holds(text, set)).toBe(expected);
   });
 
@@ -76,11 +76,11 @@ describe("a class expression", () => {
     ["a:", "BAD_CHARACTER 1+1 a_"],
     ["é", "BAD_CHARACTER 0+1 _"],
     ["$(x)", "BAD_CHARACTER 0+1 _"],
-  ])("%j is refused: %s", (text, expected) => {
+  ])("rejects %j with %s", (text, expected) => {
     expect(errorOf(text)).toBe(expected);
   });
 
-  it("says where in the file the error stands", () => {
+  it("reports the position of a syntax error in the file", () => {
     const result = parseClassExpression("a-b");
     if (result.ok) throw new Error("accepted");
     const diagnostic = classExpressionDiagnostic(result.error, { file: "p.cf", line: 4, column: 3 });
@@ -88,11 +88,11 @@ describe("a class expression", () => {
     expect(diagnostic.hint).toBe("a_b");
   });
 
-  it("lists the classes it asks for, once each, in the order of the text", () => {
+  it("lists the distinct class names in source order", () => {
     expect(classNamesOf(parsed("b.(a|!b)|c"))).toEqual(["b", "a", "c"]);
   });
 
-  it("nests a hundred parentheses deep and refuses more, however many", () => {
+  it("accepts 100 nested parentheses, and rejects deeper or overlong expressions", () => {
     expect(holds(`${"(".repeat(100)}a${")".repeat(100)}`, ["a"])).toBe(true);
     expect(errorOf(`${"(".repeat(101)}a${")".repeat(101)}`)).toBe("TOO_DEEP 100+1");
     expect(errorOf("(".repeat(60_000))).toBe("TOO_DEEP 100+1");
@@ -102,7 +102,7 @@ describe("a class expression", () => {
   });
 });
 
-/** The dumb second implementation: the text is turned into JavaScript's own operators and JavaScript decides. */
+/** Reference implementation: translates the expression to JavaScript operators and evaluates it. */
 function holdsInJavaScript(text: string, set: readonly string[]): boolean {
   const source = text
     .replaceAll(/[a-z_0-9]+/g, (name) => (set.includes(name) ? "1" : "0"))
@@ -127,8 +127,8 @@ const { expression: expressionText } = fc.letrec<{ expression: string; primary: 
     .map(([first, rest]) => first + rest.map(([operator, operand]) => operator + operand).join("")),
 }));
 
-describe("class expressions at random", () => {
-  it("hold exactly where JavaScript's own operators say so", () => {
+describe("random class expressions", () => {
+  it("evaluate to the same result as the equivalent JavaScript", () => {
     fc.assert(
       fc.property(expressionText, fc.subarray(["a", "b", "c", "d_1"]), (text, set) => {
         expect(holds(text, set)).toBe(holdsInJavaScript(text, set));
@@ -137,7 +137,7 @@ describe("class expressions at random", () => {
     );
   });
 
-  it("never throw on any text, and an error lies within the text", () => {
+  it("never make the parser throw, and have errors within the input", () => {
     fc.assert(
       fc.property(fc.oneof(fc.string({ unit: "binary" }), fc.stringMatching(/^[ab.&|!() :,-]{0,24}$/)), (text) => {
         const result = parseClassExpression(text);

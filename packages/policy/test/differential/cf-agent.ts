@@ -9,7 +9,7 @@ const refusal = `body common control { bundlesequence => { "refused" }; }
 bundle agent refused { reports: "cf-agent refuses this policy"; }
 `;
 
-/** Runs policies with cf-agent in a working directory of its own, so that nothing of this machine's CFEngine is touched. */
+/** Runs policies with cf-agent in a private work directory, so that the machine's own CFEngine state is untouched. */
 export class CfAgent {
   readonly #directory: string;
   readonly #environment: Readonly<Record<string, string | undefined>>;
@@ -20,12 +20,12 @@ export class CfAgent {
     this.#environment = { ...process.env, CFENGINE_TEST_OVERRIDE_WORKDIR: directory };
   }
 
-  /** @param folder an empty folder */
+  /** @param directory an empty directory */
   static async prepare(directory: string): Promise<CfAgent> {
     const agent = new CfAgent(directory);
     await mkdir(join(directory, "bin"));
     await mkdir(join(directory, "ppkeys"), { mode: 0o700 });
-    // A policy that it refuses would otherwise have it start CFEngine's own daemons.
+    // Replace the built-in failsafe policy, which would start CFEngine's daemons after a rejected policy.
     await mkdir(join(directory, "inputs"), { mode: 0o700 });
     await writeFile(join(directory, "inputs", "failsafe.cf"), refusal, { mode: 0o600 });
     await symlink("/usr/bin/cf-promises", join(directory, "bin", "cf-promises"));
@@ -33,7 +33,7 @@ export class CfAgent {
     return agent;
   }
 
-  /** The texts that the policy's reports print, in order. */
+  /** Runs a policy and returns its reports, in order. */
   async reportsOf(policy: string): Promise<readonly string[]> {
     const path = join(this.#directory, `policy${this.#runs++}.cf`);
     await writeFile(path, policy, { mode: 0o600 });

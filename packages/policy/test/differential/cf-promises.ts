@@ -2,20 +2,20 @@ import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-/** What cf-promises says of one policy. */
+/** Result of checking one policy with cf-promises. */
 export interface Verdict {
   readonly accepted: boolean;
-  /** Everything it printed. */
+  /** Combined stdout and stderr. */
   readonly output: string;
 }
 
-/** cf-promises runs for a few hundredths of a second; two at a time keep both cores of a small machine busy. */
+/** cf-promises takes a few tens of milliseconds, so two concurrent runs keep a two-core machine busy. */
 const runsAtOnce = 2;
 
 /**
- * Asks cf-promises about every policy.
+ * Checks each policy with cf-promises.
  *
- * @param folder an empty folder for the policy files
+ * @param directory an empty directory for the policy files
  * @returns verdicts in the order of the policies
  */
 export async function askCfPromises(directory: string, policies: readonly string[]): Promise<readonly Verdict[]> {

@@ -1,13 +1,13 @@
 import type { Diagnostic } from "@berth/model";
 
-/** A place where Berth and cf-promises 3.21 disagree on purpose. The README of this package lists them by these titles. */
+/** An intentional difference between Berth and cf-promises 3.21. The package's README lists each by its title. */
 export interface Difference {
   readonly title: string;
   readonly acceptedBy: "cf-promises" | "berth";
   /**
-   * Whether a disagreement is of this kind.
-   * @param errors what Berth says, empty where Berth accepts
-   * @param output what cf-promises printed
+   * Whether this difference explains a disagreement.
+   * @param errors Berth's errors, empty if Berth accepts the policy
+   * @param output the output of cf-promises
    */
   explains(errors: readonly Diagnostic[], output: string, policy: string): boolean;
 }

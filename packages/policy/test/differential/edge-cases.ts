@@ -1,8 +1,8 @@
-/** Forms at the edge of the language, by hand. cf-promises says which of them are policies. */
+/** Edge cases of the language. cf-promises decides which are valid. */
 import { inBundle } from "../support.ts";
 import { edgePromises } from "./edge-promises.ts";
 
-/** What stands beside a sound bundle. */
+/** Top-level fragments to append to a valid policy. */
 const blocks: readonly string[] = [
   "",
   " ",
@@ -118,7 +118,7 @@ const blocks: readonly string[] = [
   'body action p {}\nbundle agent o { reports: "x" action => p("1"); }',
 ];
 
-/** Whole policies whose `body common control` is what matters. */
+/** Complete policies that test `body common control`. */
 const controls: readonly string[] = [
   "bundle agent main {}",
   "bundle agent __main__ {}",
@@ -135,7 +135,7 @@ const controls: readonly string[] = [
   inBundle('reports:\n "x";').replaceAll("\n", "\r\n"),
 ];
 
-/** Every edge case as a whole policy. */
+/** Every edge case as a complete policy. */
 export const edgeCases: readonly string[] = [
   ...edgePromises.map(inBundle),
   ...blocks.map((block) => `body common control { bundlesequence => { "m" }; }\nbundle agent m\n{\n}\n${block}`),

@@ -1,4 +1,4 @@
-/** Forms of promises at the edge of the language, by hand: what stands inside a bundle. */
+/** Edge cases of promise syntax, to be placed inside a bundle. */
 export const edgePromises: readonly string[] = [
   // Headings and guards
   'reports: "x";',
@@ -123,7 +123,7 @@ export const edgePromises: readonly string[] = [
   "reports:\n 'a\" + \"b';",
   'vars:\n "x" string => "a" + "b";',
   'vars:\n "x" string => "a".concat("b");',
-  // Right sides
+  // Attribute values
   'vars:\n "x" int => 4;',
   'vars:\n "x" int => 4k;',
   'vars:\n "x" int => -4;',
@@ -199,7 +199,7 @@ export const edgePromises: readonly string[] = [
   'vars:\n "x" policy => "y";',
   'files:\n "/x" create => "maybe";',
   'vars:\n "x" comment => "y";',
-  // Classes, methods, bodies in use
+  // Classes, methods and body references
   'classes:\n "x" and => "y";',
   'classes:\n "x" and => { "y" };',
   'classes:\n "x" expression => { "y" };',
@@ -274,7 +274,7 @@ export const edgePromises: readonly string[] = [
   "@if minimum_version(3.18) # c\n@endif # c",
   "@if between_versions(3.1, 3.99)\n@endif",
   "@if between_versions(3.1)\n@endif",
-  // Berth implements 3.21 and cf-promises may be later, so these conditions are the same for both.
+  // Berth implements 3.21 and cf-promises may be newer, so these conditions are chosen to agree in both.
   "@if after_version(3)\n garbage\n@endif",
   "@if before_version(3.1)\n garbage\n@endif",
   "@if at_version(3)\n@else\n garbage\n@endif",

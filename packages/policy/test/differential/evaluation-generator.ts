@@ -1,8 +1,8 @@
 import type { Random } from "./random.ts";
 
 /**
- * Writes random policies that say what they come to: variables of all kinds, classes over classes, iteration, arrays,
- * functions, bundles with arguments, all of it shown by reports. Nothing depends on the host.
+ * Generates a host-independent policy that reports its own results. It covers all variable types, derived classes,
+ * iteration, arrays, functions and bundle arguments.
  */
 export function randomReportingPolicy(random: Random): string {
   return [
@@ -13,7 +13,7 @@ export function randomReportingPolicy(random: Random): string {
   ].join("\n");
 }
 
-/** Bundles that take arguments, see classes and join lists. */
+/** Helper bundles that test arguments, class scope and list splicing. */
 const helpers: readonly string[] = [
   'bundle agent child(first, second)\n{\nvars:\n  "own" string => "own $(first)";\nreports:\n  "child $(first) $(second) $(own) $(main.s0)";\n}',
   'bundle agent plain\n{\nclasses:\n  "local" expression => "any";\nreports:\n  local::\n  "plain $(this.bundle)";\n  c0::\n  "plain sees c0";\n}',

@@ -1,9 +1,12 @@
-/** Writes calls of CFEngine's functions with random arguments of the kinds that each takes, and reports what they give. */
+/** Generates calls of CFEngine functions with random arguments of the right types, and reports for their results. */
 import { functionTable } from "../../src/functions/function-table.ts";
 import type { Parameter, PolicyFunction } from "../../src/functions/function-types.ts";
 import type { Random } from "./random.ts";
 
-/** What the calls are about. Nothing of it depends on the host. An array has one key: cf-agent leaves the order of more to chance. */
+/**
+ * Host-independent variables for the calls. Each array has one key, because cf-agent's order of several keys is
+ * unspecified.
+ */
 const variables = `  "s" string => "Some text: a-b_c 12";
   "n" int => "12";
   "empty" string => "";
@@ -18,7 +21,7 @@ const variables = `  "s" string => "Some text: a-b_c 12";
   "rows" data => '[ { "id": "r1", "v": 1 }, { "id": "r2", "v": 2 }, "r3", [ "r4", "r5" ] ]';
   "e" data => '{}';`;
 
-/** By the kind of a parameter. Where the name says more, it comes first. */
+/** Sample arguments by parameter type. Those in `samplesByName` take precedence. */
 const words: Readonly<Record<string, readonly string[]>> = {
   string: [
     '"one"',
@@ -115,7 +118,7 @@ const named: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Functions of texts, lists and containers, whose result is neither the host's nor the moment's nor chance. */
+/** Functions on strings, lists and data containers whose results do not depend on the host, the time or randomness. */
 export const comparedFunctions: readonly string[] = [
   ...[
     "and",
@@ -161,7 +164,7 @@ export const comparedFunctions: readonly string[] = [
   ...["string_upcase", "sublist", "sum", "type", "unique", "variance", "version_compare"],
 ].filter((name) => functionTable.has(name));
 
-/** A call with its place in the policy: a promise of a variable or a class, and the report of what it came to. */
+/** A generated call, with the promise that stores its result and the report that prints it. */
 export interface FunctionCall {
   readonly text: string;
   readonly kind: "vars" | "classes";
@@ -169,7 +172,7 @@ export interface FunctionCall {
   readonly report: string;
 }
 
-/** @param index its number in the policy */
+/** @param index the call's number within the policy */
 export function randomCall(random: Random, name: string, index: number): FunctionCall {
   const called = functionTable.get(name);
   if (called === undefined) throw new Error(`there is no function ${name}`);
@@ -209,7 +212,7 @@ function argumentFor(random: Random, parameter: Parameter | undefined): string {
   return random.pick(named[name] ?? words[type] ?? ['"x"']);
 }
 
-/** A policy that reports what each call gives. */
+/** Builds a policy that reports the result of each call. */
 export function policyOfCalls(calls: readonly FunctionCall[]): string {
   const promises = (kind: FunctionCall["kind"]) =>
     calls.filter((call) => call.kind === kind).map(({ promise }) => `  ${promise}`);

@@ -1,14 +1,14 @@
 import type { Random } from "./random.ts";
 
 /**
- * Writes random policies that CFEngine accepts, in many spellings: every form that the language front end knows turns up
- * in some of them. Names are chosen so that a policy also makes sense: bodies and bundles that are used exist.
+ * Generates a policy that CFEngine accepts, with random layout and quoting, so that a corpus covers every syntax form.
+ * All referenced bodies and bundles exist.
  */
 export function randomPolicy(random: Random): string {
   return new PolicyWriter(random).write();
 }
 
-/** Damages a policy: cuts, doubles, swaps or inserts a few characters or marks. */
+/** Damages a policy by deleting, duplicating, swapping or inserting a few tokens. */
 export function mutate(random: Random, policy: string): string {
   let text = policy;
   const marks = [...text.matchAll(/[;,{}()"'`]|=>|->|::?|\b[a-z_]+\b/g)];

@@ -3,7 +3,9 @@ import type { BrokenDownTime, HostFacts, PolicyWorld } from "../../src/index.ts"
 
 const time: BrokenDownTime = { year: 2026, month: 1, day: 1, weekday: 4, hour: 0, minute: 0, second: 0 };
 
-/** A host with nothing remarkable: policies here ask for classes that every Linux host has, or none. */
+/**
+ * Facts of a minimal Linux host. The compared policies use only classes that are true on every Linux host, or on none.
+ */
 export const plainFacts: HostFacts = {
   hostName: "plain",
   aliases: [],
@@ -18,7 +20,7 @@ export const plainFacts: HostFacts = {
   workDir: "/var/lib/berth",
 };
 
-/** This machine's files, and nothing else of it. */
+/** A world that can only read this machine's files. */
 export const realWorld: PolicyWorld = {
   readFile(path) {
     try {

@@ -1,4 +1,6 @@
-/** A small generator of repeatable chance (mulberry32, public domain): the same seed gives the same corpus everywhere. */
+/**
+ * A small seeded random number generator (mulberry32, public domain). The same seed yields the same corpus everywhere.
+ */
 export class Random {
   #state: number;
 
@@ -6,7 +8,7 @@ export class Random {
     this.#state = seed >>> 0;
   }
 
-  /** 0 up to, but not, 1. */
+  /** Returns a number in [0, 1). */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), 1 | this.#state);
@@ -14,7 +16,7 @@ export class Random {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 4294967296;
   }
 
-  /** A whole number from 0 up to, but not, `bound`. */
+  /** Returns an integer in [0, `bound`). */
   below(bound: number): number {
     return Math.floor(this.next() * bound);
   }
@@ -29,7 +31,7 @@ export class Random {
     return value;
   }
 
-  /** Between `least` and `most` results of `make`. */
+  /** Returns between `min` and `max` results of `make`. */
   several<T>(least: number, most: number, make: () => T): T[] {
     return Array.from({ length: least + this.below(most - least + 1) }, make);
   }

@@ -1,9 +1,12 @@
-/** Between bundles and files: methods, the bundle sequence, inputs, namespaces, and promise types that are none of ours. */
+/**
+ * Tests evaluation across bundles and files: methods, the bundle sequence, inputs, namespaces and unhandled promise
+ * types.
+ */
 import { describe, expect, test } from "vitest";
 import { brief, errorCodes, evaluate, reportsOf } from "../evaluation-support.ts";
 
 describe("methods", () => {
-  test("pass texts, lists and containers, quoted or not", () => {
+  test("pass strings, lists and data containers as arguments, quoted or unquoted", () => {
     const text = `vars: "l" slist => { "a", "b" }; "d" data => '{ "n": 5 }'; "s" string => "S";
       methods: "1" usebundle => t("$(l)", $(s)); "2" usebundle => u(@(l)); "3" usebundle => u("@(l)");
         "4" usebundle => v(@(d)); "5" usebundle => w(concat("x", "y"));`;
@@ -12,52 +15,52 @@ describe("methods", () => {
     expect(reportsOf(text, bundles)).toEqual(["t a S", "t b S", "u a", "u b", "v 5", "w xy"]);
   });
 
-  test("run a bundle by its bare name, by a text, by the promiser, and once for the same arguments", () => {
+  test("call a bundle by bare name, string or promiser, once per identical promise", () => {
     const text =
       'vars: "n" slist => { "1", "2" }; methods: "x" usebundle => s1; "y" usebundle => "s$(n)"; "s1"; "x" usebundle => s1;';
     const bundles = 'bundle agent s1 { reports: "s1 $(this.bundle)"; } bundle agent s2 { reports: "s2"; }';
     expect(reportsOf(text, bundles)).toEqual(["s1 s1", "s2"]);
   });
 
-  test("hand results back to the caller", () => {
+  test("return results to the caller through useresult", () => {
     const text = 'methods: "x" usebundle => s, useresult => "r"; reports: "$(r[1])";';
     expect(reportsOf(text, 'bundle agent s { reports: "back" bundle_return_value_index => "1"; }')).toEqual(["back"]);
   });
 
-  test("that name a bundle that is not defined are an error with the nearest name", () => {
+  test("report an undefined bundle and suggest the closest name", () => {
     const text =
       'bundle agent main { vars: "n" string => "subb"; methods: "x" usebundle => "$(n)"; } bundle agent sub { reports: "s"; }';
     const { diagnostics } = evaluate(text);
     expect(diagnostics).toMatchObject([{ severity: "error", code: "POLICY_UNDEFINED_BUNDLE", hint: "sub" }]);
   });
 
-  test("that call each other for ever end in an error", () => {
+  test("report infinite recursion as an error", () => {
     const text =
       'bundle agent main { methods: "x" usebundle => a("1"); } bundle agent a(x) { methods: "x" usebundle => a("$(x)1"); }';
     expect(errorCodes(evaluate(text))).toEqual(["POLICY_BUNDLES_TOO_DEEP"]);
   });
 });
 
-describe("which bundles run", () => {
+describe("the bundle sequence", () => {
   const bundles = 'bundle agent a { reports: "a"; } bundle agent b(x) { reports: "b $(x)"; }';
 
-  test("the bundlesequence says, with arguments", () => {
+  test("runs the bundles in bundlesequence with their arguments", () => {
     const control = 'body common control { bundlesequence => { "a", b("1") }; }';
     expect(evaluate(`${control} ${bundles}`).reports).toEqual(["a", "b 1"]);
   });
 
-  test("guards in body common control count", () => {
+  test("honors class guards in body common control", () => {
     const control =
       'body common control { linux:: bundlesequence => { "a" }; windows:: bundlesequence => { b("1") }; }';
     expect(evaluate(`${control} ${bundles}`).reports).toEqual(["a"]);
   });
 
-  test("main does where nothing else is said, and __main__ is main in the file that was named", () => {
+  test("defaults to main, and treats __main__ in the entry file as main", () => {
     expect(evaluate('bundle agent main { reports: "m"; }').reports).toEqual(["m"]);
     expect(evaluate('bundle agent __main__ { reports: "$(this.bundle)"; }').reports).toEqual(["main"]);
   });
 
-  test("the caller may say otherwise", () => {
+  test("uses the caller's bundleSequence option if given", () => {
     expect(evaluate(`${bundles}`, {}, { options: { bundleSequence: ["a"] } }).reports).toEqual(["a"]);
   });
 
@@ -65,7 +68,7 @@ describe("which bundles run", () => {
     ['body common control { bundlesequence => { "nosuch" }; }', "POLICY_UNDEFINED_BUNDLE"],
     ['body common control { bundlesequence => { "b" }; }', "POLICY_WRONG_ARGUMENT_COUNT"],
     ["", "POLICY_NO_BUNDLESEQUENCE"],
-  ])("%j is an error", (control, code) => {
+  ])("reports an error for the control body %j", (control, code) => {
     expect(errorCodes(evaluate(`${control} ${bundles}`))).toContain(code);
   });
 });
@@ -76,7 +79,7 @@ describe("inputs", () => {
   const lib =
     'bundle common lib { vars: "v" string => "V"; } bundle agent from_lib { reports: "lib $(this.promise_filename)"; } bundle agent __main__ { reports: "not me"; }';
 
-  test("start at the folder of the policy that is started, whichever file names them", () => {
+  test("resolve relative to the entry file's directory, even in nested files", () => {
     const files = {
       "/policy/lib/a.cf":
         'body file control { inputs => { "lib/b.cf" }; } bundle common unused { vars: "u" string => "u"; }',
@@ -87,7 +90,7 @@ describe("inputs", () => {
     expect([...sources.keys()]).toEqual(["/policy/p.cf", "/policy/lib/a.cf", "/policy/lib/b.cf"]);
   });
 
-  test("may be named by variables and lists of the files read so far", () => {
+  test("may use variables and lists from the files loaded so far", () => {
     const files = {
       "/policy/c.cf": 'bundle common c { vars: "files" slist => { "$(sys.policy_entry_dirname)/lib.cf" }; }',
       "/policy/lib.cf": lib,
@@ -95,12 +98,12 @@ describe("inputs", () => {
     expect(evaluate(entry('"c.cf", @(c.files)'), files).reports).toEqual(["lib /policy/lib.cf", "V"]);
   });
 
-  test("are read once, also in a circle", () => {
+  test("are loaded once, even if they include each other", () => {
     const files = { "/policy/lib.cf": `body file control { inputs => { "p.cf", "./lib.cf" }; } ${lib}` };
     expect(evaluate(entry('"lib.cf", "/policy/lib.cf"'), files).diagnostics).toEqual([]);
   });
 
-  test("that cannot be read are an error at their name", () => {
+  test("report an unreadable file at its position in the list", () => {
     expect(brief(evaluate(entry('"nosuch.cf"'), { "/policy/x": "" }).diagnostics)).toContain(
       "error POLICY_INPUT_UNREADABLE 1:35",
     );
@@ -119,22 +122,22 @@ describe("namespaces", () => {
       guest_environments: "g" environment_host => "any", environment_resources => ns:r;
       reports: ns:c:: "ns:c"; c:: "c"; }`;
 
-  test("keep names apart, and a qualified name reaches across", () => {
+  test("separate names, which other namespaces reach by qualified name", () => {
     const { reports, promises } = evaluate(text);
     expect(reports).toEqual(["default:soft", "linux", "1 V V V linux L $(main.l) ns", "ns:c"]);
     expect(promises).toMatchObject([{ name: "g", resources: { cpus: 3 }, bundle: "main" }]);
   });
 });
 
-test("a class of a bundle holds there under its namespace's name too", () => {
+test("a bundle-scoped class is also visible in its bundle by its qualified name", () => {
   const text = `body file control { namespace => "ns"; }
     bundle agent b { classes: "c" expression => "any"; reports: ns:c:: "ns:c"; default:c:: "default:c"; }
     body file control { namespace => "default"; } bundle agent main { methods: "x" usebundle => ns:b; reports: ns:c:: "outside"; }`;
   expect(evaluate(text).reports).toEqual(["ns:c"]);
 });
 
-describe("other promise types", () => {
-  test("are listed once each, at info level, and the rest of the policy counts", () => {
+describe("unhandled promise types", () => {
+  test("are reported once per type at info level, and do not stop the evaluation", () => {
     const text =
       'bundle agent main { files: "/a" create => "true"; "/b" create => "true"; commands: "/bin/true"; reports: "r"; }';
     const evaluation = evaluate(text);
@@ -146,7 +149,7 @@ describe("other promise types", () => {
     expect(evaluation.reports).toEqual(["r"]);
   });
 
-  test("and what a report should do beside printing is said once, too", () => {
+  test("include unhandled reports attributes, each reported once", () => {
     const text = `bundle agent main { reports: "r" report_to_file => "/f", showstate => { "s" }; "q" report_to_file => "/g"; }`;
     const evaluation = evaluate(text);
     expect(brief(evaluation.diagnostics)).toEqual(["info POLICY_NOT_HANDLED 1:34", "info POLICY_NOT_HANDLED 1:58"]);

@@ -11,7 +11,7 @@ import { randomSite } from "../differential/site-generator.ts";
 import { facts, worldOf } from "../evaluation-support.ts";
 import { randomBundle } from "./random-evaluation.ts";
 
-/** The same policies through cf-agent and through us: what they report must be the same text in the same order. */
+/** Runs the same policies through cf-agent and Berth, which must print the same reports in the same order. */
 
 /** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/evaluate/evaluation-comparison.integration.test.ts`. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
@@ -23,7 +23,7 @@ beforeAll(async () => {
   const directories = ["bin", "inputs", "outputs", "modules", "ppkeys", "state", "lastseen", "masterfiles"];
   for (const name of directories) await mkdir(join(directory, name), { mode: 0o700 });
   await copyFile("/usr/bin/cf-promises", join(directory, "bin", "cf-promises"));
-  // Its own failsafe policy would look for a policy server.
+  // Replace the built-in failsafe policy, which would try to contact a policy server.
   await writeFile(join(directory, "inputs", "failsafe.cf"), 'bundle agent main { reports: "refused"; }', {
     mode: 0o600,
   });
@@ -34,7 +34,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** Runs a command of CFEngine's in a work directory of our own, to its end. */
+/** Runs a CFEngine command in the test's work directory and returns its output. */
 function run(command: string, args: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, {
@@ -49,7 +49,9 @@ function run(command: string, args: readonly string[]): Promise<string> {
   });
 }
 
-/** Reports of cf-agent, which first must find the policy valid: otherwise it would run its own failsafe policy. */
+/**
+ * Returns cf-agent's reports. The policy is validated first, because cf-agent would otherwise run its failsafe policy.
+ */
 async function reportsOfCfAgent(name: string, text: string): Promise<readonly string[]> {
   const path = join(directory, `${name}.cf`);
   await writeFile(path, text, { mode: 0o600 });
@@ -72,8 +74,8 @@ function ourReports(text: string, path = "/p.cf"): readonly string[] {
   return reports;
 }
 
-describe("cf-agent and we report the same", () => {
-  test("of 200 random bundles of variables, classes, lists, guards and conditions", async () => {
+describe("cf-agent and Berth", () => {
+  test("print the same reports for 200 random bundles with variables, classes, lists, guards and conditions", async () => {
     const names = Array.from({ length: 200 }, (_, index) => `b${index}`);
     const bundles = names.map(
       (name, index) => fc.sample(randomBundle(name), { numRuns: 1, seed: seed * 1000 + index })[0] ?? "",
@@ -89,7 +91,7 @@ describe("cf-agent and we report the same", () => {
     expect(ours.length).toBeGreaterThan(150);
   });
 
-  test("of 50 random sites whose bundles depend on each other", async () => {
+  test("print the same reports for 50 random sites with interdependent bundles", async () => {
     const random = new Random(seed);
     const names = Array.from({ length: 50 }, (_, index) => `s${index}`);
     const control = `body common control { bundlesequence => { ${names.join(", ")} }; }\n`;
@@ -99,7 +101,7 @@ describe("cf-agent and we report the same", () => {
     expect(ourReports(text), `BERTH_SEED=${seed}`).toEqual(theirs);
   });
 
-  test("of each policy in fixtures/evaluation", async () => {
+  test("print the same reports for each policy in fixtures/evaluation", async () => {
     const fixtures = new URL("../fixtures/evaluation/", import.meta.url);
     const names = (await readdir(fixtures)).filter((name) => name.endsWith(".cf"));
     for (const name of names) {
@@ -111,6 +113,6 @@ describe("cf-agent and we report the same", () => {
   });
 });
 
-test("cf-agent left nothing running and its work directory is ours", async () => {
+test("CFEngine's key directory in the test's work directory is private", async () => {
   expect((await stat(join(directory, "ppkeys"))).mode & 0o077).toBe(0);
 });

@@ -7,7 +7,7 @@ const times = (count: number, each: (index: number) => string) =>
   Array.from({ length: count }, (_, index) => each(index)).join(" ");
 const tenLists = `vars: ${times(10, (i) => `"l${i}" slist => { "0", "1", "2", "3", "4", "5", "6", "7", "8", "9" };`)}`;
 
-describe("a policy that asks for too much ends in an error, within seconds", () => {
+describe("evaluation limits", () => {
   test.each<[string, string, string]>([
     [
       "ten billion iterations",
@@ -15,20 +15,20 @@ describe("a policy that asks for too much ends in an error, within seconds", () 
       "POLICY_TOO_MANY_ITERATIONS",
     ],
     [
-      "iterations through names that are put together",
+      "excessive iteration over nested references",
       main(
         `${tenLists} "n" slist => { "l0", "l1" }; reports: "${times(5, () => "$($(n))")} $(l2)$(l3)$(l4)$(l5)$(l6)";`,
       ),
       "POLICY_TOO_MANY_ITERATIONS",
     ],
-    ["a list made of itself", main('vars: "a" slist => { @(a), "x" };'), "POLICY_VARIABLE_CIRCLE"],
+    ["a self-referential list", main('vars: "a" slist => { @(a), "x" };'), "POLICY_VARIABLE_CIRCLE"],
     [
-      "a long circle of variables",
+      "a long cycle of variables",
       main(`vars: ${times(5000, (i) => `"v${i}" string => "$(v${(i + 1) % 5000})";`)}`),
       "POLICY_VARIABLE_CIRCLE",
     ],
     [
-      "texts that double sixty times",
+      "strings that double sixty times",
       main(
         `vars: "v0" string => "xxxxxxxx"; ${times(60, (i) => `"v${i + 1}" string => "$(v${i})$(v${i})";`)} reports: "$(v60)";`,
       ),
@@ -45,12 +45,12 @@ describe("a policy that asks for too much ends in an error, within seconds", () 
       "POLICY_INVALID_RANGE",
     ],
     [
-      "calls within calls",
+      "deeply nested calls",
       main(`vars: "c" string => ${"concat(".repeat(40)}"x"${")".repeat(40)};`),
       "POLICY_CALLS_TOO_DEEP",
     ],
     [
-      "bundles that call each other",
+      "mutually recursive bundles",
       main(
         'methods: "x" usebundle => a("1");',
         'bundle agent a(x) { methods: "x" usebundle => b("$(x)1"); "y" usebundle => b("$(x)2"); } bundle agent b(x) { methods: "x" usebundle => a("$(x)1"); "y" usebundle => a("$(x)2"); }',
@@ -71,21 +71,21 @@ describe("a policy that asks for too much ends in an error, within seconds", () 
       "POLICY_PATTERN_TOO_COSTLY",
     ],
     [
-      "a map of a list for each of its items",
+      "a maplist over a large list for each of its items",
       main('vars: "l" slist => expandrange("x[1-90000]", 1); "m_$(l)" slist => maplist("$(this)", l);'),
       "POLICY_EVALUATION_TOO_LONG",
     ],
-  ])("%s", (_, text, code) => {
+  ])("reports an error for %s", (_, text, code) => {
     expect(errorCodes(evaluate(text))).toContain(code);
   });
 
-  test("a circle of variables through bundles", () => {
+  test("reports an error for a cycle of variables across bundles", () => {
     const other = 'bundle agent o { vars: "b" string => "$(main.a)y"; }';
     const evaluation = evaluate(main('vars: "a" string => "$(o.b)x"; reports: "$(a)";', other));
     expect(errorCodes(evaluation)).toContain("POLICY_EXPANSION_TOO_DEEP");
   });
 
-  test("inputs that name ever new inputs", () => {
+  test("reports an error for an endless chain of inputs", () => {
     const world = {
       readFile: (path: string) => ({
         ok: true as const,
@@ -105,23 +105,23 @@ describe("a large fleet", () => {
 
   test.each([
     [
-      "by iteration",
+      "declared by iteration",
       (n: number) =>
         main(`vars: "g" slist => expandrange("g[1-${n}]", 1); guest_environments: "$(g)" ${attributes};`, xml),
     ],
     [
-      "one promise each",
+      "declared by one promise each",
       (n: number) => main(`guest_environments: ${times(n, (i) => `"g${i + 1}" ${attributes};`)}`, xml),
     ],
     [
-      "by a bundle for each",
+      "declared by one bundle call each",
       (n: number) =>
         main(
           `vars: "g" slist => expandrange("g[1-${n}]", 1); methods: "m" usebundle => one("$(g)");`,
           `bundle agent one(n) { guest_environments: "$(n)" ${attributes}; } ${xml}`,
         ),
     ],
-  ])("of 10,000 guests, %s, is evaluated whole", (_, policy) => {
+  ])("evaluates all of 10,000 guests %s", (_, policy) => {
     const { promises, diagnostics } = evaluate(policy(10_000));
     expect(diagnostics).toEqual([]);
     expect(promises).toHaveLength(10_000);
@@ -222,7 +222,7 @@ describe("evaluation never throws", () => {
   );
   const given = `vars: "l" slist => { "a", "k", "main" }; "d" data => '{ "k": [1, { "x": null }], "a": "b" }'; "a[x]" string => "$(l)";`;
 
-  test("whatever stands on the right sides of promises", () => {
+  test("does not throw on random attribute values", () => {
     fc.assert(
       fc.property(fc.array(section, { maxLength: 6 }), fc.boolean(), (sections, allowCommands) => {
         const policy = `bundle agent main { ${given} ${sections.join("\n")} } body environment_resources r(x) { env_spec => "$(x)"; }`;
@@ -234,7 +234,7 @@ describe("evaluation never throws", () => {
     );
   });
 
-  test("on any bytes at all", () => {
+  test("does not throw on arbitrary input", () => {
     fc.assert(
       fc.property(fc.string({ unit: "binary", maxLength: 200 }), (bytes) => void evaluate(bytes)),
       { numRuns: 300 },

@@ -1,28 +1,28 @@
-/** Inside a bundle: iteration, variables, classes, reports, and what can never hold. */
+/** Tests evaluation within a bundle: iteration, variables, classes, reports and invalid conditions. */
 import { describe, expect, test } from "vitest";
 import { brief, errorCodes, evaluate, reportsOf } from "../evaluation-support.ts";
 
 describe("iteration", () => {
   const lists = 'vars: "l" slist => { "a", "b" }; "m" slist => { "1", "2" }; "e" slist => { };';
 
-  test("runs through every list of a promise, the first one slowest", () => {
+  test("iterates over every list in a promise, with the first varying slowest", () => {
     expect(reportsOf(`${lists} reports: "$(l) $(m)";`)).toEqual(["a 1", "a 2", "b 1", "b 2"]);
   });
 
-  test("takes a list that is named twice once", () => {
+  test("iterates once over a list that is referenced twice", () => {
     expect(reportsOf(`${lists} reports: "$(l) \${l}";`)).toEqual(["a a", "b b"]);
   });
 
-  test("makes no promise of an empty list", () => {
+  test("skips a promise that references an empty list", () => {
     expect(reportsOf(`${lists} reports: "$(e)"; "and $(e) $(l)";`)).toEqual([]);
   });
 
-  test("leaves the last item in a variable that iterates", () => {
+  test("leaves the last iteration's value in a variable", () => {
     const vars = 'vars: "v" string => "$(l)-$(m)"; "w" slist => { "x$(l)" };';
     expect(reportsOf(`${lists} ${vars} reports: "$(v)"; "$(w)";`)).toEqual(["b-2", "xb"]);
   });
 
-  test("runs through the scalar members of a container", () => {
+  test("iterates over the scalar members of a data container", () => {
     const data = `vars: "d" data => '{ "k": ["x", "y"], "z": { "p": "q", "r": ["s"] } }';`;
     expect(reportsOf(`${data} reports: "k $(d[k])"; "z $(d[z])"; "p $(d[z][p])"; "r $(d[z][r])"; "d $(d)";`)).toEqual([
       "k x",
@@ -33,7 +33,7 @@ describe("iteration", () => {
     ]);
   });
 
-  test("fills holes in names first, so that arrays and containers are walked by key", () => {
+  test("expands nested references first, so that arrays and data containers can be iterated by key", () => {
     const vars = `vars: "a[x]" string => "AX"; "a[y]" string => "AY"; "k" slist => getindices("a");
       "d" data => '[{ "name": "g1", "mem": 1 }, { "name": "g2", "mem": 2 }]'; "i" slist => getindices(d);`;
     expect(reportsOf(`${vars} reports: "$(k)=$(a[$(k)])"; "$(d[$(i)][name]) has $(d[$(i)][mem])";`)).toEqual([
@@ -44,14 +44,14 @@ describe("iteration", () => {
     ]);
   });
 
-  test("reaches a guard that is quoted, and conditions", () => {
+  test("iterates over lists in quoted guards and in conditions", () => {
     const classes = 'classes: "on_$(l)" expression => "any"; "has_b" expression => "any", if => strcmp("$(l)", "b");';
     const reports =
       'reports: "on_$(l)":: "guard"; any:: "cond $(l)" if => "on_$(l).has_$(l)"; "not $(l)" unless => "has_$(l)";';
     expect(reportsOf(`${lists} ${classes} ${reports}`)).toEqual(["guard", "guard", "cond b", "not a"]);
   });
 
-  test("reaches the arguments and the texts of bodies", () => {
+  test("iterates over lists in the arguments of bodies", () => {
     const text = `bundle agent main { vars: "l" slist => { "1", "2" };
       guest_environments: "g" environment_host => "any", environment_type => "test", environment_resources => r("$(l)"); }
       body environment_resources r(n) { env_cpus => "$(n)"; }`;
@@ -59,8 +59,8 @@ describe("iteration", () => {
   });
 });
 
-describe("what is not known", () => {
-  test("stays as it is written: $(x) in texts, @(x) as an element", () => {
+describe("unresolved references", () => {
+  test("stay as written: $(x) in strings, and @(x) as a list element", () => {
     const vars = 'vars: "l" slist => { @(nosuch), "$(nosuch)", "z" };';
     expect(reportsOf(`${vars} reports: "t $(nosuch) @(nosuch) $(no.such) $(d[x])"; "$(l)";`)).toEqual([
       "z",
@@ -70,30 +70,30 @@ describe("what is not known", () => {
     ]);
   });
 
-  test("waits for a later pass", () => {
+  test("are resolved in a later pass", () => {
     const vars = 'vars: "a" string => "$(b)"; "b" string => "$(c)"; "c" string => "C"; "$(c)_v" string => "named";';
     expect(reportsOf(`${vars} reports: "$(a)"; "$(C_v)"; "first";`)).toEqual(["C", "named", "first"]);
   });
 
-  test("makes `if` fail, and makes `unless` hold in the last pass", () => {
+  test("make `if` skip the promise, and make `unless` run it in the last pass", () => {
     expect(reportsOf('reports: "unless" unless => "$(nosuch)"; "if" if => "$(nosuch)"; "plain";')).toEqual([
       "plain",
       "unless",
     ]);
   });
 
-  test("is not printed where its own name has holes that were filled", () => {
+  test("suppress a report if they are nested references", () => {
     expect(reportsOf('vars: "s" string => "q"; reports: "$(d[$(s)])"; "$($(s))"; "x";')).toEqual(["x"]);
   });
 
-  test("comes out of $(const.dollar) as text and is expanded where it is used", () => {
+  test("can be built with $(const.dollar), and are expanded on use", () => {
     const vars = 'vars: "d" string => "$(const.dollar)(x)"; "x" string => "X";';
     expect(reportsOf(`${vars} reports: "$(d)"; "$(const.dollar)(nosuch)";`)).toEqual(["X", "$(nosuch)"]);
   });
 });
 
 describe("variables", () => {
-  test("that depend on classes are known to the first report that mentions them", () => {
+  test("resolve values that depend on classes before the first report", () => {
     const vars = 'vars: "v" string => ifelse("c", "yes", "no"); classes: "c" expression => "any";';
     expect(reportsOf(`${vars} reports: "$(v)";`)).toEqual(["yes"]);
   });
@@ -117,19 +117,19 @@ describe("variables", () => {
     ['string => "set", ifvarclass => not("windows")', "set"],
     ['string => "set", unless => "linux"', undefined],
     ['string => "$(with)", with => concat("p", "q")', "pq"],
-  ])("promised as %s hold %j", (promise, expected) => {
+  ])("a variable declared with %s has the value %j", (promise, expected) => {
     const text = `bundle agent main { vars: "l" slist => { "x", "y" }; "v" ${promise}; }`;
     expect(evaluate(text).variables.get("default:main.v")).toBe(expected);
   });
 
-  test("of the host are texts, numbers and containers", () => {
+  test("sys variables have string, integer, list and data types", () => {
     const promises = `vars: "types" slist => { type("sys.uptime"), type("sys.os_release"), type("sys.interfaces"), type("sys.cf_agent") };
       "all" string => join(",", types);
       reports: "$(all)"; "$(sys.uptime) $(sys.os_release[ID]) $(sys.user_data[home_dir]) $(this.promiser_uid) $(sys.os_name_human)";`;
     expect(reportsOf(promises)).toEqual(["int,data,slist,none", "16 debian /root 0 Debian"]);
   });
 
-  test("that are no lists add one text or nothing as @(name) in a list, which is warned of, as in CFEngine", () => {
+  test("warns about @(name) for a non-list, which adds one string or nothing, as in CFEngine", () => {
     const text = `bundle agent main { vars: "d" data => '["a"]'; "s" string => "s"; "l" slist => { @(d), "@(s)", getvalues("d"), "r" }; }`;
     const { variables, diagnostics } = evaluate(text);
     expect(variables.get("default:main.l")).toBe('{"s","a","r"}');
@@ -139,7 +139,7 @@ describe("variables", () => {
     ]);
   });
 
-  test("of other bundles are known by the bundle's name, before that bundle has run", () => {
+  test("resolves a variable of another bundle before that bundle has run", () => {
     const other =
       'bundle agent other { vars: "v" string => "V"; "l" slist => { "1", "2" }; } bundle common c { vars: "v" string => "CV"; }';
     expect(reportsOf('reports: "$(other.v) $(c.v) $(default:other.v)"; "$(other.l)";', other)).toEqual([
@@ -149,7 +149,7 @@ describe("variables", () => {
     ]);
   });
 
-  test("special ones say who and where", () => {
+  test("sys and this variables describe the host and the current bundle", () => {
     const text =
       '"$(sys.host) $(sys.fqhost) $(sys.uqhost) $(sys.domain) $(sys.arch) $(sys.os) $(sys.ipv4) $(sys.workdir)";';
     const more =
@@ -177,7 +177,7 @@ describe("variables", () => {
     ['"this" string => "x";', "POLICY_INVALID_VARIABLE_NAME"],
     ['"a" int => canonify("1");', "POLICY_TYPE_MISMATCH"],
     ['"a" data => canonify("{}");', "POLICY_TYPE_MISMATCH"],
-  ])("promised wrongly, %s, are the error %s", (promise, code) => {
+  ])("rejects the variable declaration %s with %s", (promise, code) => {
     expect(errorCodes(evaluate(`bundle agent main { vars: ${promise} }`))).toContain(code);
   });
 
@@ -187,7 +187,7 @@ describe("variables", () => {
     [`"a" data => "abc";`, "POLICY_INVALID_JSON"],
     ['"a-b" string => "x";', "POLICY_INVALID_VARIABLE_NAME"],
     ['"a" string => ifelse(regcmp("(", "x"), "1", "2");', "POLICY_INVALID_PATTERN"],
-  ])("that CFEngine gives no value, %s, are told and the rest goes on", (promise, code) => {
+  ])("warns about %s, which CFEngine leaves undefined, and continues", (promise, code) => {
     const { diagnostics, reports } = evaluate(`bundle agent main { vars: ${promise} reports: "on" ; }`);
     expect(diagnostics).toContainEqual(expect.objectContaining({ severity: "warning", code }));
     expect(reports).toEqual(["on"]);
@@ -211,19 +211,19 @@ describe("classes", () => {
     ["", true],
     ['expression => "linux", if => "nosuch"', false],
     ['expression => "$(nosuch)"', false],
-  ])("promised with `%s` hold: %s", (promise, holds) => {
+  ])("a classes promise with `%s` defines its class: %s", (promise, holds) => {
     const text = `vars: "l" slist => { "nosuch", "debian" }; classes: "c-1" ${promise}; reports: c_1:: "yes";`;
     expect(reportsOf(text)).toEqual(holds ? ["yes"] : []);
   });
 
-  test("dist and select_class choose the same on one host for ever, and all choices somewhere", () => {
+  test("dist and select_class each choose one class, deterministically for a host", () => {
     const text =
       'classes: "d" dist => { "1", "2" }; "s" select_class => { "s1", "s2", "s3" }; reports: d_1:: "d1"; d_2:: "d2"; s1:: "s1"; s2:: "s2"; s3:: "s3";';
     expect(reportsOf(text)).toEqual(reportsOf(text));
     expect(reportsOf(text)).toHaveLength(2);
   });
 
-  test("of an agent bundle end with it, those of a common bundle and with scope namespace do not", () => {
+  test("classes of an agent bundle are local, unlike those of a common bundle or with scope namespace", () => {
     const text = `bundle common c { classes: "everywhere" expression => "any"; }
       bundle agent main { methods: "x" usebundle => sub;
         reports: local:: "local"; wide:: "wide"; everywhere:: "everywhere"; }
@@ -234,7 +234,7 @@ describe("classes", () => {
     expect([classes.has("wide"), classes.has("local")]).toEqual([true, false]);
   });
 
-  test("reach a called bundle only where it inherits them", () => {
+  test("a called bundle sees the caller's classes only with inherit", () => {
     const text =
       'classes: "k" expression => "any"; methods: "a" usebundle => s("no"); "b" usebundle => s("yes"), inherit => "true";';
     expect(reportsOf(text, 'bundle agent s(x) { reports: k:: "$(x)"; }')).toEqual(["yes"]);
@@ -242,7 +242,7 @@ describe("classes", () => {
 });
 
 describe("reports", () => {
-  test("are printed once, also when the bundle runs again", () => {
+  test("are printed once, even if the bundle runs again", () => {
     const text = 'reports: "dup"; "dup"; methods: "a" usebundle => s("1"); "b" usebundle => s("2");';
     expect(reportsOf(text, 'bundle agent s(x) { reports: "static"; "with $(x)"; }')).toEqual([
       "static",
@@ -252,13 +252,13 @@ describe("reports", () => {
     ]);
   });
 
-  test("wait for the handles they depend on", () => {
+  test("wait for the promises in their depends_on", () => {
     const text = 'reports: "never" depends_on => { "nosuch" }; "second" depends_on => { "h" }; "first" handle => "h";';
     expect(reportsOf(text)).toEqual(["first", "second"]);
   });
 });
 
-describe("what can never hold is an error where it stands", () => {
+describe("invalid conditions and options", () => {
   test.each([
     ['methods: "main" if => "!!a";', "CLASS_EXPRESSION_DOUBLE_NOT", "!!a"],
     ['guest_environments: "x" unless => "p q", environment_host => "a";', "CLASS_EXPRESSION_MISSING_OPERATOR", "q"],
@@ -268,13 +268,13 @@ describe("what can never hold is an error where it stands", () => {
     ['classes: "c" dist => { "1", "b" };', "POLICY_TYPE_MISMATCH", '"b"'],
     ['classes: "c" scope => "bundel";', "POLICY_UNKNOWN_OPTION", '"bundel"'],
     ['vars: "v" string => "x", policy => "y";', "POLICY_UNKNOWN_OPTION", '"y"'],
-  ])("%s is %s at %s", (promises, code, wrong) => {
+  ])("rejects %s with %s at %s", (promises, code, wrong) => {
     const text = `bundle agent main { ${promises} }`;
     const errors = brief(evaluate(text).diagnostics).filter((each) => each.startsWith("error"));
     expect(errors).toEqual([`error ${code} 1:${text.indexOf(wrong) + 1}`]);
   });
 
-  test("but a warning where no guest can depend on it", () => {
+  test("only warns about a malformed condition that no guest can depend on", () => {
     const { reports, diagnostics } = evaluate('bundle agent main { reports: "r" unless => "p-q"; }');
     expect(reports).toEqual(["r"]);
     expect(new Set(diagnostics.map(({ severity }) => severity))).toEqual(new Set(["warning"]));

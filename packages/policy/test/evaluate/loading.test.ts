@@ -1,11 +1,11 @@
-/** What is read before a policy runs: augments, inputs, and files that are only a part of a policy. */
+/** Returns a policy whose `main` bundle has the given reports. */
 import { describe, expect, test } from "vitest";
 import { brief, errorCodes, evaluate, facts } from "../evaluation-support.ts";
 
 const main = (reports: string, more = "") => `${more} bundle agent main { reports: ${reports} }`;
 const json = (value: unknown) => JSON.stringify(value);
 
-describe("augments beside the policy", () => {
+describe("augments", () => {
   const def = {
     vars: { net: "br0", racks: ["a", "b"], size: { small: { cpus: 2 } }, os: "$(sys.os)!" },
     variables: { "site:owner.name": { value: "ops", tags: ["who"] }, plain: { value: "p" } },
@@ -18,7 +18,7 @@ describe("augments beside the policy", () => {
     inputs: ["more.cf"],
   };
 
-  test("give the bundle def its variables, and classes by expression and by pattern", () => {
+  test("define variables in the bundle def, and classes by expression and by pattern", () => {
     const text = main(`"$(def.net) $(def.racks) $(def.size[small][cpus]) $(def.os) $(site:owner.name) $(def.plain)";
       by_text.by_pattern.detailed.!not_here:: "classes";`);
     expect(evaluate(text, { "/policy/def.json": json(def) }).reports).toEqual([
@@ -28,7 +28,7 @@ describe("augments beside the policy", () => {
     ]);
   });
 
-  test("name inputs for the policy to take up", () => {
+  test("provide inputs through def.augments_inputs", () => {
     const text = main('"$(more.v)";', "body common control { inputs => { @(def.augments_inputs) }; }");
     const files = {
       "/policy/def.json": json(def),
@@ -37,7 +37,7 @@ describe("augments beside the policy", () => {
     expect(evaluate(text, files).reports).toEqual(["V"]);
   });
 
-  test("yield to the policy's own value, unless it steps back", () => {
+  test("are overridden by the policy's own definition, unless that is conditional on isvariable", () => {
     const text = main(
       '"$(def.a) $(def.b)";',
       'bundle common def { vars: "a" string => "policy"; "b" string => "policy", if => not(isvariable("b")); }',
@@ -47,7 +47,7 @@ describe("augments beside the policy", () => {
     ]);
   });
 
-  test("may name further ones, of which the last wins, and a missing one is told", () => {
+  test("can include further files, where the last wins and a missing file causes a warning", () => {
     const first = { vars: { a: "1" }, augments: ["$(sys.policy_entry_dirname)/b.json", "/nosuch.json"] };
     const files = { "/policy/def.json": json(first), "/policy/b.json": json({ vars: { a: "2" } }) };
     const { reports, diagnostics } = evaluate(main('"$(def.a)";'), files);
@@ -55,7 +55,7 @@ describe("augments beside the policy", () => {
     expect(brief(diagnostics)).toEqual(["warning POLICY_AUGMENTS 1:1"]);
   });
 
-  test("are chosen by name: def_preferred.json comes before def.json", () => {
+  test("are read from def_preferred.json in preference to def.json", () => {
     const files = {
       "/policy/def.json": json({ vars: { a: "old" } }),
       "/policy/def_preferred.json": json({ vars: { a: "new" } }),
@@ -63,14 +63,14 @@ describe("augments beside the policy", () => {
     expect(evaluate(main('"$(def.a)";'), files).reports).toEqual(["new"]);
   });
 
-  test("that cannot be read stop the policy at the place that is wrong", () => {
+  test("report invalid JSON as an error with its position", () => {
     const { diagnostics } = evaluate(main('"r";'), { "/policy/def.json": '{\n  "vars": { "a" "b" }\n}' });
     expect(diagnostics).toMatchObject([
       { severity: "error", position: { file: "/policy/def.json", line: 2, column: 17 } },
     ]);
   });
 
-  test("for this host alone win, and their classes are in a namespace of their own", () => {
+  test("give host-specific data precedence, and put its classes in the namespace data", () => {
     const host = {
       variables: { rack: { value: "7" }, "default:def.net": { value: "br7" } },
       classes: { images: ["any::"], other: ["linux::"] },
@@ -86,14 +86,14 @@ describe("augments beside the policy", () => {
 describe("inputs", () => {
   const control = (more: string) => `body common control { bundlesequence => { "main" }; ${more} }`;
 
-  test("that are named by an unknown variable are told, and the rest is read", () => {
+  test("warns about an input with an undefined variable and loads the others", () => {
     const files = { "/policy/a.cf": 'bundle common a { vars: "v" string => "V"; }' };
     const { reports, diagnostics } = evaluate(main('"$(a.v)";', control('inputs => { "$(no.such)", "a.cf" };')), files);
     expect(reports).toEqual(["V"]);
     expect(diagnostics).toMatchObject([{ severity: "warning", message: expect.stringContaining("$(no.such)") }]);
   });
 
-  test("may be missing where the policy says so, and bundles too", () => {
+  test("tolerates missing inputs and bundles with ignore_missing_inputs and ignore_missing_bundles", () => {
     const text = `body common control { inputs => { "no.cf" }; ignore_missing_inputs => "true"; ignore_missing_bundles => "yes";
       bundlesequence => { "gone", "main" }; } bundle agent main { reports: "r"; }`;
     const { reports, diagnostics } = evaluate(text);
@@ -101,7 +101,7 @@ describe("inputs", () => {
     expect(diagnostics).toMatchObject([{ severity: "warning", code: "POLICY_UNDEFINED_BUNDLE" }]);
   });
 
-  test("are found in the library's folder", () => {
+  test("finds inputs through sys.libdir and sys.local_libdir", () => {
     const files = { "/policy/lib/s.cf": 'bundle common s { vars: "v" string => "$(this.promise_dirname)"; }' };
     const inputs = (name: string) => main('"$(s.v)";', control(`inputs => { "${name}/s.cf" };`));
     expect(evaluate(inputs("$(sys.libdir)"), files).reports).toEqual(["/policy/lib"]);
@@ -109,7 +109,7 @@ describe("inputs", () => {
   });
 });
 
-test("a policy that is named from its own folder sees its absolute place", () => {
+test("a policy with a relative entry file sees its absolute path", () => {
   const text = main('"$(this.promise_dirname) $(sys.policy_entry_filename)";');
   const { reports } = evaluate(text, {}, { entryFile: "./p.cf", workingDirectory: "/srv/policy" });
   expect(reports).toEqual(["/srv/policy /srv/policy/p.cf"]);
@@ -119,17 +119,17 @@ describe("a file that may be part of a policy", () => {
   const library =
     'bundle agent make(x) { files: "$(x)" perms => nobody_knows; methods: "m" usebundle => elsewhere; site_type: "x" a => "b"; }';
 
-  test("lacks names without an error, and need not say what runs", () => {
+  test("needs no entry point, and has no errors for undefined names", () => {
     expect(errorCodes(evaluate(library, {}, { options: { mayBePart: true } }))).toEqual([]);
     expect(errorCodes(evaluate(library))).toEqual(["POLICY_NO_BUNDLESEQUENCE", "POLICY_UNKNOWN_PROMISE_TYPE"]);
   });
 
-  test("has every body that it uses where it has a body common control", () => {
+  test("must define every body that it uses if it has a body common control", () => {
     const whole = `body common control { bundlesequence => { "gone" }; } ${library}`;
     expect(errorCodes(evaluate(whole, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNDEFINED_BODY"]);
   });
 
-  test("is refused where a guest of the policy that runs has no body, and where a promise type is misspelt", () => {
+  test("is rejected for an undefined body of a guest in main, or for a misspelled promise type", () => {
     const guest =
       'bundle agent main { guest_environments: "g" environment_host => "any", environment_resources => smal; }';
     expect(errorCodes(evaluate(guest, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNDEFINED_BODY"]);
@@ -138,7 +138,7 @@ describe("a file that may be part of a policy", () => {
   });
 });
 
-test("control bodies can be asked for what they say", () => {
+test("exposes the attributes of control bodies as variables", () => {
   const text = main(
     '"$(control_common.version)";',
     'body common control { bundlesequence => { "main" }; version => "7"; }',

@@ -1,4 +1,4 @@
-/** Verdicts as observed with cf-agent 3.21: a missing bundle matters only where it is reached. */
+/** As observed with cf-agent 3.21, a missing bundle matters only if evaluation reaches its call. */
 import { describe, expect, test } from "vitest";
 import { errorCodes, evaluate } from "../evaluation-support.ts";
 
@@ -18,7 +18,7 @@ describe("a bundle that is never reached", () => {
     ['files: "/tmp/f" edit_line => gone("a");', ""],
     ['services:\n rack9::\n "s" service_method => m;', service],
     ['methods:\n rack9::\n "x" usebundle => one;', "bundle agent one(p) { }"],
-  ])("may be missing: %j %s", (promises, rest) => {
+  ])("may be undefined without an error: %j %s", (promises, rest) => {
     const evaluation = evaluate(policy(promises, rest));
     expect([errorCodes(evaluation), evaluation.reports]).toEqual([[], ["done"]]);
   });
@@ -36,11 +36,11 @@ describe.each([
   const findings = (text: string) =>
     evaluate(text).diagnostics.filter(({ code }) => code === "POLICY_UNDEFINED_BUNDLE");
 
-  test("is one error", () => {
+  test("causes exactly one error", () => {
     expect(findings(policy(promises, rest))).toMatchObject([{ severity: "error" }]);
   });
 
-  test("is one warning about its guests with ignore_missing_bundles", () => {
+  test("causes one warning about its guests with ignore_missing_bundles", () => {
     const message = expect.stringContaining("any guests in it are not promised");
     expect(findings(policy(promises, rest + optional))).toMatchObject([{ severity: "warning", message }]);
   });
@@ -51,7 +51,7 @@ test("a bundle that is reached without its arguments is an error", () => {
   expect(errorCodes(evaluate(text))).toEqual(["POLICY_WRONG_ARGUMENT_COUNT"]);
 });
 
-test("a bundle whose name is unknown is not skipped in silence", () => {
+test("reports a bundle name that stays unresolved", () => {
   const { diagnostics } = evaluate(policy('methods: "x" usebundle => $(unknown);'));
   expect(diagnostics.map(({ code }) => code)).toContain("POLICY_UNDEFINED_BUNDLE");
 });

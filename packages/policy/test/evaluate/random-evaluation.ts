@@ -1,9 +1,9 @@
 import fc from "fast-check";
 
 /**
- * Random policies whose reports two evaluators must agree on. They stay within what is comparable: no facts of the host, no
- * order that CFEngine leaves to chance (indices of arrays), and no class named after a list that is not defined: CFEngine makes
- * `on___l0_` of an unknown `on_$(l0)`, we make no class.
+ * Generates policies whose reports must be equal in cf-agent and Berth. They avoid host facts, CFEngine's unspecified
+ * order of array indices, and classes named after an undefined list: for `on_$(l0)`, CFEngine defines `on___l0_` and
+ * Berth defines nothing.
  */
 
 const scalars = ["s0", "s1", "s2"];
@@ -19,7 +19,7 @@ const scalarText = (rank: number) =>
     .array(fc.oneof(word, fc.constantFrom("", ...scalars.slice(0, rank).map((name) => `$(${name})`))), { maxLength: 3 })
     .map((parts) => parts.join(""));
 
-/** A scalar is made of those before it in rank, so that none is made of itself; the order in the text is shuffled. */
+/** A scalar refers only to scalars of lower rank, which rules out cycles. The source order is shuffled later. */
 const scalarPromise = (rank: number) =>
   fc.oneof(
     scalarText(rank).map((text) => `"s${rank}" string => "${text}";`),
@@ -83,7 +83,7 @@ const report = fc
   .tuple(expression, reportText, condition)
   .map(([guard, text, attribute]) => `${guard}::\n"${text}"${attribute};`);
 
-/** A bundle that reports what it made of itself. Its name is in every report. */
+/** Generates a bundle that reports its variables and classes. Each report starts with the bundle's name. */
 export const randomBundle = (name: string): fc.Arbitrary<string> =>
   fc
     .tuple(

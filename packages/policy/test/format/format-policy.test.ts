@@ -1,4 +1,4 @@
-/** One layout for policy, whose meaning and comments stay. */
+/** Formats a policy and asserts that formatting succeeded. */
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -72,16 +72,16 @@ body environment_resources small(c, d)
 body file control { namespace => "x"; }
 `;
 
-describe("berth's layout", () => {
-  it("gives each thing its line and its column, and keeps comments, quoted texts and the author's breaks", () => {
+describe("formatPolicy", () => {
+  it("indents and aligns, and preserves comments, strings and line breaks within promises", () => {
     expect(formatted(untidy)).toBe(tidy);
   });
 
-  it("stays as it is when it is formatted again", () => {
+  it("is idempotent", () => {
     expect(formatted(tidy)).toBe(tidy);
   });
 
-  it("keeps both branches of an @if, whichever counts here", () => {
+  it("keeps both branches of an @if, including the inactive one", () => {
     const text = `bundle agent main
 {
 vars:
@@ -95,17 +95,17 @@ vars:
     expect(formatted(text.replaceAll('  "a"', '"a"'))).toBe(text);
   });
 
-  it("keeps the line ends of Windows", () => {
+  it("preserves CRLF line endings", () => {
     expect(formatted(tidy.replaceAll("\n", "\r\n"))).toBe(tidy.replaceAll("\n", "\r\n"));
   });
 
-  it("touches no text with errors, and says what they are", () => {
+  it("returns the syntax errors of an invalid policy instead of formatting it", () => {
     const result = formatPolicy("bundle agent x {", "site.cf");
     expect(result).toMatchObject({ kind: "broken", diagnostics: [{ code: "POLICY_MISSING_BRACE" }] });
   });
 });
 
-describe("every policy of this repository", () => {
+describe("every policy in this repository", () => {
   const root = fileURLToPath(new URL("../../../..", import.meta.url));
   const directories = ["deploy", "test/fixtures", "packages/policy/test"];
   const files = directories.flatMap((directory) =>
@@ -114,7 +114,7 @@ describe("every policy of this repository", () => {
       .map((name) => `${root}/${directory}/${name}`),
   );
 
-  it("means the same afterwards, and has one layout only", () => {
+  it("keeps its meaning when formatted, and formats idempotently", () => {
     const kinds = files.map((file) => {
       const first = formatPolicy(readFileSync(file, "utf8"), file);
       if (first.kind === "formatted") expect(formatted(first.text), file).toBe(first.text);

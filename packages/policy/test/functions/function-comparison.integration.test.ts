@@ -17,19 +17,19 @@ function evaluate(text: string) {
   return evaluatePolicy({ entryFile: "p.cf", text, facts: plainFacts, world: realWorld });
 }
 
-/** Of a report over several lines the first one says enough. */
+/** Returns Berth's reports, each truncated to its first line. */
 function ourReports(text: string): readonly string[] {
   return evaluate(text).reports.map((report) => report.split("\n", 1)[0] ?? "");
 }
 
-test("functions give what cf-agent gives, whatever texts, lists and containers they get", {
+test("functions return the same results as in cf-agent for random strings, lists and data containers", {
   tags: "cfengine",
 }, async () => {
   const random = new Random(seed);
   const calls = Array.from({ length: callsOfEach * comparedFunctions.length }, (_, index) =>
     randomCall(random, comparedFunctions[index % comparedFunctions.length] ?? "", index),
   )
-    // Each agent has classes of its own.
+    // cf-agent and Berth define different numbers of classes.
     .filter(({ text }) => !text.startsWith('countclassesmatching(".*"'))
     .filter((call) => evaluate(policyOfCalls([call])).diagnostics.every(({ severity }) => severity !== "error"));
   expect(calls.length).toBeGreaterThan(comparedFunctions.length * 2);
@@ -40,7 +40,7 @@ test("functions give what cf-agent gives, whatever texts, lists and containers t
       const some = calls.slice(from, from + callsInPolicy);
       const policy = policyOfCalls(some);
       const told = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
-      // Half a letter is left out here, on purpose.
+      // Berth deliberately omits the partial characters that cf-agent leaves when truncating.
       const theirs = (await agent.reportsOf(policy)).map((report) => report.replaceAll("\uFFFD", ""));
       expect(ourReports(policy), `BERTH_SEED=${seed}\n${told}`).toEqual(theirs);
     }

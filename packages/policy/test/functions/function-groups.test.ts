@@ -1,4 +1,4 @@
-/** Results below were observed with cf-agent 3.21.0 on the same calls, unless a row says otherwise. */
+/** The expected results were observed with cf-agent 3.21.0, unless a row notes otherwise. */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -7,7 +7,7 @@ import { functionTable } from "../../src/functions/function-table.ts";
 import { errorCodes, evaluate } from "../evaluation-support.ts";
 import { evaluated, files } from "./function-host.ts";
 
-/** What a function of this type gives, in print. */
+/** Returns the formatted value of a variable of `type` that is set by `call`. */
 function resultOf(type: string, call: string): string | undefined {
   const given = `"cpus[web1]" string => "2"; "cpus[db1]" string => "8"; "flat" data => '{ "web1": "2", "db1": "8" }';
     "deep" data => '{ "web1": { "rack": "a", "n": { "x": 1 } }, "l": [ "m" ] }'; "tagged" string => "x", meta => { "unit=gib", "b" };`;
@@ -54,7 +54,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "names of files",
+    "paths",
     [
       ["string", 'basename("/a/b/")', "b"],
       ["string", 'basename("/")', "/"],
@@ -67,7 +67,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "files that are looked for",
+    "file search",
     [
       ["slist", 'findfiles("/f/images/*.qcow2")', '{"/f/images/base.qcow2","/f/images/web.qcow2"}'],
       ["slist", 'findfiles("/f/**/*.md")', '{"/f/images/deep/notes.md"}'],
@@ -84,7 +84,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "what a file is",
+    "file status",
     [
       ["string", 'filestat("/f/table", "type")', "regular file"],
       ["string", 'filestat("/f/link", "type")', "symlink"],
@@ -107,7 +107,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "lines of fields",
+    "rows and fields",
     [
       ["int", 'countlinesmatching("\\w+:\\d.*", "/f/table")', "2"],
       ["data", 'data_readstringarray("/f/table", "#[^\n]*", ":", 10, 1000)', '{"db1":["8"],"web1":["2","a"]}'],
@@ -118,7 +118,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "containers from files",
+    "data files",
     [
       ["data", 'readcsv("/f/crlf.csv")', '[["a","b"],["c \\"q\\", \\"r\\"","d"],["e"]]'],
       ["data", 'readcsv("/f/excel.csv")', '[["name","size"],["a;b","1,5"],["c","2"]]'],
@@ -140,7 +140,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "something of each item",
+    "mapping and templates",
     [
       ["slist", 'maparray("$(this.k) has $(this.v)", cpus)', '{"web1 has 2","db1 has 8"}'],
       ["slist", 'maparray("$(this.k)/$(this.k[1])=$(this.v)", deep)', '{"web1/rack=a","l/$(this.k[1])=m"}'],
@@ -207,7 +207,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "what is defined",
+    "introspection",
     [
       ["slist", 'getvariablemetatags("default:main.tagged", "unit")', '{"gib"}'],
       ["slist", 'variablesmatching("default:main\\..*", "b", "c")', '{"default:main.tagged"}'],
@@ -219,7 +219,7 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
     ],
   ],
   [
-    "the rest",
+    "miscellaneous",
     [
       ["slist", 'peers("/f/hosts", "#[^\n]*", 2)', '{"h3"}'],
       ["string", 'peerleader("/f/hosts", "#[^\n]*", 2)', "h3"],
@@ -266,13 +266,13 @@ describe.each<[string, readonly (readonly [type: string, call: string, expected:
       ["string", `storejson('{"a":[]}')`, '{\n  "a": []\n}'],
     ],
   ],
-])("functions of %s", (_group, rows) => {
-  test.each(rows)("as %s, %s is %j", (type, call, expected) => {
+])("functions: %s", (_group, rows) => {
+  test.each(rows)("a variable of type %s set by %s has the value %j", (type, call, expected) => {
     expect(resultOf(type, call)).toBe(expected);
   });
 });
 
-test("arrays are filled by what reads lines, parts of texts and modules", () => {
+test("functions fill arrays from rows, regular expression groups and module output", () => {
   const { variables, reports } = evaluated(`
     vars:
       "rows" int => readstringarray("by_name", "/f/table", "#[^\n]*", ":", 10, 1000);
@@ -314,19 +314,19 @@ test("arrays are filled by what reads lines, parts of texts and modules", () => 
   expect(reports).toEqual(["221211001", "web-17 is web number 17", "5 a 1 7", "5 b 1 7"]);
 });
 
-test("ranges are for bodies, whose promises are left to cf-agent", () => {
+test("accepts irange and rrange in the bodies of promises that are left to cf-agent", () => {
   const text = `bundle agent main { files: "/x" delete => tidy, file_select => old; }
     body delete tidy { dirlinks => "delete"; }
     body file_select old { mtime => irange(ago(1, 0, 0, 0, 0, 0), now()); search_size => rrange("0", "1.5"); file_result => "mtime"; }`;
   expect(errorCodes(evaluate(text))).toEqual([]);
 });
 
-test("what other hosts would answer stays unknown where they may not be asked", () => {
+test("readtcp and selectservers stay unresolved if network access is not allowed", () => {
   const vars = `"t" string => readtcp("db1", 80, "q", 9); "n" int => selectservers('["db1"]', 80, "", "", 9, "up");`;
   expect(evaluate(`bundle agent main { vars: ${vars} reports: "$(t) $(n)"; }`).reports).toEqual(["$(t) $(n)"]);
 });
 
-test("every function that is carried out is called in these tests", () => {
+test("every implemented function is called in these tests", () => {
   const directory = fileURLToPath(new URL("..", import.meta.url));
   const tests = readdirSync(directory).filter((name) => /^function.*\.test\.ts$/.test(name));
   const calls = tests.map((name) => readFileSync(`${directory}/${name}`, "utf8")).join("\n");

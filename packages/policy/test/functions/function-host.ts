@@ -1,9 +1,9 @@
-/** A made-up host for functions to ask: files, users, names and commands. */
+/** A fake host for function tests, with files, users, name resolution and commands. */
 import { createHash } from "node:crypto";
 import type { PolicyWorld } from "../../src/index.ts";
 import { evaluate, worldOf } from "../evaluation-support.ts";
 
-/** By path. */
+/** File contents by path. */
 export const files = {
   "/f/table": "# name:size\nweb1:2:a\n\ndb1:8\n",
   "/f/numbers": "2\n8\n16\n",
@@ -62,7 +62,7 @@ const world: Partial<PolicyWorld> = {
   }),
 };
 
-/** The bundle `main` with these promises, evaluated on that host. */
+/** Evaluates `promises` as the bundle `main` on the fake host. */
 export function evaluated(promises: string) {
   return evaluate(`bundle agent main { ${promises} }`, files, {
     world: worldOf(files, world),

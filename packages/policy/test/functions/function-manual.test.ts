@@ -19,7 +19,7 @@ Berth implements the functions of CFEngine 3.21 with cf-agent's results, except 
 - \`shuffle\` and \`randomint\` give other values than cf-agent.
 `;
 
-/** A table of what Berth lacks, with one row for each reason. */
+/** Builds a Markdown table of unimplemented names, with one row per reason. */
 function byReason(title: string, absent: readonly (readonly [name: string, reason: string])[]): string[] {
   const rows = [...Map.groupBy(absent, ([, reason]) => reason)].map(
     ([reason, same]) => `| ${same.map(([name]) => `\`${name}\``).join(", ")} | ${reason} |`,
@@ -56,7 +56,7 @@ function signature([name, { parameters, optional = 0, variadic }]: [string, Poli
 
 const results: Readonly<Record<string, string>> = { class: "class", any: "any", range: "range" };
 
-test("the manual lists every function and host variable as the tables have them", async () => {
+test("the manual's function and host variable pages match the tables in the code", async () => {
   const groups = Object.entries(functionGroups).map(([subject, family]) => {
     const entries = Object.entries(family).sort(([left], [right]) => (left < right ? -1 : 1));
     const absent = entries.flatMap(([name, row]) => (row.absent === undefined ? [] : [[name, row.absent] as const]));

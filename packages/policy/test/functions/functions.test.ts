@@ -1,7 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { errorCodes, evaluate, worldOf } from "../evaluation-support.ts";
 
-/** Results below were observed with cf-agent 3.21.0 on the same calls, unless a row says otherwise. */
+/**
+ * Variables for the calls below, whose expected results were observed with cf-agent 3.21.0 unless a row notes
+ * otherwise.
+ */
 const given = `
   "l" slist => { "a", "b", "c" };  "twice" slist => { "a", "b", "c", "a" };  "none" slist => { };
   "n" ilist => { "3", "1", "10" };
@@ -10,13 +13,13 @@ const given = `
 
 const files = { "/f/t.txt": "l1\nl2\n\nl4\n", "/f/d.json": '{"k":["x","y"]}', "/f/bad.json": "{" };
 
-/** The value of `x`, printed, when it is promised as `type => call`. */
+/** Returns the formatted value of a variable that is declared as `type => call`. */
 function resultOf(type: string, call: string): string | undefined {
   const text = `bundle agent main { vars: ${given} "x" ${type} => ${call}; }`;
   return evaluate(text, files).variables.get("default:main.x");
 }
 
-describe("functions that give a text", () => {
+describe("functions that return a string", () => {
   test.each([
     ['canonify("a-b.c d")', "a_b_c_d"],
     ['concat("a", "b", "c")', "abc"],
@@ -72,12 +75,12 @@ describe("functions that give a text", () => {
     ['concat("x", join(",", l), "y")', "xa,b,cy"],
     ["nth(getindices(d), 0)", "a"],
     ['concat("$(nosuch)", "x")', undefined],
-  ])("%s is %j", (call, expected) => {
+  ])("%s returns %j", (call, expected) => {
     expect(resultOf("string", call)).toBe(expected);
   });
 });
 
-describe("functions that give a list", () => {
+describe("functions that return a list", () => {
   test.each([
     ['expandrange("host[1-3]", 1)', ["host1", "host2", "host3"]],
     ['expandrange("host[1-10]x", "4")', ["host1x", "host5x", "host9x"]],
@@ -112,12 +115,12 @@ describe("functions that give a list", () => {
     ['sublist(twice, "head", 2)', ["a", "b"]],
     ['classesmatching("linu.")', ["linux"]],
     ['readstringlist("/f/t.txt", "#.*", "\n", 10, 100)', ["l1", "l2", "l4"]],
-  ])("%s is %j", (call, expected) => {
+  ])("%s returns %j", (call, expected) => {
     expect(resultOf("slist", call)).toBe(`{${expected.map((item) => JSON.stringify(item)).join(",")}}`);
   });
 });
 
-describe("functions that give a number or a container", () => {
+describe("functions that return a number or a data container", () => {
   test.each([
     ["int", "length(l)", "3"],
     ["int", 'length("l")', "3"],
@@ -133,12 +136,12 @@ describe("functions that give a number or a container", () => {
     ["data", `mergedata(d, '{"new":1}')`, '{"a":1,"b":[1,2,"x"],"c":{"d":"e"},"n":null,"new":1,"r":1.5000,"t":true}'],
     ["data", `data_expand('{"a":"$(sys.os)"}')`, '{"a":"linux"}'],
     ["data", 'variablesmatching_as_data("default:main.arr\\[x\\]")', '{"default:main.arr[x]":"vx"}'],
-  ])("as %s, %s is %j", (type, call, expected) => {
+  ])("a variable of type %s set by %s has the value %j", (type, call, expected) => {
     expect(resultOf(type, call)).toBe(expected);
   });
 });
 
-describe("functions that answer a question", () => {
+describe("functions that return a Boolean", () => {
   test.each([
     ['regcmp("b", "abc")', false],
     ['regcmp(".b.", "abc")', true],
@@ -176,12 +179,12 @@ describe("functions that answer a question", () => {
     ['hostinnetgroup("staff")', false],
     ['hostrange("kvm-", "1-10")', true],
     ['classify("li-nux")', false],
-  ])("%s answers %s", (call, expected) => {
+  ])("%s returns %s", (call, expected) => {
     const text = `bundle agent main { vars: ${given} classes: "yes" expression => ${call}; reports: yes:: "yes"; }`;
     expect(evaluate(text, files).reports).toEqual(expected ? ["yes"] : []);
   });
 
-  test("hostinnetgroup asks the caller, with the host's full name", () => {
+  test("hostinnetgroup passes the host's fully qualified name to the world", () => {
     const world = worldOf(
       {},
       { hostInNetgroup: (host, group) => host === "kvm-01.dc1.example.com" && group === "staff" },
@@ -191,7 +194,7 @@ describe("functions that answer a question", () => {
   });
 });
 
-describe("a wrong call", () => {
+describe("invalid calls", () => {
   test.each([
     ['canonify("a", "b")', "POLICY_ARGUMENT_COUNT"],
     ["nth(l)", "POLICY_ARGUMENT_COUNT"],
@@ -205,23 +208,23 @@ describe("a wrong call", () => {
     ['expandrange("host", 1)', "POLICY_INVALID_RANGE"],
     ['expandrange("host[1-3", 1)', "POLICY_INVALID_RANGE"],
     ['execresult("/bin/true", "someshell")', "POLICY_ARGUMENT_TYPE"],
-  ])("%s is the error %s", (call, code) => {
+  ])("rejects %s with %s", (call, code) => {
     const text = `bundle agent main { vars: ${given} "x" string => ${call}; }`;
     expect(errorCodes(evaluate(text, files))).toContain(code);
   });
 
-  test("is an error under a guard that does not hold here, too", () => {
+  test("reports an unknown function even under a guard that is false on this host", () => {
     expect(errorCodes(evaluate('bundle agent main { vars: nosuch:: "x" string => canonfy("a"); }'))).toEqual([
       "POLICY_UNKNOWN_FUNCTION",
     ]);
   });
 
-  test("is told the nearest name", () => {
+  test("suggests the closest name for an unknown function", () => {
     const { diagnostics } = evaluate('bundle agent main { vars: "x" string => canonfy("a"); }');
     expect(diagnostics).toMatchObject([{ hint: "canonify" }]);
   });
 
-  test("of a function that CFEngine has and this project has not is a warning", () => {
+  test("only warns about a CFEngine function that Berth does not implement", () => {
     const { diagnostics } = evaluate('bundle agent main { vars: "x" string => hubknowledge("a"); }');
     expect(diagnostics).toMatchObject([{ severity: "warning", code: "POLICY_FUNCTION_NOT_AVAILABLE" }]);
   });
@@ -240,14 +243,14 @@ describe("execresult", () => {
     },
   );
 
-  test("runs nothing unless it was allowed, and says so", () => {
+  test("warns and runs no command unless commands are allowed", () => {
     const { diagnostics, reports } = evaluate(text, {}, { world });
     expect(ran).toEqual([]);
     expect(reports).toEqual(["$(x)"]);
     expect(diagnostics).toMatchObject([{ severity: "warning", code: "POLICY_COMMANDS_NOT_ALLOWED" }]);
   });
 
-  test("gives the command's output without the blanks at its end where it was allowed", () => {
+  test("returns the command's output without trailing whitespace if commands are allowed", () => {
     const { reports } = evaluate(text, {}, { world, options: { allowCommands: true } });
     expect(reports).toEqual(["hi"]);
     expect(new Set(ran)).toEqual(new Set(["noshell: /bin/echo hi"]));

@@ -8,7 +8,7 @@ function pattern(source: string): Pattern {
   return result.pattern;
 }
 
-/** What the pattern finds in a text, one match after the other. */
+/** Returns the ranges of all successive matches in a string. */
 function matchesIn(source: string, text: string): string[] {
   const found: string[] = [];
   for (let from = 0; from <= text.length; ) {
@@ -20,7 +20,7 @@ function matchesIn(source: string, text: string): string[] {
   return found;
 }
 
-/** Characters and classes that overlap or not, repeated or not. */
+/** Generates sequences of characters and classes, with and without overlap and repetition. */
 const rows = fc
   .array(
     fc.tuple(
@@ -34,11 +34,11 @@ const rows = fc
   )
   .map((items) => items.map(([item, count]) => item + count).join(""));
 
-test("a row of characters is found where the thorough search finds it", () => {
+test("the fast path finds the same matches as the backtracking engine", () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", " ", "\n", ":", "c", "\u00a0", "ä"), maxLength: 12 });
   fc.assert(
     fc.property(rows, text, (row, each) => {
-      // A group is never searched quickly.
+      // A group disables the fast path.
       expect(matchesIn(row, each)).toEqual(matchesIn(`(?:${row})`, each));
       expect(pattern(row).matchesWhole(each)).toBe(pattern(`(?:${row})`).matchesWhole(each));
     }),
@@ -46,7 +46,7 @@ test("a row of characters is found where the thorough search finds it", () => {
   );
 });
 
-test("a row of characters takes no longer on a text without it", () => {
+test("the fast path rejects a long non-matching string within a second", () => {
   const long = `${"a".repeat(200_000)}${" ".repeat(200_000)}`;
   for (const row of ["\\s*#[^\\n]*", "\\s+:\\s*", "a+b", "ca*b", "[^:]*:"]) {
     const began = performance.now();
@@ -55,7 +55,7 @@ test("a row of characters takes no longer on a text without it", () => {
   }
 });
 
-describe("a pattern", () => {
+describe("regular expressions", () => {
   test.each<[string, string, boolean]>([
     ["web\\d+", "web12", true],
     ["web\\d+", "web", false],
@@ -83,11 +83,11 @@ describe("a pattern", () => {
     ["", "", true],
     ["a*", "", true],
     ["(a*)*", "aaa", true],
-  ])("%s on %j: %s", (source, text, matches) => {
+  ])("%s matches all of %j: %s", (source, text, matches) => {
     expect(pattern(source).matchesWhole(text)).toBe(matches);
   });
 
-  test.each(["(", ")", "[a", "a**", "*a", "a{2,1}", "\\", "[z-a]", "\\q", "(?x"])("%j is refused", (source) => {
+  test.each(["(", ")", "[a", "a**", "*a", "a{2,1}", "\\", "[z-a]", "\\q", "(?x"])("checks the syntax of %j", (source) => {
     const result = compilePattern(source);
     if (source === "a**") expect(result.ok).toBe(true);
     else expect(result.ok).toBe(false);
@@ -98,13 +98,13 @@ describe("a pattern", () => {
     ["(x+x+)+y", "x".repeat(5000)],
     ["(a|a)*c", "a".repeat(500)],
     ["(.*)(.*)(.*)(.*)x", "y".repeat(3000)],
-  ])("%s is given up in time on a text that would take for ever", (source, text) => {
+  ])("stops %s in time on input that causes catastrophic backtracking", (source, text) => {
     const before = performance.now();
     expect(pattern(source).find(text).kind).not.toBe("match");
     expect(performance.now() - before).toBeLessThan(2000);
   });
 
-  test("never throws, whatever its text", () => {
+  test("never throws on random patterns", () => {
     const source = fc.oneof(
       fc.string(),
       fc.array(fc.constantFrom(..."ab|()[]*+?{},.^$\\d1-:="), { maxLength: 12 }).map((parts) => parts.join("")),
@@ -118,7 +118,7 @@ describe("a pattern", () => {
     );
   });
 
-  test("finds what the language's own engine finds", () => {
+  test("finds the same matches as JavaScript's engine", () => {
     const atom = fc.oneof(fc.constantFrom("a", "b", ".", "\\w", "[ab]", "[^a]", "^", "$", "\\b"), fc.constant("c"));
     const { node } = fc.letrec<{ node: string }>((tie) => ({
       node: fc.oneof(

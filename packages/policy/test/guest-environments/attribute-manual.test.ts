@@ -17,7 +17,7 @@ function tableOf(place: GuestAttribute["place"]): string {
   return `| ${title} | value | meaning | otherwise |\n|---|---|---|---|\n${rows.join("")}`;
 }
 
-test("the manual lists every attribute of a guest as the table has it", async () => {
+test("the manual's guest attribute tables match the attribute table in the code", async () => {
   const tables = [...new Set(guestAttributes.map(({ place }) => place))].map(tableOf).join("\n");
   const written = /(?<=<!-- attributes: [^\n]* -->\n).*(?=<!-- end of attributes -->)/s;
   const text = readFileSync(page, "utf8");
@@ -25,7 +25,7 @@ test("the manual lists every attribute of a guest as the table has it", async ()
   await expect(text.replace(written, () => tables)).toMatchFileSnapshot(page);
 });
 
-test("a field may be unsaid by the policy, but not unread", () => {
+test("statedFields omits unset fields, and requires every field to be read", () => {
   const read = { addresses: [], name: undefined, network: "lan" };
   expect(statedFields<EnvironmentInterface>(read)).toStrictEqual({ addresses: [], network: "lan" });
   // @ts-expect-error: env_name has a row in the table

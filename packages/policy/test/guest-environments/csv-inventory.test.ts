@@ -5,13 +5,13 @@ const policy = `bundle agent main { vars: "rows" data => readcsv("/guests.csv");
   guest_environments: "$(rows[$(i)][0])" environment_host => "$(rows[$(i)][1])", environment_type => "test", environment_state => "running"; }`;
 const read = (text: string) => evaluate(policy, { "/guests.csv": text });
 
-test.each(["\n\n", "\r\n\r\n\r\n", "\n \t\n", "\r\n,\r\n,"])("the ending %j adds no row", (ending) => {
+test.each(["\n\n", "\r\n\r\n\r\n", "\n \t\n", "\r\n,\r\n,"])("trailing %j adds no CSV row", (ending) => {
   const { promises, diagnostics } = read(`web1,any\nweb2,any${ending}`);
   expect(promises.map(({ name }) => name)).toEqual(["web1", "web2"]);
   expect(diagnostics.filter(({ severity }) => severity === "error")).toEqual([]);
 });
 
-test("a blank line between rows is named", () => {
+test("reports the line number of a blank line between CSV rows", () => {
   const { diagnostics } = read('web1,any,"two\nlines"\n\nweb2,any\n');
   expect(diagnostics.map(({ message }) => message)).toContainEqual(expect.stringContaining("line 3 of /guests.csv"));
 });

@@ -3,7 +3,7 @@ import { evaluate, worldOf } from "../evaluation-support.ts";
 
 const guest = (name: string, more = "") => `"${name}" environment_host => "any"${more};`;
 
-/** Names promised here, and those known to be promised elsewhere. */
+/** Returns the names of the guests promised on this host, and of the guarded guests. */
 function names(text: string, more = {}): { here: string[]; elsewhere: string[] } {
   const { promises, guarded } = evaluate(text, {}, more);
   return { here: promises.map(({ name }) => name), elsewhere: guarded.map(({ name }) => name) };
@@ -11,8 +11,8 @@ function names(text: string, more = {}): { here: string[]; elsewhere: string[] }
 
 const main = (promises: string, more = "") => `bundle agent main {\n${promises}\n}\n${more}`;
 
-describe("a guest that is promised where this host is not meant", () => {
-  test("is known by name, whether a class guard, a condition or a guard with a variable keeps it away", () => {
+describe("guests that are promised only on other hosts", () => {
+  test("are discovered behind class guards, conditions and guards with variables", () => {
     const text = main(`vars: "role" string => "web";
       guest_environments:
         web:: ${guest("behind_guard")}
@@ -24,7 +24,7 @@ describe("a guest that is promised where this host is not meant", () => {
     });
   });
 
-  test("is known one by one where a list names it, with its definition", () => {
+  test("are discovered for each item of a list, with their definitions", () => {
     const text = main(
       `vars: "n" slist => { "a", "b" };
       guest_environments: web:: ${guest("g-$(n)", ", environment_resources => r($(n))")}`,
@@ -36,7 +36,7 @@ describe("a guest that is promised where this host is not meant", () => {
     ]);
   });
 
-  test("is found in bundles that run on other hosts only, with the arguments they are given there", () => {
+  test("are discovered in bundles that only other hosts call, with their arguments", () => {
     const text = main(
       `methods: web:: "w" usebundle => guests("w1"); any:: "d" usebundle => guests("d1");`,
       `bundle agent guests(name) { vars: "full" string => "$(name).example"; guest_environments: ${guest("$(full)")}
@@ -46,14 +46,14 @@ describe("a guest that is promised where this host is not meant", () => {
     expect(names(text)).toEqual({ here: ["d1-deep", "d1.example"], elsewhere: ["w1.example", "w1-deep"] });
   });
 
-  test("is found behind a bundlesequence for other hosts", () => {
+  test("are discovered in a bundlesequence for other hosts", () => {
     const text = `body common control { any:: bundlesequence => { "here" }; web:: bundlesequence => { "there" }; }
       bundle agent here { guest_environments: ${guest("h")} }
       bundle agent there { guest_environments: ${guest("t")} }`;
     expect(names(text)).toEqual({ here: ["h"], elsewhere: ["t"] });
   });
 
-  test("is no such guest where another promise of it holds here, where it is to be off, or where no host can be meant", () => {
+  test("exclude guests that are also promised here, are down or deleted, or have a guard that is never true", () => {
     const text = main(`guest_environments:
       web:: ${guest("both")} ${guest("off", ', environment_state => "down"')} ${guest("gone", ', environment_state => "delete"')}
       !any:: ${guest("taken_out")}
@@ -62,13 +62,13 @@ describe("a guest that is promised where this host is not meant", () => {
     expect(names(text)).toEqual({ here: ["both"], elsewhere: [] });
   });
 
-  test("is left out where only the guarded variables know its name, and nothing is said of it", () => {
+  test("are silently omitted if their names depend on guarded variables", () => {
     const text = main(`vars: web:: "name" string => "secret";
       guest_environments: web:: ${guest("$(name)")} ${guest("a/b")}`);
     expect(evaluate(text)).toMatchObject({ promises: [], guarded: [], diagnostics: [] });
   });
 
-  test("makes no host run commands that are meant for others, nor see other variables and classes", () => {
+  test("are discovered without running commands or leaking variables and classes", () => {
     const ran: string[] = [];
     const world = worldOf({}, { runCommand: (command) => ({ ok: ran.push(command) > 0, output: "g" }) });
     const text = main(
@@ -81,7 +81,7 @@ describe("a guest that is promised where this host is not meant", () => {
   });
 });
 
-test("bundles that call each other for other hosts come to an end", () => {
+test("evaluation terminates for recursive bundles that only other hosts call", () => {
   const text = main(
     `methods: web:: "a" usebundle => again("x");`,
     `bundle agent again(x) { methods: web:: "b" usebundle => again("$(x)x"); "c" usebundle => again("$(x)y");

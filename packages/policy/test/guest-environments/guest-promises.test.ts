@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { guestAttributes } from "../../src/index.ts";
 import { brief, errorCodes, evaluate } from "../evaluation-support.ts";
 
-/** One guest `g` with further attributes, and bodies. */
+/** Returns a policy with one guest `g`, additional attributes and bodies. */
 function guest(attributes: string, bodies = ""): string {
   return `bundle agent main {\nguest_environments:\n"g" environment_host => "any"${attributes === "" ? "" : `, ${attributes}`};\n}\n${bodies}`;
 }
@@ -15,7 +15,7 @@ function withResources(resources: string, type = "test"): string {
 }
 
 describe("a guest promise", () => {
-  test("has CFEngine's defaults, and looks in every pass", () => {
+  test("has CFEngine's defaults, but an ifelapsed of 0", () => {
     const { promises, diagnostics } = evaluate(guest(""));
     expect(diagnostics).toEqual([]);
     expect(promises).toEqual([
@@ -37,7 +37,7 @@ describe("a guest promise", () => {
     ]);
   });
 
-  test("carries everything that policy says of it", () => {
+  test("includes every attribute that the policy sets", () => {
     const text = guest(
       `environment_type => "kvm", environment_state => "running", environment_resources => r, environment_interface => i,
        comment => "why", handle => "h", meta => { "m" }, action => a, classes => c("ok")`,
@@ -61,18 +61,18 @@ describe("a guest promise", () => {
     ]);
   });
 
-  test("takes ifelapsed from body agent control where its action says nothing", () => {
+  test("takes ifelapsed from body agent control if its action does not set it", () => {
     const text = guest("", 'body agent control { ifelapsed => "15"; windows:: expireafter => "7"; }');
     expect(evaluate(text).promises[0]?.action).toEqual({ policy: "fix", ifElapsedMinutes: 15, expireAfterMinutes: 1 });
   });
 
-  test("takes a class expression as environment_host, evaluated on this host", () => {
+  test("accepts a class expression as environment_host and evaluates it on this host", () => {
     const text = `bundle agent main { classes: "soft" expression => "any"; guest_environments:
       "a" environment_host => "soft.linux"; "b" environment_host => "windows|nosuch"; }`;
     expect(evaluate(text).promises.map(({ name, hostHolds }) => `${name} ${hostHolds}`)).toEqual(["a true", "b false"]);
   });
 
-  test("gets its body's attributes by class, the last that holds, over those that the body inherits", () => {
+  test("uses the last body attribute whose guard is true, overriding inherited attributes", () => {
     const text = guest(
       "environment_resources => r",
       `body environment_resources r { inherit_from => base("4"); any:: env_memory => "20000"; linux:: env_memory => "30000"; windows:: env_memory => "40000"; }
@@ -81,7 +81,7 @@ describe("a guest promise", () => {
     expect(evaluate(text).promises[0]?.resources).toEqual({ cpus: 4, memoryKib: 30_000 });
   });
 
-  test("fills $(this.promiser) and parameters in a template, and reads a path through the caller", () => {
+  test("expands $(this.promiser) and parameters in inline XML, and reads XML from a path", () => {
     const text = `bundle agent main { vars: "l" slist => { "a", "b" }; guest_environments:
       "$(l)" environment_host => "any", environment_resources => x("$(this.promiser)"); "f" environment_host => "any", environment_resources => file; }
       body environment_resources x(n) { env_spec => " <domain><name>$(n)/$(this.promiser)</name></domain>"; }
@@ -95,14 +95,14 @@ describe("a guest promise", () => {
     expect(specs[2]?.path).toBe("/xml/f.xml");
   });
 
-  test("means a body's parameter where a list that iterates the promise has the same name", () => {
+  test("prefers a body's parameter over an iterated list of the same name", () => {
     const text = `bundle agent main { vars: "n" slist => { "2", "3" }; guest_environments:
       "g$(n)" environment_host => "any", environment_resources => r("4"); }
       body environment_resources r(n) { env_cpus => "$(n)"; }`;
     expect(evaluate(text).promises.map(({ name, resources }) => `${name} ${resources.cpus}`)).toEqual(["g2 4", "g3 4"]);
   });
 
-  test("depends on other guests by handle; a handle that no promise has is warned of", () => {
+  test("keeps dependencies on other guests, and warns about an unknown handle", () => {
     const text = `bundle agent main { classes: "x" expression => "any", handle => "settled"; guest_environments:
       "db" environment_host => "any", handle => "db"; "web" environment_host => "any", depends_on => { "db", "settled", "nosuch" }; }`;
     const { promises, diagnostics } = evaluate(text);
@@ -110,7 +110,7 @@ describe("a guest promise", () => {
     expect(diagnostics).toMatchObject([{ severity: "warning", code: "POLICY_UNKNOWN_HANDLE" }]);
   });
 
-  test("uses what a later class or variable says, because guests are promised in the last pass", () => {
+  test("sees classes and variables that are defined later, because guests are collected in the last pass", () => {
     const text = `bundle agent main { vars: late:: "cpus" string => "8"; !late:: "cpus" string => "1"; classes: "late" expression => "any";
       guest_environments: "g" environment_host => "any", environment_resources => r("$(cpus)"); }
       body environment_resources r(n) { env_cpus => "$(n)"; }`;
@@ -118,7 +118,7 @@ describe("a guest promise", () => {
   });
 });
 
-describe("a wrong guest promise", () => {
+describe("invalid guest promises", () => {
   test.each([
     ['"g" environment_type => "test";', "error GUEST_HOST_MISSING"],
     ['"g" environment_host => "a b";', "error GUEST_INVALID_HOST_CLASS"],
@@ -137,12 +137,12 @@ describe("a wrong guest promise", () => {
     ],
     ['"g" environment_host => "any", environment_resources => nosuch;', "error POLICY_UNDEFINED_BODY"],
     ['windows:: "g" environment_host => "any", environment_type => "foo";', "error GUEST_UNKNOWN_OPTION"],
-  ])("%s is %s", (promise, finding) => {
+  ])("%s causes %s", (promise, finding) => {
     const { diagnostics } = evaluate(`bundle agent main { guest_environments: ${promise} }`);
     expect(diagnostics.map(({ severity, code }) => `${severity} ${code}`)).toContain(finding);
   });
 
-  test("is warned of an attribute that its type has no place for, at the attribute", () => {
+  test("warns at an attribute that the guest type does not support", () => {
     const text = `bundle agent main { guest_environments:
       "g" environment_host => "any", environment_type => "zone", environment_resources => size; }
       body environment_resources size {
@@ -154,7 +154,7 @@ describe("a wrong guest promise", () => {
     expect(promises).toHaveLength(1);
   });
 
-  test.each(["zone", "vbox"])("is warned that a network makes no guest of type %s", (type) => {
+  test.each(["zone", "vbox"])("warns that env_network alone cannot create a guest of type %s", (type) => {
     const { diagnostics } = evaluate(`bundle agent main { guest_environments:
       "g" environment_host => "any", environment_type => "${type}", environment_interface => wire; }
       body environment_interface wire { env_network => "lan"; }`);
@@ -163,12 +163,12 @@ describe("a wrong guest promise", () => {
     ]);
   });
 
-  test("is told the nearest word", () => {
+  test("suggests the closest value for a misspelled option", () => {
     const { diagnostics } = evaluate(guest('environment_state => "runing"'));
     expect(diagnostics).toMatchObject([{ code: "GUEST_UNKNOWN_OPTION", hint: "running", position: { line: 3 } }]);
   });
 
-  test("is checked with its variables filled in, too", () => {
+  test("validates values after variable expansion", () => {
     const text =
       'bundle agent main { vars: "s" string => "runing"; guest_environments: "g" environment_host => "any", environment_state => "$(s)"; }';
     expect(errorCodes(evaluate(text))).toEqual(["GUEST_UNKNOWN_OPTION"]);
@@ -197,30 +197,30 @@ describe("a wrong guest promise", () => {
     ['env_spec => "/none.xml";', "warning GUEST_SPEC_FILE_UNREADABLE"],
     ['env_cpus => execresult("/bin/nproc", "noshell");', "error GUEST_VALUE_UNKNOWN"],
     ['env_cpu => "2";', "error POLICY_UNKNOWN_ATTRIBUTE"],
-  ])("with the resources `%s` is %s", (resources, finding) => {
+  ])("the resources `%s` cause %s", (resources, finding) => {
     const { diagnostics } = evaluate(withResources(resources));
     expect(diagnostics.map(({ severity, code }) => `${severity} ${code}`)).toContain(finding);
   });
 
-  test("says what a memory size comes to", () => {
+  test("explains the effective size of a suspicious env_memory", () => {
     expect(evaluate(withResources('env_memory => "512M";')).diagnostics[0]?.message).toContain("512 GiB");
     expect(evaluate(withResources('env_memory => "512";')).diagnostics[0]).toMatchObject({ hint: "524288" });
     expect(evaluate(withResources('env_memory => "16384";')).diagnostics).toEqual([]);
   });
 
-  test("with both a definition and a size points at both", () => {
+  test("reports both positions if env_spec and a size conflict", () => {
     const [first] = evaluate(withResources('env_memory => "20000";\nenv_spec => "<domain/>";')).diagnostics;
     expect(first).toMatchObject({ position: { line: 7 }, related: [{ position: { line: 8, column: 13 } }] });
   });
 
-  test("about a network that has processors is warned of", () => {
+  test("warns about env_cpus on a network", () => {
     expect(brief(evaluate(withResources('env_cpus => "2";', "kvm_net")).diagnostics)).toEqual([
       "warning GUEST_IGNORED_ATTRIBUTE 7:1",
     ]);
   });
 });
 
-describe("under a guard that does not hold here", () => {
+describe("validation under a guard that is false on this host", () => {
   test.each([
     [
       'windows:: "n" environment_host => "any", environment_type => "kvm_net", environment_state => "suspended";',
@@ -239,11 +239,11 @@ describe("under a guard that does not hold here", () => {
       'body environment_resources r { windows:: env_memory => "many"; }',
       "GUEST_NOT_A_NUMBER",
     ],
-  ])("%s %s is the error %s all the same, once", (promise, body, code) => {
+  ])("still rejects %s %s with exactly one %s", (promise, body, code) => {
     expect(errorCodes(evaluate(`bundle agent main { guest_environments: ${promise} } ${body}`))).toEqual([code]);
   });
 
-  test("sizes and a definition under different guards are fine", () => {
+  test("accepts sizes and env_spec under different guards", () => {
     const body = 'body environment_resources r { windows:: env_spec => "<domain/>"; linux:: env_cpus => "2"; }';
     expect(evaluate(guest("environment_resources => r", body)).diagnostics).toEqual([]);
   });
@@ -253,7 +253,7 @@ describe("two promises for one guest", () => {
   const two = (first: string, second: string) =>
     `bundle agent main {\nguest_environments:\n"g" environment_host => "any", ${first};\n"g" environment_host => "any", ${second};\n}`;
 
-  test("that contradict each other are an error that names both places", () => {
+  test("are an error with both positions if they contradict each other", () => {
     const { diagnostics } = evaluate(two('environment_state => "running"', 'environment_state => "down"'));
     expect(diagnostics).toMatchObject([
       { severity: "error", code: "GUEST_CONTRADICTION", position: { line: 4 }, related: [{ position: { line: 3 } }] },
@@ -261,21 +261,21 @@ describe("two promises for one guest", () => {
     expect(diagnostics[0]?.message).toContain("environment_state");
   });
 
-  test("that say the same are one", () => {
+  test("are merged if they are equivalent", () => {
     const { promises, diagnostics } = evaluate(two('comment => "a"', 'comment => "b"'));
     expect(diagnostics).toEqual([]);
     expect(promises).toHaveLength(1);
   });
 
-  test("on different hypervisors are two guests, and a network may share a guest's name", () => {
+  test("do not conflict across hypervisors, or between a guest and a network", () => {
     const { promises, diagnostics } = evaluate(two('environment_type => "kvm"', 'environment_type => "test"'));
     expect([promises.length, diagnostics.length]).toEqual([2, 0]);
     expect(evaluate(two('environment_type => "kvm"', 'environment_type => "kvm_net"')).promises).toHaveLength(2);
   });
 });
 
-describe("the table of attributes", () => {
-  test("gives every attribute a type, a default and a sentence", () => {
+describe("the guest attribute table", () => {
+  test("gives every attribute a description, a default, and the range or options of its type", () => {
     expect(guestAttributes.filter(({ doc, default: value }) => !doc.endsWith(".") || value === "")).toEqual([]);
     expect(guestAttributes.filter(({ type, range }) => (type === "int") !== (range !== undefined))).toEqual([]);
     expect(guestAttributes.filter(({ type, options }) => (type === "option") !== (options !== undefined))).toEqual([]);

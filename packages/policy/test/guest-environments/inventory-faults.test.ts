@@ -12,16 +12,16 @@ const withInventory = (main: string, inventory: string) =>
 
 describe("an inventory that cannot be parsed", () => {
   test.each([
-    ["cut short", guests, '[{"name": "web1", "no'],
+    ["truncated", guests, '[{"name": "web1", "no'],
     ["empty", guests, ""],
     ["behind a bundle call", 'methods: "m" usebundle => one("$(site.rows[$(site.at)][name])");', "[{"],
-  ])("is an error where guests depend on it: %s", (_what, main, inventory) => {
+  ])("is an error if guests depend on it: %s", (_what, main, inventory) => {
     const evaluation = withInventory(main, inventory);
     expect(errorCodes(evaluation)).toEqual(["POLICY_INVALID_JSON"]);
     expect(evaluation.diagnostics.find(({ severity }) => severity === "error")?.message).toContain("/inventory.json");
   });
 
-  test("stays a warning where none does", () => {
+  test("is only a warning if no guest depends on it", () => {
     const evaluation = withInventory(
       'guest_environments: "web1" environment_host => "any"; reports: "$(site.at)";',
       "[{",
@@ -31,7 +31,7 @@ describe("an inventory that cannot be parsed", () => {
   });
 });
 
-test("a row that is skipped for a null field is reported, and the others are promised", () => {
+test("reports a row that is skipped for a null field, and promises the other rows", () => {
   const { promises, diagnostics } = withInventory(
     guests,
     '[{"name": "web1", "note": null}, {"name": "db1", "note": ""}]',

@@ -9,7 +9,7 @@ import {
 } from "../../src/language/language-names.ts";
 import { errorCodes, evaluate } from "../evaluation-support.ts";
 
-/** What cf-promises 3.21.0 refuses, and beside it the nearest that it takes. */
+/** Pairs of a policy that cf-promises 3.21.0 rejects and the most similar one that it accepts. */
 const values: readonly [wrong: string, right: string, code: string][] = [
   ['body delete d { dirlinks => "all"; }', 'body delete d { dirlinks => "keep"; }', "POLICY_UNKNOWN_OPTION"],
   ['body contain c { exec_timeout => "4000"; }', 'body contain c { exec_timeout => "3600"; }', "POLICY_OUT_OF_RANGE"],
@@ -61,15 +61,15 @@ const values: readonly [wrong: string, right: string, code: string][] = [
   [`bundle agent ${"b".repeat(1024)} {}`, `bundle agent ${"b".repeat(1023)} {}`, "POLICY_NAME_TOO_LONG"],
 ];
 
-describe("the value of an attribute", () => {
-  test.each(values)("%s is refused, and %s is not: %s", (wrong, right, code) => {
+describe("attribute value validation", () => {
+  test.each(values)("rejects %s but accepts %s (%s)", (wrong, right, code) => {
     const codesOf = (text: string) => errorCodes(evaluate(`bundle agent main {}\n${text}`));
     expect(codesOf(wrong)).toEqual([code]);
     expect(codesOf(right)).toEqual([]);
   });
 });
 
-test("every attribute of the language says in one sentence what it does", () => {
+test("every attribute has a one-sentence description", () => {
   const tables = [
     ...promiseTypes.map(promiseAttributesOf),
     ...bodyTypes.map(bodyAttributesOf),

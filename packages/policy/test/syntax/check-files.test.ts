@@ -3,14 +3,14 @@ import { checkFiles } from "../../src/syntax/check-files.ts";
 import { parsePolicy } from "../../src/syntax/parse-policy.ts";
 import { diagnose, findingsOf, inBundle } from "../support.ts";
 
-/** `CODE line:column` and the hint. */
+/** Formats each diagnostic as `CODE line:column hint`. */
 function hintsOf(text: string): readonly string[] {
   return diagnose(text).diagnostics.map(({ code, position, hint }) =>
     `${code} ${position.line}:${position.column} ${hint ?? ""}`.trimEnd(),
   );
 }
 
-describe("names", () => {
+describe("name checks", () => {
   it.each([
     ['guest_environment:\n "x";', ["POLICY_UNKNOWN_PROMISE_TYPE 4:1 guest_environments"]],
     ['guest-environments:\n "x";', ["POLICY_BAD_PROMISE_TYPE 4:1 guest_environments:"]],
@@ -30,7 +30,7 @@ describe("names", () => {
     ['methods:\n "x" usebundle => "$(any)";', []],
     ['methods:\n "x" usebundle => m("a");', ["POLICY_WRONG_ARGUMENT_COUNT 5:19"]],
     ['commands:\n "/bin/true" inform => "false"; packages:\n "x" policy => "present"; services: "y";', []],
-  ])("%j is told %j", (text, expected) => {
+  ])("checks the names in the promises %j and reports %j", (text, expected) => {
     expect(hintsOf(inBundle(text))).toEqual(expected);
   });
 
@@ -57,18 +57,18 @@ describe("names", () => {
       ["POLICY_UNKNOWN_PROMISE_TYPE 2:44 git"],
     ],
     ["bundle comon m {}", ["POLICY_UNKNOWN_BUNDLE_TYPE 1:8 common"]],
-  ])("%j is told %j", (text, expected) => {
+  ])("checks the names in the blocks %j and reports %j", (text, expected) => {
     expect(hintsOf(text)).toEqual(expected);
   });
 
-  it("in another namespace are proposed with it", () => {
+  it("suggests the qualified name of a body in another namespace", () => {
     const text =
       'body action a {}\nbody file control { namespace => "n"; }\nbundle agent m { reports: "x" action => a; }';
     expect(hintsOf(text)).toEqual(["POLICY_UNDEFINED_BODY 3:41 default:a"]);
     expect(hintsOf(text.replace("=> a;", "=> default:a;"))).toEqual([]);
   });
 
-  it("of other files count", () => {
+  it("resolves names that other files define", () => {
     const main = parsePolicy(
       'bundle agent m { git: "x"; reports: "z" action => a; methods: "y" usebundle => other("1"); }',
       "main.cf",
@@ -82,7 +82,7 @@ describe("names", () => {
     ]);
   });
 
-  it("may be __main__ once in every file", () => {
+  it("allows one __main__ bundle per file", () => {
     const [first, second] = ["a.cf", "b.cf"].map((file) => parsePolicy("bundle agent __main__ {}", file).ast);
     if (first === undefined || second === undefined) throw new Error("no tree");
     expect(checkFiles([first, second])).toEqual([]);
@@ -92,7 +92,7 @@ describe("names", () => {
   });
 });
 
-describe("right sides", () => {
+describe("value shape checks", () => {
   it.each([
     ['vars:\n "x" slist => "y";', ['POLICY_WRONG_SHAPE 5:15 { "y" }']],
     ['vars:\n "x" slist => @(y);', ["POLICY_WRONG_SHAPE 5:15 { @(y) }"]],
@@ -104,13 +104,13 @@ describe("right sides", () => {
     ['reports:\n "x" action => { warn };', ["POLICY_WRONG_SHAPE 5:16"]],
     ['methods:\n "x" usebundle => { m };', ["POLICY_WRONG_SHAPE 5:19 m"]],
     ['reports:\n "x" meta => "y", depends_on => "z", comment => y;', []],
-  ])("%j is told %j", (text, expected) => {
+  ])("checks the value shapes in %j and reports %j", (text, expected) => {
     expect(hintsOf(inBundle(text))).toEqual(expected);
   });
 });
 
-describe("a policy with thousands of wrong names", () => {
-  it("is told a few hundred of them, at once", () => {
+describe("a policy with thousands of undefined names", () => {
+  it("reports at most 200 diagnostics", () => {
     const promises = Array.from({ length: 5000 }, (_, index) => ` "x${index}" usebundle => bundle_${index}_x;`).join(
       "\n",
     );

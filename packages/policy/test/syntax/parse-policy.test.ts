@@ -4,7 +4,7 @@ import { parsePolicy, policyLengthMax } from "../../src/syntax/parse-policy.ts";
 import { positionInString } from "../../src/syntax/parse-string.ts";
 import { findingsOf, inBundle } from "../support.ts";
 
-/** A value in short: quoted strings in quotes, lists in braces, calls with parentheses. */
+/** Formats a value compactly: strings in quotes, lists in braces, calls with parentheses. */
 function brief(value: Value | undefined): string {
   switch (value?.kind) {
     case undefined:
@@ -34,7 +34,7 @@ function rightSideOf(rightSide: string): string {
   return brief(promise?.attributes[0]?.value);
 }
 
-describe("a right side", () => {
+describe("attribute values", () => {
   it.each([
     ['"a"', '"a"'],
     ["'a'", '"a"'],
@@ -61,13 +61,13 @@ describe("a right side", () => {
     ['f ( "a" )', 'f("a")'],
     ['ns:f("a")', 'ns:f("a")'],
     ['$(f)("a")', '$(f)("a")'],
-  ])("%s is read as %s", (text, expected) => {
+  ])("parses %s as %s", (text, expected) => {
     expect(rightSideOf(text)).toBe(expected);
   });
 });
 
-describe("a bundle", () => {
-  it("keeps headings, guards, promisers, promisees and attributes, each with its place", () => {
+describe("bundle parsing", () => {
+  it("keeps promise types, guards, promisers, promisees and attributes, with their positions", () => {
     const text = [
       "bundle agent cloud(a, b,)",
       "{",
@@ -99,28 +99,28 @@ describe("a bundle", () => {
     expect(brief(end?.promisee)).toBe('"reader"');
   });
 
-  it("takes a promise type, a guard and a promise on one line", () => {
+  it("accepts a promise type, a guard and a promise on one line", () => {
     const [promise] = promisesOf('reports: linux:: "x";');
     expect(promise?.guard?.text).toBe("linux");
     expect(promise?.promiser.text).toBe("x");
   });
 
-  it("takes a guard with blanks around its operators, and qualified classes", () => {
+  it("accepts a guard with spaces around operators and qualified classes", () => {
     expect(promisesOf('reports:\n a . b|| ns:c ::\n "x";')[0]?.guard?.text).toBe("a . b|| ns:c");
   });
 
-  it("ends a guard at the next guard and at the next promise type", () => {
+  it("ends a guard's scope at the next guard or promise type", () => {
     const guards = promisesOf('reports:\n a::\n "1";\n b::\n "2";\nvars:\n "v" int => "3";').map((p) => p.guard?.text);
     expect(guards).toEqual(["a", "b", undefined]);
   });
 
-  it("takes a promise type that it does not know: other files may declare it", () => {
+  it("accepts an unknown promise type, which another file may declare", () => {
     expect(promisesOf('custom_type:\n "x" anything => "y";')).toHaveLength(1);
   });
 });
 
-describe("a body", () => {
-  it("keeps its parameters, its guards and a name given under two guards", () => {
+describe("body parsing", () => {
+  it("keeps parameters, guards, and an attribute that is repeated under two guards", () => {
     const { ast, diagnostics } = parsePolicy(
       'body environment_resources small(x)\n{\n linux::\n  env_cpus => "$(x)";\n !linux::\n  env_cpus => "1";\n}',
       "p.cf",
@@ -134,7 +134,7 @@ describe("a body", () => {
     ]);
   });
 
-  it("named file control sets the namespace of the blocks below it", () => {
+  it("applies the namespace of body file control to the following blocks", () => {
     const { ast } = parsePolicy(
       'bundle agent a {}\nbody file control { namespace => "n"; }\nbundle agent b {}\nbody action c {}',
       "p.cf",
@@ -147,7 +147,7 @@ describe("a body", () => {
     ]);
   });
 
-  it("may be a promise block, which declares a promise type", () => {
+  it("parses a promise block that declares a promise type", () => {
     const { ast } = parsePolicy('promise agent git { path => "/x"; interpreter => "/y"; }', "p.cf");
     expect(ast.blocks[0]).toMatchObject({ kind: "promise-block", blockType: { text: "agent" }, name: { text: "git" } });
   });
@@ -173,7 +173,7 @@ describe("macros", () => {
     ["@if minimum_version(3.18)\r\n%@endif\r\n", 1],
     ['"\n@endif\n";%', 2],
     ["# @endif\n%", 1],
-  ])("%j leave %i promises", (text, count) => {
+  ])("the macros in %j leave %i promises", (text, count) => {
     expect(promisesOf(`reports:\n${text.replace("%", kept)}`)).toHaveLength(count);
   });
 
@@ -190,18 +190,18 @@ describe("macros", () => {
     ["@if feature(no)\n@if feature(xml)\n@endif\n", ["POLICY_MACRO_NESTED 6:1"]],
     ["@if feature(xml)\n@else\n@else\n@endif\n", ["POLICY_MACRO_SECOND_ELSE 7:1"]],
     ["@if feature(no)\n@else\n@else\n@endif\n", ["POLICY_MACRO_SECOND_ELSE 7:1"]],
-  ])("%j is told %j", (text, expected) => {
+  ])("rejects the macros in %j with %j", (text, expected) => {
     expect(findingsOf(inBundle(`reports:\n${text}`))).toEqual(expected);
   });
 
-  it("do not hide what the parser looks ahead over", () => {
+  it("are handled correctly during parser lookahead", () => {
     const promises = promisesOf('vars:\n "a"\n@if minimum_version(3.99)\n string => "no",\n@endif\n string => "yes";');
     expect(brief(promises[0]?.attributes[0]?.value)).toBe('"yes"');
   });
 });
 
-describe("a place inside a string", () => {
-  it("is found through escapes and lines", () => {
+describe("positionInString", () => {
+  it("maps indices to source positions across escapes and line breaks", () => {
     const raw = '"a\\"b\\\\c\nd\\\ne"';
     const { ast } = parsePolicy(inBundle(` reports:\n  ${raw};`), "p.cf");
     const promiser = (ast.blocks[1] as Bundle).sections[0]?.promises[0]?.promiser;
@@ -221,16 +221,16 @@ describe("a place inside a string", () => {
   });
 });
 
-describe("a text that is no policy", () => {
+describe("input that is not a policy", () => {
   it.each([
     ["a\0b", "POLICY_NOT_TEXT 1:1"],
     ["\uFEFFbundle agent m {}", "POLICY_BYTE_ORDER_MARK 1:1"],
     [" ".repeat(policyLengthMax + 1), "POLICY_TOO_LONG 1:1"],
-  ])("is told so once", (text, expected) => {
+  ])("is rejected with a single diagnostic", (text, expected) => {
     expect(findingsOf(text)).toEqual([expected]);
   });
 
-  it("shows a hundred findings and counts the rest", () => {
+  it("yields at most 100 diagnostics and a count of the rest", () => {
     const { diagnostics } = parsePolicy("x bundle agent m { ; }\n".repeat(1000), "p.cf");
     expect(diagnostics).toHaveLength(101);
     expect(diagnostics.at(-1)).toMatchObject({ code: "POLICY_TOO_MANY_FINDINGS", severity: "error" });

@@ -13,13 +13,13 @@ function at(line: number, column: number, more: Partial<Diagnostic> = {}): Diagn
 }
 
 describe("a rendered diagnostic", () => {
-  it("shows place, severity, message, code, the source line and a caret", () => {
+  it("shows the position, severity, message, code, source line and caret", () => {
     expect(renderDiagnostic(at(2, 5, { length: 3 }), "one\nabc def ghi\nthree")).toBe(
       ["p.cf:2:5: error: it is wrong [POLICY_X]", "  2 | abc def ghi", "    |     ^^^"].join("\n"),
     );
   });
 
-  it("shows the hint and the other places", () => {
+  it("shows the hint and related positions", () => {
     const related = [{ position: { file: "q.cf", line: 9, column: 1 }, message: "first here" }];
     expect(renderDiagnostic(at(1, 1, { hint: "word", related }), "wrd")).toBe(
       [
@@ -32,30 +32,30 @@ describe("a rendered diagnostic", () => {
     );
   });
 
-  it("is one line without the source", () => {
+  it("is a single line if no source is given", () => {
     expect(renderDiagnostic(at(2, 5))).toBe("p.cf:2:5: error: it is wrong [POLICY_X]");
   });
 
-  it("leaves out the source line where the text has no such line", () => {
+  it("omits the source line if the position is past the end of the source", () => {
     expect(renderDiagnostic(at(7, 1), "one line")).toBe("p.cf:7:1: error: it is wrong [POLICY_X]");
   });
 
-  it("keeps tabs, so that the caret stands under its column whatever a tab's width", () => {
+  it("keeps tabs, so that the caret lines up at any tab width", () => {
     const lines = renderDiagnostic(at(1, 3), "\t\tx").split("\n");
     expect(lines[1]).toBe("  1 | \t\tx");
     expect(lines[2]).toBe("    | \t\t^");
   });
 
-  it("puts the caret right behind the line where something is missing at its end", () => {
+  it("puts the caret just past the end of the line for a position beyond it", () => {
     expect(renderDiagnostic(at(1, 4), "abc").split("\n")[2]).toBe("    |    ^");
     expect(renderDiagnostic(at(1, 400), "abc").split("\n")[2]).toBe("    |    ^");
   });
 
-  it("drops a carriage return and shows control characters and reordering marks as dots", () => {
+  it("drops a carriage return and shows control and bidirectional characters as dots", () => {
     expect(renderDiagnostic(at(1, 1), "a\u001b[31mb\u202ec\r\n").split("\n")[1]).toBe("  1 | a\u00b7[31mb\u00b7c");
   });
 
-  it("cuts a long line around the caret, and the caret still stands under its column", () => {
+  it("truncates a long line around the caret and keeps the caret aligned", () => {
     const source = `${"x".repeat(300)}HERE${"y".repeat(300)}`;
     const [, shown = "", carets = ""] = renderDiagnostic(at(1, 301, { length: 4 }), source).split("\n");
     expect(shown.length).toBeLessThan(125);

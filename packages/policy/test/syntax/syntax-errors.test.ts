@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { findingsOf, inBundle } from "../support.ts";
 
-/** Statements of the bundle `m`, from line 4 on; what the whole text is told. One slip gives one finding. */
-describe("inside a bundle", () => {
+/** Each row has statements of the bundle `m`, from line 4 on, and the expected diagnostics: one per mistake. */
+describe("syntax errors inside a bundle", () => {
   it.each([
     // Strings and values
     ['reports:\n "a;', ["POLICY_UNTERMINATED_STRING 5:2"]],
@@ -107,11 +107,11 @@ describe("inside a bundle", () => {
     ['reports:\n "$(a)" ::\n "x";', ["POLICY_BLANK_BEFORE_GUARD_MARK 5:8"]],
     ['reports:\n `a`::\n "x";', ["POLICY_BACKTICK_GUARD 5:2"]],
     ['reports:\n ::\n "x";', ["POLICY_UNEXPECTED 5:2"]],
-  ])("%j is told %j", (text, expected) => {
+  ])("parses the promises %j and reports %j", (text, expected) => {
     expect(findingsOf(inBundle(text))).toEqual(expected);
   });
 
-  it("reports several slips in one pass, each where it is", () => {
+  it("recovers and reports several errors at their positions", () => {
     const text = [
       "vars:",
       ' "a" string = "1";',
@@ -133,7 +133,7 @@ describe("inside a bundle", () => {
   });
 });
 
-describe("between and around blocks", () => {
+describe("syntax errors between blocks and in block headers", () => {
   it.each([
     ["x", ["POLICY_EXPECTED_BLOCK 1:1"]],
     ["}", ["POLICY_EXTRA_BRACE 1:1"]],
@@ -163,12 +163,12 @@ describe("between and around blocks", () => {
     ['body file control { namespace => ""; }', ["POLICY_BAD_NAMESPACE 1:34"]],
     ['body file control { namespace => "a-b"; }', ["POLICY_BAD_NAMESPACE 1:34"]],
     ["bundle agent m {}\nbundle agent m {}", ["POLICY_DUPLICATE_DEFINITION 2:14"]],
-  ])("%j is told %j", (text, expected) => {
+  ])("parses the blocks %j and reports %j", (text, expected) => {
     expect(findingsOf(text)).toEqual(expected);
   });
 });
 
-describe("inside a body", () => {
+describe("syntax errors inside a body", () => {
   it.each([
     ['ifelapsed => "1"', ["POLICY_MISSING_SEMICOLON 1:32"]],
     ['ifelapsed => "1", expireafter => "2";', ["POLICY_COMMA_IN_BODY 1:32"]],
@@ -183,7 +183,7 @@ describe("inside a body", () => {
     ["/* a */ ifelapsed => 5;", ["POLICY_FOREIGN_COMMENT 1:16"]],
     ["ifelapsed;", ["POLICY_MISSING_VALUE 1:25"]],
     [";", ["POLICY_EXTRA_SEMICOLON 1:16"]],
-  ])("%j is told %j", (text, expected) => {
+  ])("parses the attributes %j and reports %j", (text, expected) => {
     expect(findingsOf(`body action a {${text}}`)).toEqual(expected);
   });
 });

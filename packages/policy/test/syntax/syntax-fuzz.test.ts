@@ -9,7 +9,7 @@ import { parsePolicy } from "../../src/syntax/parse-policy.ts";
 const seedDirectory = new URL("../../../../test/fixtures/seed/", import.meta.url);
 const seeds = readdirSync(seedDirectory).map((name) => readFileSync(new URL(name, seedDirectory), "utf8"));
 
-/** Pieces of the language, and what breaks it. */
+/** Valid and invalid fragments of the language. */
 const pieces = [
   ..."{}()[];,:.|&!@$#=->+<\\`'\"\n\t \r~/%^*?",
   "=>",
@@ -71,7 +71,7 @@ const anyText = fc.oneof(
   fc.uint8Array({ maxLength: 300 }).map((bytes) => new TextDecoder().decode(bytes)),
 );
 
-/** A seed policy with a few pieces cut out, put in, doubled or swapped. */
+/** Generates a seed policy with a few random deletions and insertions. */
 const mutatedSeed = fc
   .tuple(
     fc.constantFrom(...seeds),
@@ -89,7 +89,7 @@ const mutatedSeed = fc
     return text;
   });
 
-/** Everything that must hold of any text. */
+/** Asserts the parser's invariants for one input. */
 function examine(text: string): void {
   const { ast, diagnostics } = parsePolicy(text, "p.cf");
   const lines = text.split("\n");
@@ -113,7 +113,7 @@ function examine(text: string): void {
   if (clean) examineTree(ast, text, lines);
 }
 
-/** In a tree without errors every string and every word stands where its position says. */
+/** Asserts that each string and word of an error-free tree is at its recorded position. */
 function examineTree(ast: PolicyFile, text: string, lines: readonly string[]): void {
   const pending: unknown[] = [...ast.blocks];
   for (let node = pending.pop(); node !== undefined; node = pending.pop()) {
@@ -137,16 +137,16 @@ function examineTree(ast: PolicyFile, text: string, lines: readonly string[]): v
   }
 }
 
-describe("the parser, whatever the text holds,", () => {
-  it("gives a tree and findings inside the text for random characters and bytes", () => {
+describe("parser fuzzing", () => {
+  it("returns a tree and valid diagnostic positions for random characters and bytes", () => {
     fc.assert(fc.property(anyText, examine), { numRuns: 1500 });
   });
 
-  it("gives a tree and findings inside the text for random rows of tokens", () => {
+  it("returns a tree and valid diagnostic positions for random token sequences", () => {
     fc.assert(fc.property(tokenSoup, examine), { numRuns: 3000 });
   });
 
-  it("gives a tree and findings inside the text for token rows inside a bundle and inside a body", () => {
+  it("returns a tree and valid diagnostic positions for random tokens inside a bundle or body", () => {
     const wrapped = fc.tuple(
       fc.constantFrom("bundle agent m {\nvars:\n", "body action a {\n"),
       tokenSoup,
@@ -161,11 +161,11 @@ describe("the parser, whatever the text holds,", () => {
     );
   });
 
-  it("gives a tree and findings inside the text for damaged seed policies", () => {
+  it("returns a tree and valid diagnostic positions for mutated seed policies", () => {
     fc.assert(fc.property(mutatedSeed, examine), { numRuns: 2000 });
   });
 
-  it("reads every prefix and every suffix of the seed policies", () => {
+  it("handles prefixes and suffixes of the seed policies", () => {
     for (const seed of seeds) {
       for (let cut = 0; cut <= seed.length; cut += 7) {
         examine(seed.slice(0, cut));
@@ -175,7 +175,7 @@ describe("the parser, whatever the text holds,", () => {
   });
 });
 
-/** Texts that punish a parser which looks ahead, goes back or calls itself too much: each grows with `n`. */
+/** Inputs of size `n` that expose excessive lookahead, backtracking or recursion in a parser. */
 const hostileTexts: readonly (readonly [string, (n: number) => string])[] = [
   ["open braces", (n) => `bundle agent m {\nvars:\n"a" slist => ${"{".repeat(n)}`],
   ["open calls", (n) => `bundle agent m {\nvars:\n"a" string => ${"f(".repeat(n)}`],
@@ -185,40 +185,40 @@ const hostileTexts: readonly (readonly [string, (n: number) => string])[] = [
   ["quotes", (n) => `bundle agent m {\nvars:\n${'"'.repeat(n)}`],
   ["escaped quotes", (n) => `bundle agent m {\nvars:\n${'\\"'.repeat(n)}`],
   ["three kinds of quotes", (n) => `bundle agent m {\nvars:\n${"\"'`\n".repeat(n)}`],
-  ["strings glued to words", (n) => `bundle agent m {\nvars:\n${'"a" string => "b"c '.repeat(n)}`],
+  ["strings directly followed by words", (n) => `bundle agent m {\nvars:\n${'"a" string => "b"c '.repeat(n)}`],
   [
-    "strings that swallow lines",
+    "strings with a missing closing quote",
     (n) => `bundle agent m {\nvars:\n${'"a" string => "b,\n comment => "c";\n'.repeat(n)}`,
   ],
   ["stray strings before text", (n) => `bundle agent m {\nvars:\n${"\"a\" string => ' ' <\n".repeat(n)}`],
   ["XML without quotes", (n) => `bundle agent m {\nvars:\n${'"a" string => <a>\n'.repeat(n)}`],
   ["curly quotes", (n) => `bundle agent m {\nvars:\n${"\u201ca ".repeat(n)}`],
-  ["comments of C that never end", (n) => `bundle agent m {\nvars:\n${"/* \n".repeat(n)}`],
-  ["strings of XML that never end", (n) => `bundle agent m {\nvars:\n${'"a" string => "<a>,\n'.repeat(n)}`],
+  ["unclosed C comments", (n) => `bundle agent m {\nvars:\n${"/* \n".repeat(n)}`],
+  ["unterminated XML strings", (n) => `bundle agent m {\nvars:\n${'"a" string => "<a>,\n'.repeat(n)}`],
   ["words on one line", (n) => `bundle agent m {\nvars:\n${"a ".repeat(n)}`],
-  ["guards without an end on one line", (n) => `bundle agent m {\nvars:\n${"a.b|".repeat(n)}`],
-  ["words that no promise can start with", (n) => `bundle agent m {\nvars:\n${"a b; ".repeat(n)}`],
+  ["an unterminated guard on one line", (n) => `bundle agent m {\nvars:\n${"a.b|".repeat(n)}`],
+  ["words that cannot start a promise", (n) => `bundle agent m {\nvars:\n${"a b; ".repeat(n)}`],
   ["dots", (n) => `bundle agent m {\nvars:\n${".".repeat(n)}`],
   ["colons", (n) => `bundle agent m {\nvars:\n${":".repeat(n)}`],
   ["guards", (n) => `bundle agent m {\nvars:\n${"a::".repeat(n)}`],
-  ["block words", (n) => "bundle ".repeat(n)],
-  ["block words far apart", (n) => `bundle${" ".repeat(n)}`.repeat(8)],
+  ["block keywords", (n) => "bundle ".repeat(n)],
+  ["widely spaced block keywords", (n) => `bundle${" ".repeat(n)}`.repeat(8)],
   ["comments", (n) => "#\n".repeat(n)],
   ["macros", (n) => "@if feature(no)\n@endif\n".repeat(n)],
-  ["macros that are wrong", (n) => "@if feature(no)\n".repeat(n)],
-  ["macros that keep", (n) => "bundle agent m {\n@if feature(xml)\nvars:\n@endif\n}\n".repeat(n)],
+  ["unclosed macros", (n) => "@if feature(no)\n".repeat(n)],
+  ["macros with a true condition", (n) => "bundle agent m {\n@if feature(xml)\nvars:\n@endif\n}\n".repeat(n)],
   ["attributes", (n) => `bundle agent m {\nvars:\n"a" ${'x => "b", '.repeat(n)};\n}`],
-  ["late attributes", (n) => `bundle agent m {\nvars:\n"a" ${'x => "b"; '.repeat(n)}\n}`],
+  ["attributes after semicolons", (n) => `bundle agent m {\nvars:\n"a" ${'x => "b"; '.repeat(n)}\n}`],
   ["commas", (n) => `bundle agent m {\nvars:\n"a" slist => { ${",".repeat(n)} };\n}`],
   ["parameters", (n) => `bundle agent m(${"a,".repeat(n)}) {}`],
-  ["empty bundles of one name", (n) => "bundle agent m {}\n".repeat(n)],
+  ["duplicate empty bundles", (n) => "bundle agent m {}\n".repeat(n)],
   ["unknown promise types", (n) => `bundle agent m {\n${"reprots:\n".repeat(n)}}`],
   ["unknown bodies", (n) => `bundle agent m {\nreports:\n${'"a" action => nope;\n'.repeat(n)}}`],
 ];
 
-describe("a hostile text of", () => {
-  it.each(hostileTexts)("%s takes time in proportion to its length", (_, text) => {
-    /** Milliseconds of this process: other work on the machine does not count. */
+describe("hostile input", () => {
+  it.each(hostileTexts)("parses %s in linear time", (_, text) => {
+    /** Measures CPU time in milliseconds, so that other load on the machine does not count. */
     const elapsed = (n: number): number => {
       const hostile = text(n);
       const before = process.cpuUsage();
@@ -227,11 +227,12 @@ describe("a hostile text of", () => {
       const { user, system } = process.cpuUsage(before);
       return (user + system) / 1000;
     };
-    // The first readings include the compiler's work.
+    // The first measurements include JIT compilation.
     const small = Math.min(...Array.from({ length: 6 }, () => elapsed(5_000)));
     let large = Number.POSITIVE_INFINITY;
-    // Eight times the text may take 32 times as long, for memory costs something too, or less than is worth measuring; a
-    // quadratic one takes 64 times, however often it is asked. One that other work held up is soon read in its time.
+    // Eight times the input may take up to 32 times as long, to allow for memory effects, or any time too short to
+    // measure reliably. A quadratic parser takes 64 times as long on every attempt, whereas a run slowed by other load
+    // passes on a retry.
     const isInProportion = (): boolean => large < Math.max(32 * small, 250);
     for (let round = 0; round < 5 && !isInProportion(); round += 1) large = Math.min(large, elapsed(40_000));
     expect(isInProportion(), `${large} ms for eight times what takes ${small} ms`).toBe(true);
@@ -245,7 +246,7 @@ describe("a policy of a thousand guests", () => {
     `    environment_host => "any",\n    environment_state => "running";\n`;
   const text = `bundle agent m {\nguest_environments:\n  linux::\n${Array.from({ length: 1000 }, (_, index) => guest(index)).join("")}}\nbody environment_resources small(name, cpus) { env_cpus => "$(cpus)"; }\n`;
 
-  it("is read and checked in well under 60 ms, warm", () => {
+  it("is parsed and checked in under 60 ms once warmed up", () => {
     const once = (): number => {
       const start = performance.now();
       const { ast, diagnostics } = parsePolicy(text, "p.cf");
@@ -254,7 +255,7 @@ describe("a policy of a thousand guests", () => {
     };
     expect(text.length).toBeGreaterThan(200_000);
     let best = once();
-    // On a busy machine it takes more tries until one is not held up.
+    // A busy machine may need several attempts to get an undisturbed run.
     for (let round = 0; round < 50 && best >= 60; round += 1) best = Math.min(best, once());
     expect(best).toBeLessThan(60);
   });
