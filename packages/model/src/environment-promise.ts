@@ -39,7 +39,6 @@ type FieldsAt<Place> = { readonly [Row in GuestAttributeAt<Place> as Row["field"
 /** Validated `body environment_resources`, in the units of the policy language. */
 export type EnvironmentResources = Partial<FieldsAt<"environment_resources">>;
 
-/** Evaluated `body environment_interface`. */
 export interface EnvironmentInterface extends Partial<FieldsAt<"environment_interface">> {
   readonly addresses: readonly string[];
 }
@@ -47,7 +46,6 @@ export interface EnvironmentInterface extends Partial<FieldsAt<"environment_inte
 /** The attributes of `body action` that apply to guests, with defaults filled in. */
 export type PromiseAction = FieldsAt<"action">;
 
-/** Fields common to evaluated guest and network promises. */
 interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" | "interface"> {
   /** The promiser, which is the libvirt name of the domain or network. */
   readonly name: string;
@@ -63,7 +61,6 @@ interface EnvironmentPromiseBase extends Omit<FieldsAt<"promise">, "resources" |
   readonly dependsOn: readonly string[];
   /** Qualified bundle name, `namespace:bundle` outside the default namespace. */
   readonly bundle: string;
-  /** Position of the promiser. */
   readonly position: SourcePosition;
 }
 
@@ -103,5 +100,4 @@ export interface NetworkPromise extends EnvironmentPromiseBase {
   readonly type: NetworkType;
 }
 
-/** An evaluated `guest_environments` promise. */
 export type EnvironmentPromise = GuestPromise | NetworkPromise;

@@ -10,7 +10,6 @@ export type GuestType = (typeof guestTypes)[number];
 export type NetworkType = (typeof networkTypes)[number];
 export type CloudType = (typeof cloudTypes)[number];
 
-/** Values of `environment_state`, as CFEngine spells them. */
 export const environmentStates = ["create", "delete", "running", "suspended", "down"] as const;
 export type EnvironmentState = (typeof environmentStates)[number];
 

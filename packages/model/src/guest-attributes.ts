@@ -188,10 +188,8 @@ const rows = [
   },
 ] as const satisfies readonly GuestAttribute[];
 
-/** All attributes of `guest_environments` promises, followed by the attributes of their bodies. */
 export const guestAttributes: readonly GuestAttribute[] = rows;
 
-/** Union of the types of the table rows with the given `place`. */
 export type GuestAttributeAt<Place> = Extract<(typeof rows)[number], { readonly place: Place }>;
 
 const byPlace = new Map<string, Map<string, GuestAttribute>>();

@@ -1,4 +1,3 @@
-/** A position in a policy or XML file. */
 export interface SourcePosition {
   /** Path as the user gave it, or as `inputs` named it. */
   readonly file: string;

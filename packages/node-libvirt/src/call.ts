@@ -44,7 +44,6 @@ interface PendingCall {
   settle: (outcome: Outcome) => void;
 }
 
-/** The pending calls of one connection. */
 export class CallQueue {
   readonly #write: (frame: Buffer) => void;
   readonly #deadlineMs: number;

@@ -67,17 +67,14 @@ export class Channel implements Caller {
     });
   }
 
-  /** Whether a new call would be sent immediately. */
   get free(): boolean {
     return this.#calls.free;
   }
 
-  /** Whether the connection has ended, so that all calls fail. */
   get ended(): boolean {
     return this.#failure !== undefined;
   }
 
-  /** See {@link CallQueue.submit}. */
   call<Args extends readonly unknown[], Result>(
     procedure: Procedure<Args, Result>,
     args: Args,

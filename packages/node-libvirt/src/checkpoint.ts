@@ -11,7 +11,6 @@ const checkpoint = struct({ name: text, domain });
 
 export type Checkpoint = Value<typeof checkpoint>;
 
-/** The methods of `connection.checkpoints`. */
 export const checkpointProcedures = {
   /** Lists a domain's checkpoints. With `topological`, parents come before their children. */
   list: procedure(

@@ -5,7 +5,6 @@
 import { clientError } from "./errors.ts";
 import type { XdrReader, XdrWriter } from "./xdr.ts";
 
-/** Encodes and decodes one type of value. */
 export interface Codec<T> {
   /** Minimum encoded size, which bounds the number of values that a frame can hold. */
   readonly bytesMinimum: number;
@@ -13,17 +12,14 @@ export interface Codec<T> {
   decode(reader: XdrReader): T;
 }
 
-/** The value type of a codec. */
 export type Value<C> = C extends Codec<infer T> ? T : never;
 
-/** XDR `int`. */
 export const int32: Codec<number> = {
   bytesMinimum: 4,
   encode: (writer, value) => writer.int32(value),
   decode: (reader) => reader.int32(),
 };
 
-/** XDR `unsigned int`. */
 export const uint32: Codec<number> = {
   bytesMinimum: 4,
   encode: (writer, value) => writer.uint32(value),
@@ -67,7 +63,6 @@ export const uuid: Codec<string> = {
   },
 };
 
-/** Binary data of variable length. */
 export function opaque(bytesMaximum: number): Codec<Uint8Array> {
   return {
     bytesMinimum: 4,

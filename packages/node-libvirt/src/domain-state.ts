@@ -61,13 +61,11 @@ const reasons: Readonly<Record<DomainState, readonly string[]>> = {
   "pm-suspended": ["unknown"],
 };
 
-/** Converts libvirt's numeric state and reason to names. */
 export function domainStateReason(state: number, reason: number): DomainStateReason {
   const name = domainStates[state] ?? "no-state";
   return { state: name, reason: reasons[name][reason] ?? "unknown" };
 }
 
-/** Converts a named state and reason to libvirt's numbers. */
 export function domainStateNumbers({ state, reason }: DomainStateReason): { state: number; reason: number } {
   return { state: domainStates.indexOf(state), reason: Math.max(0, reasons[state].indexOf(reason)) };
 }
@@ -100,7 +98,6 @@ export type LifecycleEventName = keyof typeof lifecycleEvents | "unknown";
 
 const lifecycleEventNames = Object.keys(lifecycleEvents) as (keyof typeof lifecycleEvents)[];
 
-/** Converts libvirt's numeric event and detail to names. */
 export function lifecycleNames(event: number, detail: number): { event: LifecycleEventName; detail: string } {
   const name = lifecycleEventNames[event];
   if (name === undefined) return { event: "unknown", detail: "unknown" };

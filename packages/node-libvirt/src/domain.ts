@@ -163,9 +163,7 @@ const interfaces = array(
   2048,
 );
 
-/** The methods of `connection.domains`. */
 export const domainProcedures = {
-  /** Lists the domains that match the filter. */
   list: procedure("CONNECT_LIST_ALL_DOMAINS", 273, [listFilter(filter)], listed(domain)),
   /** @throws LibvirtError `VIR_ERR_NO_DOMAIN` */
   lookupByName: procedure("DOMAIN_LOOKUP_BY_NAME", 23, [text], domain),
@@ -196,7 +194,6 @@ export const domainProcedures = {
   wake: procedure("DOMAIN_PM_WAKEUP", 267, [withoutFlags(domain)], nothing),
   /** Asks the guest to shut down. Resolves when the request is delivered, not when the guest has stopped. */
   shutdown: procedure("DOMAIN_SHUTDOWN_FLAGS", 258, [domain, stopMethods], nothing),
-  /** Asks the guest to restart. */
   reboot: procedure("DOMAIN_REBOOT", 27, [domain, stopMethods], nothing),
   /** Resets the guest immediately, like a hardware reset button. */
   reset: procedure("DOMAIN_RESET", 245, [withoutFlags(domain)], nothing),
@@ -311,7 +308,6 @@ export const domainProcedures = {
     [ofEveryDomain, statsFlags],
     array(domainStats, listMaximum),
   ),
-  /** Statistics of the named domains. */
   stats: procedure(
     "CONNECT_GET_ALL_DOMAIN_STATS",
     344,
@@ -320,7 +316,6 @@ export const domainProcedures = {
   ),
 } as const;
 
-/** Procedures and message format of domain lifecycle events. */
 export const domainLifecycle = {
   register: procedure("CONNECT_DOMAIN_EVENT_CALLBACK_REGISTER_ANY", 316, [int32, nullableDomain], int32),
   deregister: deregistration("CONNECT_DOMAIN_EVENT_CALLBACK_DEREGISTER_ANY", 317),
@@ -335,7 +330,6 @@ export interface DomainLifecycleEvent {
   readonly detail: string;
 }
 
-/** Converts an event message from numbers to names. */
 export function domainLifecycleEvent(message: Value<typeof domainLifecycle.message>): DomainLifecycleEvent {
   return { domain: message.domain, ...lifecycleNames(message.event, message.detail) };
 }

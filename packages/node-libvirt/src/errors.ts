@@ -53,7 +53,6 @@ export class LibvirtError extends Error {
   }
 }
 
-/** Creates a client-side error with a type-checked code. */
 export function clientError(code: ClientErrorCode, message: string, init?: LibvirtErrorInit): LibvirtError {
   return new LibvirtError(code, message, init);
 }

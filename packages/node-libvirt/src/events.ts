@@ -33,7 +33,6 @@ export function deregistration(name: string, number: number): Procedure<[callbac
 /** Maximum number of events buffered while registrations await their replies. */
 const earlyMaximum = 1024;
 
-/** The subscriptions of one kind on one connection. */
 export class EventHub<Args extends readonly unknown[], Message extends { readonly callbackId: number }> {
   readonly #channel: Channel;
   readonly #kind: EventKind<Args, Message>;

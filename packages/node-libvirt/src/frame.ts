@@ -29,7 +29,6 @@ export const messageType = { call: 0, reply: 1, message: 2, stream: 3 } as const
 /** The values of `virNetMessageStatus` that this client supports. */
 export const messageStatus = { ok: 0, error: 1, continue: 2 } as const;
 
-/** The six header words between the length and the payload. */
 export interface FrameHeader {
   readonly program: number;
   readonly version: number;
@@ -73,7 +72,6 @@ export function decodeHeader(frame: Buffer): FrameHeader {
   };
 }
 
-/** Splits a byte stream into frames. */
 export class FrameSplitter {
   #partial = Buffer.alloc(0);
   #filled = 0;

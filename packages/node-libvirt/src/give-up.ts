@@ -1,5 +1,3 @@
-/** Timeouts and cancellation for waiting callers. */
-
 /** Limits on a wait, which ends at the deadline or on abort, whichever comes first. */
 export interface Patience {
   readonly signal?: AbortSignal | undefined;

@@ -19,7 +19,6 @@ import { procedure } from "./procedure.ts";
 /** libvirt's `REMOTE_AUTH_TYPE_LIST_MAX`. */
 const authTypesMaximum = 20;
 
-/** Procedures that open and close a connection. */
 export const connectionProcedures = {
   authList: procedure("AUTH_LIST", 66, [], array(int32, authTypesMaximum)),
   supportsFeature: procedure("CONNECT_SUPPORTS_FEATURE", 60, [int32], truth),
@@ -31,7 +30,6 @@ const kind = struct({ emulator: nullable(text), arch: nullable(text), machine: n
 
 /** Selects the kind of domain whose capabilities are queried. The driver chooses defaults for omitted fields. */
 export interface DomainCapabilitiesRequest {
-  /** Path of the emulator. */
   readonly emulator?: string | undefined;
   readonly arch?: string | undefined;
   readonly machine?: string | undefined;
@@ -61,7 +59,6 @@ const nodeInfo = struct({
   threads: int32,
 });
 
-/** The methods of `connection.host`. */
 export const hostProcedures = {
   /** Name of the driver, such as `QEMU`. */
   type: procedure("CONNECT_GET_TYPE", 3, [], text),
@@ -70,9 +67,7 @@ export const hostProcedures = {
   /** Version of the hypervisor, encoded like {@link libvirtVersion}. */
   hypervisorVersion: procedure("CONNECT_GET_VERSION", 4, [], uint64),
   hostname: procedure("CONNECT_GET_HOSTNAME", 59, [], text),
-  /** The URI as the daemon sees it. */
   uri: procedure("CONNECT_GET_URI", 110, [], text),
-  /** Returns the host's capabilities XML. */
   capabilities: procedure("CONNECT_GET_CAPABILITIES", 7, [], text),
   /** Returns the domain capabilities XML for one kind of domain. */
   domainCapabilities: procedure(

@@ -35,7 +35,6 @@ export interface ConnectionKeeper {
    * Returns the open connection, or waits for the next. @throws LibvirtError `ABORTED`, `DEADLINE`, `CONNECTION_CLOSED`
    */
   connection(patience?: Patience): Promise<Connection>;
-  /** Closes the connection and stops reconnecting. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

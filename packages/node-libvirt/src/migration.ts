@@ -59,7 +59,6 @@ function padded(length: number): number {
   return 4 * Math.ceil(length / 4);
 }
 
-/** The methods of `connection.migration`. */
 export const migrationProcedures = {
   /**
    * Checks that the domain can migrate. With `changeProtection`, the domain is locked against changes until `confirm`

@@ -40,7 +40,6 @@ const updateSection = enumeration(
 /** libvirt's `virNetworkUpdateFlags`. */
 const impact = flags({ live: bit(0), config: bit(1) });
 
-/** The methods of `connection.networks`. */
 export const networkProcedures = {
   list: procedure("CONNECT_LIST_ALL_NETWORKS", 283, [filter], listed(network)),
   /** @throws LibvirtError `VIR_ERR_NO_NETWORK` */
@@ -76,7 +75,6 @@ export interface NetworkLifecycleEvent {
   readonly event: (typeof eventNames)[number] | "unknown";
 }
 
-/** Procedures and message format of network lifecycle events. */
 export const networkLifecycle = {
   register: procedure("CONNECT_NETWORK_EVENT_REGISTER_ANY", 313, [int32, nullableNetwork], int32),
   deregister: deregistration("CONNECT_NETWORK_EVENT_DEREGISTER_ANY", 314),
@@ -84,7 +82,6 @@ export const networkLifecycle = {
   message: struct({ callbackId: int32, network, event: int32, detail: int32 }),
 } as const;
 
-/** Converts an event message from numbers to names. */
 export function networkLifecycleEvent(message: Value<typeof networkLifecycle.message>): NetworkLifecycleEvent {
   return { network: message.network, event: eventNames[message.event] ?? "unknown" };
 }

@@ -46,7 +46,6 @@ export type Method<P> =
 /** One method for each procedure of a table. */
 export type Methods<Table> = { readonly [Name in keyof Table]: Method<Table[Name]> };
 
-/** Executes remote procedure calls. */
 export interface Caller {
   call<Args extends readonly unknown[], Result>(
     procedure: Procedure<Args, Result>,

@@ -33,7 +33,6 @@ export const guestAgentProcedures = {
   ),
 } as const;
 
-/** Runs QMP commands on a guest's QEMU process. */
 export interface QemuMonitor {
   /**
    * Runs a QMP command, such as `query-status`, and returns its result.

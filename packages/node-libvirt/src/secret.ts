@@ -15,7 +15,6 @@ export type Secret = Value<typeof secret>;
 /** libvirt's `REMOTE_SECRET_VALUE_MAX`. */
 const valueBytesMaximum = 65_536;
 
-/** The methods of `connection.secrets`. */
 export const secretProcedures = {
   list: procedure(
     "CONNECT_LIST_ALL_SECRETS",

@@ -5,7 +5,6 @@
  */
 import { clientError, type LibvirtError } from "./errors.ts";
 
-/** Process properties that determine the socket locations. */
 export interface SocketDependencies {
   /** Effective user id of this process. */
   readonly uid: number;
@@ -15,7 +14,6 @@ export interface SocketDependencies {
   readonly systemDirectory?: string;
 }
 
-/** The socket candidates and connection name that a URI resolves to. */
 export interface Target {
   /** The argument of `CONNECT_OPEN`: the URI without its transport and client-side parameters. */
   readonly name: string;

@@ -43,14 +43,12 @@ const poolState = enumeration(["inactive", "building", "running", "degraded", "i
 /** libvirt's `virStorageVolType`. */
 const volumeType = enumeration(["file", "block", "dir", "network", "netdir", "ploop", "unknown"], "unknown");
 
-/** The methods of `connection.pools`. */
 export const poolProcedures = {
   list: procedure("CONNECT_LIST_ALL_STORAGE_POOLS", 281, [poolFilter], listed(pool)),
   /** @throws LibvirtError `VIR_ERR_NO_STORAGE_POOL` */
   lookupByName: procedure("STORAGE_POOL_LOOKUP_BY_NAME", 84, [text], pool),
   /** @throws LibvirtError `VIR_ERR_NO_STORAGE_POOL` */
   lookupByUuid: procedure("STORAGE_POOL_LOOKUP_BY_UUID", 85, [uuid], pool),
-  /** Returns the pool that contains a volume. */
   lookupByVolume: procedure("STORAGE_POOL_LOOKUP_BY_VOLUME", 86, [volume], pool),
   xml: procedure("STORAGE_POOL_GET_XML_DESC", 88, [pool, flags({ inactive: bit(0) })], text),
   define: procedure("STORAGE_POOL_DEFINE_XML", 77, [text, flags({ validate: bit(0) })], pool),
@@ -65,7 +63,6 @@ export const poolProcedures = {
   ),
   /** Starts a defined pool. */
   create: procedure("STORAGE_POOL_CREATE", 78, [pool, startFlags], nothing),
-  /** Rescans the pool for volumes. */
   refresh: procedure("STORAGE_POOL_REFRESH", 83, [withoutFlags(pool)], nothing),
   /** Stops the pool without deleting its volumes. */
   destroy: procedure("STORAGE_POOL_DESTROY", 80, [pool], nothing),
@@ -91,7 +88,6 @@ const volumesOf = mapped(
   (wire) => wire.pool,
 );
 
-/** The methods of `connection.volumes`. */
 export const volumeProcedures = {
   list: procedure("STORAGE_POOL_LIST_ALL_VOLUMES", 282, [volumesOf], listed(volume)),
   /** @throws LibvirtError `VIR_ERR_NO_STORAGE_VOL` */

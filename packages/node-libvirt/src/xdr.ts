@@ -25,7 +25,6 @@ export class XdrReader {
     this.#offset = offset;
   }
 
-  /** Number of unread bytes. */
   get left(): number {
     return this.#bytes.length - this.#offset;
   }
@@ -85,7 +84,6 @@ export class XdrReader {
     return count;
   }
 
-  /** Asserts that the whole frame has been read. */
   end(): void {
     if (this.left !== 0) throw this.#error(`${this.left} bytes are left over`);
   }
@@ -108,7 +106,6 @@ export class XdrReader {
   }
 }
 
-/** Writes one frame into a growing buffer. */
 export class XdrWriter {
   #bytes = Buffer.allocUnsafe(initialCapacity);
   #length = 0;

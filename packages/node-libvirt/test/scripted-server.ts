@@ -24,7 +24,6 @@ export interface ReceivedCall {
   readonly payload: XdrReader;
 }
 
-/** The server's side of one connection. */
 export class Peer {
   readonly socket: Socket;
   readonly calls: ReceivedCall[] = [];
@@ -70,7 +69,6 @@ export class Peer {
   }
 }
 
-/** Builds a successful reply to `header`. */
 export function replyFrame<T>(header: FrameHeader, codec: Codec<T>, value: T): Buffer {
   const reply = { ...header, type: messageType.reply, status: messageStatus.ok };
   return encodeFrame(reply, (writer) => codec.encode(writer, value));
@@ -79,7 +77,6 @@ export function replyFrame<T>(header: FrameHeader, codec: Codec<T>, value: T): B
 /** The procedure that most tests call, because its result is a single string. */
 export const hostname = hostProcedures.hostname;
 
-/** Builds a valid reply to a `hostname` call. */
 export function goodReply(call: ReceivedCall): Buffer {
   return replyFrame(call.header, hostname.result, "h1");
 }
@@ -141,7 +138,6 @@ export class ScriptedServer {
     return `test:///default?socket=${this.socketPath}`;
   }
 
-  /** The connection that was accepted last. */
   get peer(): Peer {
     const peer = this.peers.at(-1);
     if (peer === undefined) throw new Error("no client has connected yet");

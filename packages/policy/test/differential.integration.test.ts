@@ -29,7 +29,6 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** Returns the errors from evaluating a single policy file with Berth. */
 function errorsOf(policy: string): readonly Diagnostic[] {
   const { diagnostics } = evaluatePolicy({ entryFile: "p.cf", text: policy, facts: plainFacts, world: realWorld });
   return diagnostics.filter(({ severity }) => severity === "error");

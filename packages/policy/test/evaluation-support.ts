@@ -35,7 +35,6 @@ export const facts: HostFacts = {
   workDir: "/var/lib/berth",
 };
 
-/** Returns a world with an in-memory file system. */
 export function worldOf(files: Readonly<Record<string, string>>, more: Partial<PolicyWorld> = {}): PolicyWorld {
   return {
     readFile: (path) => {

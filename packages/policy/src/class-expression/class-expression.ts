@@ -6,7 +6,6 @@ export type ClassExpression = ClassName | ClassNot | ClassAnd | ClassOr;
 
 export interface ClassName {
   readonly kind: "class";
-  /** The class name, optionally qualified as `namespace:name`. */
   readonly name: string;
 }
 

@@ -16,7 +16,6 @@ export interface ClassExpressionError {
   readonly hint?: string;
 }
 
-/** The parsed expression, or the first syntax error. */
 export type ClassExpressionResult =
   | { readonly ok: true; readonly expression: ClassExpression }
   | { readonly ok: false; readonly error: ClassExpressionError };
@@ -155,7 +154,6 @@ class ClassExpressionParser {
     return inner;
   }
 
-  /** Records the error for a position where a name, `!` or `(` was expected. */
   #failWithoutName(): undefined {
     const found = this.#peek();
     const at = this.#at;
@@ -168,7 +166,6 @@ class ClassExpressionParser {
     return this.#failOnCharacter();
   }
 
-  /** Records the error for a position where an operator was expected. */
   #failAfterOperand(): undefined {
     const found = this.#peek();
     const at = this.#at;

@@ -1,5 +1,3 @@
-/** Editor support for policy: completion, hover text and go-to-definition. */
-
 import { guestAttributes } from "@berth/model";
 import { functionDoc } from "../functions/function-docs.ts";
 import { functionTable } from "../functions/function-table.ts";
@@ -29,7 +27,6 @@ export interface PolicyKnowledge {
   readonly variables: ReadonlyMap<string, string>;
 }
 
-/** A completion item. */
 export interface Suggestion {
   readonly label: string;
   readonly kind: "keyword" | "type" | "attribute" | "word" | "function" | "body" | "bundle" | "variable";

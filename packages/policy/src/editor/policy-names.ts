@@ -1,8 +1,6 @@
-/** Index of the bundles and bodies in a policy, for editor support. */
 import type { SourcePosition } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "../syntax/ast.ts";
 
-/** The header and position of a bundle or body definition. */
 export interface DefinedName {
   readonly what: "bundle" | "body";
   readonly type: string;

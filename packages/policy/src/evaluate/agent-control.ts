@@ -56,7 +56,6 @@ const ignored: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   classes: { persistence: "the class holds only as long as its condition does", classes: noOutcome },
 };
 
-/** Warns about each unimplemented attribute that would affect guests. */
 export function warnOfIgnored(files: readonly PolicyFile[], findings: FindingList): void {
   for (const block of files.flatMap(({ blocks }) => blocks)) {
     if (block.kind === "body") warnOf(block.attributes, kindOf(block), findings);

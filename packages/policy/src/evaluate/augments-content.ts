@@ -26,7 +26,6 @@ const homes = {
   host: { scope: "data:variables", namespace: "data", tag: "source=cmdb" },
 } as const;
 
-/** Defines the variables from the keys `vars`, `variables` and `inputs`. */
 export function defineVariables(content: JsonObject, kind: AugmentsKind, state: EvaluationState, tell: Teller): void {
   const { tag } = homes[kind];
   for (const [name, json] of jsonEntries(content.get("vars") ?? null)) define(name, json, kind, [tag], state);

@@ -1,5 +1,3 @@
-/** State of a single bundle run, and the results that all bundle runs accumulate. */
-
 import type { EnvironmentPromise } from "@berth/model";
 import type { EnvironmentSink } from "../guest-environments/environment-promises.ts";
 import type { Bundle } from "../syntax/ast.ts";
@@ -9,7 +7,6 @@ import type { NamedTexts } from "./named-texts.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PromiseRound } from "./run-promise.ts";
 
-/** Results of an evaluation other than variables and classes. */
 export interface RunSink extends EnvironmentSink {
   readonly reports: string[];
   /** Keys of the promises already executed. As with CFEngine's promise locks, a repeated promise takes effect once. */

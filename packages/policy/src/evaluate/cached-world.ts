@@ -4,7 +4,6 @@
  */
 import type { PolicyWorld } from "./policy-world.ts";
 
-/** Longer files are read again instead of being cached. */
 const keptLengthMax = 1024 * 1024;
 
 /**

@@ -35,7 +35,6 @@ const reading: ReadonlySet<string> = new Set([
 /** Maximum number of cached results. Further calls are not cached. */
 const keptMax = 20_000;
 
-/** Cache of function results for one evaluation. */
 export class CallCache {
   readonly #results = new Map<string, FunctionResult>();
   /** Calls whose warnings were muted. Each is repeated once when diagnostics are no longer muted. */

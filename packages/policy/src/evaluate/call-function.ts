@@ -23,7 +23,6 @@ import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";
 import type { ArrayElement } from "./variable-table.ts";
 
-/** Evaluates an argument, which may itself be a call. */
 export type ValueEvaluator = (value: Value, context: EvaluationContext) => PolicyValue | undefined;
 
 /** @returns the function's result, or `undefined` if the call failed or was deferred */

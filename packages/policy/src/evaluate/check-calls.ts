@@ -1,4 +1,3 @@
-/** Static checks of function calls: the function must exist, and literal arguments must match its parameters. */
 import type { Severity } from "@berth/model";
 import { argumentProblem } from "../functions/argument-problem.ts";
 import { functionTable } from "../functions/function-table.ts";

@@ -1,4 +1,3 @@
-/** Evaluates class expressions for guards, conditions and class functions. */
 import type { SourcePosition } from "@berth/model";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
 import { type ClassExpressionError, classExpressionDiagnostic } from "../class-expression/parse-class-expression.ts";

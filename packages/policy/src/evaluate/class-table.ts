@@ -70,7 +70,6 @@ export class ClassTable {
     return this.#folded.get(name.toLowerCase());
   }
 
-  /** Whether a class comes from the host or the configuration rather than from the policy. */
   isHard(name: string): boolean {
     return this.#hard.has(name);
   }

@@ -1,5 +1,3 @@
-/** Evaluates control bodies, which configure how a policy is loaded and run, outside of any bundle. */
-
 import { controlTypes } from "../language/language-names.ts";
 import type { Attribute, Body, PolicyFile } from "../syntax/ast.ts";
 import { ClassScope } from "./class-table.ts";
@@ -42,7 +40,6 @@ export function expandOutside(text: string, state: EvaluationState): string {
   return expandText(text, controlContext({ ...head, bodyType: word("common"), name: word("control") }, state));
 }
 
-/** Returns every `body TYPE control` in the files, in load order. */
 export function controlBodies(files: readonly PolicyFile[], type: string): readonly Body[] {
   return files.flatMap(({ blocks }) =>
     blocks.filter(

@@ -61,7 +61,6 @@ export interface EvaluationOptions {
   readonly onProgress?: () => void;
 }
 
-/** Result of evaluating a policy for one host. */
 export interface Evaluation {
   /** Guests and networks, in the order in which the policy promises them. */
   readonly promises: readonly EnvironmentPromise[];

@@ -31,7 +31,6 @@ export const evaluationLimits = {
   inheritDepth: 16,
   /** Depth of nested function calls in one value. */
   callDepth: 32,
-  /** Number of policy files. */
   files: 1000,
 } as const;
 
@@ -70,7 +69,6 @@ export class EvaluationBudget {
     return this.#characters >= 0;
   }
 
-  /** Ends the evaluation, for use when another limit makes it pointless to continue. */
   exhaust(): void {
     this.#steps = -1;
   }

@@ -102,7 +102,6 @@ export class EvaluationState {
     if (!this.bundles.has(key)) this.bundles.set(key, bundle);
   }
 
-  /** Parses a string into a template, with caching. */
   readonly template = (text: string): Template => {
     let template = this.#templates.get(text);
     if (template === undefined) {
@@ -112,7 +111,6 @@ export class EvaluationState {
     return template;
   };
 
-  /** Parses a variable name, with caching. */
   variableName(text: string): VariableName {
     let name = this.#names.get(text);
     if (name === undefined) {
@@ -163,11 +161,9 @@ export interface EvaluationContext {
   readonly classes: ClassScope;
   /** Values of the special variables `$(this.name)` and `$(with)`. */
   readonly specials: NamedTexts | undefined;
-  /** The promise being evaluated. */
   readonly promise?: PolicyPromise;
   /** Current item of each list being iterated, keyed by the reference name as written. */
   readonly bindings?: NamedTexts | undefined;
-  /** Parameters of the body being evaluated. */
   readonly parameters?: ReadonlyMap<string, PolicyValue>;
   /** Number of the pass, 1 to 3. A reference that is unresolved in the last pass stays unresolved. */
   readonly pass: number;

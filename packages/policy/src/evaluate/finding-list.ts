@@ -1,6 +1,5 @@
 import type { Diagnostic, RelatedPosition, Severity, SourcePosition } from "@berth/model";
 
-/** Optional fields of a diagnostic. */
 export interface FindingExtras {
   readonly severity?: Severity;
   readonly hint?: string;
@@ -28,7 +27,6 @@ export class FindingList {
     return this.#muted;
   }
 
-  /** Adds a diagnostic. The severity defaults to `error`. */
   add(code: string, position: SourcePosition, message: string, extras: FindingExtras = {}): void {
     this.addDiagnostic({ severity: "error", code, message, position, ...extras });
   }

@@ -51,7 +51,6 @@ export class ReferenceCollector {
     }
   }
 
-  /** Resolves the collected references into an iteration plan. */
   plan(): IterationPlan {
     if (this.#names === undefined) return once;
     const lists: { name: string; items: readonly string[] }[] = [];
@@ -66,7 +65,6 @@ export class ReferenceCollector {
   }
 }
 
-/** Callback for one iteration of a promise. */
 export type Round = (context: EvaluationContext) => void;
 
 /**

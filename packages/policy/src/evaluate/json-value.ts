@@ -5,13 +5,11 @@
  */
 import { fixedText } from "../functions/number-text.ts";
 
-/** A JSON number as written in the source. */
 export interface JsonNumber {
   readonly kind: "number";
   readonly text: string;
 }
 
-/** A JSON object with its members in source order. */
 export type JsonObject = ReadonlyMap<string, JsonValue>;
 export type JsonValue = null | boolean | string | JsonNumber | readonly JsonValue[] | JsonObject;
 
@@ -91,7 +89,6 @@ export function jsonScalarText(value: JsonValue, digits: FractionDigits = 2): st
   return typeof value === "object" ? numberText(value, digits) : String(value);
 }
 
-/** Members in order: `[key, value]` of an object, `[index, value]` of an array, none for a scalar. */
 export function jsonEntries(value: JsonValue): [string, JsonValue][] {
   if (isJsonArray(value)) return value.map((item, index) => [String(index), item]);
   return isJsonObject(value) ? [...value] : [];

@@ -100,7 +100,6 @@ class PolicyLoader implements LoadedPolicy {
     return open.length === 0 ? [] : bundlesBehind(open, [...this.#state.bundles.values()]);
   }
 
-  /** Loads the inputs that are not loaded yet. @returns whether any file was added */
   addInputs(files: readonly PolicyFile[] = this.files): boolean {
     let grew = false;
     for (const body of inputBodies(files)
@@ -143,7 +142,6 @@ class PolicyLoader implements LoadedPolicy {
     return file.ok;
   }
 
-  /** Returns a canonical path, so that a file named in several ways is loaded once. */
   #identity(path: string): string {
     return normalised(absolutePath(path, this.#state.places));
   }

@@ -2,12 +2,10 @@ import type { SourcePosition } from "@berth/model";
 import type { PolicyFile } from "../syntax/ast.ts";
 import type { FindingList } from "./finding-list.ts";
 
-/** Summary of the promises of one type that Berth parses but does not execute. */
 export interface NotHandledPromises {
   /** The promise type, such as `files` or `packages`. */
   readonly type: string;
   readonly count: number;
-  /** Position of the first promise of this type. */
   readonly position: SourcePosition;
 }
 

@@ -1,4 +1,3 @@
-/** Evaluates the `inputs` of control bodies. File names may use variables from the files loaded so far. */
 import type { SourcePosition } from "@berth/model";
 import type { Body, PolicyFile, Value } from "../syntax/ast.ts";
 import { controlContext, heldAttributes } from "./control-context.ts";
@@ -7,7 +6,6 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { isUnresolved, scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
 
-/** An entry of `inputs`, expanded as far as currently possible. */
 export interface PolicyInput {
   readonly path: string;
   /** Whether the path contains a variable that no loaded file defines. */

@@ -1,6 +1,3 @@
-/** Path manipulation without file system access. */
-
-/** Returns the directory part of a path, or `.` if there is none. */
 export function directoryOf(path: string): string {
   const slash = path.lastIndexOf("/");
   return slash < 0 ? "." : path.slice(0, Math.max(1, slash));
@@ -23,7 +20,6 @@ export function normalised(path: string): string {
   return (path.startsWith("/") ? "/" : "") + parts.join("/");
 }
 
-/** Directories against which the relative paths of a policy are resolved. */
 export interface PolicyPlaces {
   /** Directory of the entry file, as the user gave it. */
   readonly entryDirectory: string;
@@ -31,7 +27,6 @@ export interface PolicyPlaces {
   readonly workingDirectory: string;
 }
 
-/** Resolves a path against the working directory, if that is known. */
 export function absolutePath(path: string, { workingDirectory }: PolicyPlaces): string {
   return path.startsWith("/") || workingDirectory === "" ? path : normalised(`${workingDirectory}/${path}`);
 }

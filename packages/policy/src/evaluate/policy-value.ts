@@ -38,7 +38,6 @@ export function data(json: JsonValue): DataValue {
   return { kind: "data", json };
 }
 
-/** The CFEngine name of a value's type. */
 export function typeOf(value: PolicyValue): PolicyType {
   return value.kind === "data" ? "data" : value.type;
 }

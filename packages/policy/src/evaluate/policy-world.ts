@@ -1,4 +1,3 @@
-/** The interface through which policy accesses files, name resolution and commands. The caller implements it. */
 import type { JsonParse } from "./json-value.ts";
 
 export interface FileStatus {
@@ -35,7 +34,6 @@ export interface FileDetails {
   readonly link?: { readonly text: string; readonly target: string };
 }
 
-/** The output streams of a command to capture. */
 export type CommandStream = "both" | "stdout" | "stderr";
 
 /** Result of a command. `output` is what it wrote to the requested streams. */
@@ -55,7 +53,6 @@ export interface ServerQuestion {
   readonly bytes: number;
 }
 
-/** Supported hash algorithms. */
 export const digestNames = ["md5", "sha1", "sha256", "sha384", "sha512"] as const;
 export type DigestName = (typeof digestNames)[number];
 

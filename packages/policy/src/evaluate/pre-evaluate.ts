@@ -8,7 +8,6 @@ import type { BundleRun, RunSink } from "./bundle-run.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { newRun, runSections } from "./run-bundle.ts";
 
-/** Pre-evaluates the common bundles one by one, and then the other bundles. */
 export function preEvaluate(state: EvaluationState, sink: RunSink, bundles: readonly Bundle[]): void {
   for (const bundle of bundles) if (isCommon(bundle)) look(state, sink, bundle, ["vars", "classes", "vars"]);
   for (const bundle of bundles) if (!isCommon(bundle)) look(state, sink, bundle, ["vars"]);

@@ -10,7 +10,6 @@ import { printValue } from "./policy-value.ts";
 import type { PromiseRound } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-/** Returns a key that is equal for identical promises of one type. */
 export function promiseIdentity(type: string, scope: string, round: PromiseRound): string {
   const { context, promise } = round;
   const guard =

@@ -67,7 +67,6 @@ function classesIn(body: ResolvedBody, name: string): readonly string[] {
   return names.filter((each) => each !== "" && !hasReference(each)).map(canonify);
 }
 
-/** Returns the scalar value of a body's attribute. */
 export function textIn(body: ResolvedBody, name: string): string | undefined {
   const found = body.attributes.get(name);
   const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);

@@ -3,7 +3,6 @@ import { functionTable } from "../functions/function-table.ts";
 import type { Call, Value } from "../syntax/ast.ts";
 import type { Template } from "./text-template.ts";
 
-/** The name inside a variable reference, as written. */
 export interface ReferenceName {
   readonly name: string;
   /** Whether the name contains no nested reference. */

@@ -16,7 +16,6 @@ export interface ResolvedBody {
   readonly attributes: ReadonlyMap<string, ResolvedAttribute>;
 }
 
-/** An attribute of a body, with the context in which to evaluate it. */
 export interface ResolvedAttribute {
   readonly attribute: Attribute;
   readonly context: EvaluationContext;
@@ -48,7 +47,6 @@ export function resolveBody(
   return { body, attributes };
 }
 
-/** Looks up the body that an attribute value refers to. */
 export function findBody(type: string, value: Value, context: EvaluationContext): Body | undefined {
   const name = value.kind === "call" ? value.name.text : value.kind === "name" ? value.text : textOf(value, context);
   return context.state.bodies.get(`${type} ${qualifiedName(name, context.bundle.namespace)}`);
@@ -111,7 +109,6 @@ function holdsInBody(attribute: Attribute, { namespace, bodyType }: Body, contex
   return holds;
 }
 
-/** Whether the guard of a body attribute is absent or true on this host. */
 export function bodyGuardHolds(attribute: Attribute, context: EvaluationContext): boolean {
   const { guard } = attribute;
   return guard === undefined || classHolds(expandText(guard.text, context), context, guard.position);

@@ -137,7 +137,6 @@ function setParameters({ bundle, state, scope }: BundleRun, args: readonly Polic
   return () => setAll(earlier);
 }
 
-/** Runs one pass over the promises of one type. */
 export function runSections(run: BundleRun, type: RunType, pass: number): void {
   const scope = type === "meta" ? `${run.scope}_meta` : run.scope;
   for (const section of run.bundle.sections) {

@@ -1,4 +1,3 @@
-/** Handles promises that are left to CFEngine. Berth does not execute them, but infers their outcome where it can. */
 import type { BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { defineOutcome, type PromiseOutcome } from "./promise-outcome.ts";

@@ -18,7 +18,6 @@ export function runMethod(round: PromiseRound, run: BundleRun, callBundle: Bundl
   return runCall({ called, context: round.context }, round, run, callBundle);
 }
 
-/** A bundle reference, with the context in which to evaluate it. */
 export interface CalledBundle {
   readonly called: Value;
   readonly context: EvaluationContext;

@@ -14,7 +14,6 @@ import { hasReference } from "./text-template.ts";
  */
 export interface PromiseRound {
   readonly promise: PolicyPromise;
-  /** The expanded promiser. */
   readonly promiser: string;
   readonly attributes: ReadonlyMap<string, Attribute>;
   readonly context: EvaluationContext;
@@ -102,7 +101,6 @@ function runRound(
     act({ promise, promiser, attributes, context: inner });
 }
 
-/** Binds `$(this.handle)` if the promise has a handle. */
 function withHandle(context: EvaluationContext, attributes: ReadonlyMap<string, Attribute>): EvaluationContext {
   const handle = attributes.get("handle");
   const given = handle === undefined ? undefined : scalarText(handle.value, context);

@@ -9,7 +9,6 @@ import { hasReference, wholeListReference } from "./text-template.ts";
 import { isLegalVariableName } from "./variable-name.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
-/** Attributes of a `vars` promise that give the variable its type and value. */
 
 const types: readonly PolicyType[] = ["string", "int", "real", "slist", "ilist", "rlist", "data"];
 

@@ -3,7 +3,6 @@
  * `$(size[$(host)])`. Parsing each string once keeps iteration cheap.
  */
 
-/** A variable reference in a string. */
 export interface TemplateReference {
   /** The reference as written, which stays in the string if the variable is undefined. */
   readonly raw: string;
@@ -12,7 +11,6 @@ export interface TemplateReference {
   readonly bracket: "(" | "{";
 }
 
-/** A string split into literal parts and variable references. */
 export interface Template {
   readonly text: string;
   readonly parts: readonly (string | TemplateReference)[];

@@ -4,7 +4,6 @@
  */
 export interface VariableName {
   readonly namespace?: string | undefined;
-  /** The bundle, without its namespace. */
   readonly scope?: string | undefined;
   readonly name: string;
   readonly indices: readonly string[];

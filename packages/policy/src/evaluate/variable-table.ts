@@ -61,7 +61,6 @@ export class VariableTable {
       .map(({ indices, value }) => ({ indices: indices.slice(depth), value }));
   }
 
-  /** Every variable as `namespace:bundle.name[index]` and its value. */
   *all(): Iterable<[string, PolicyValue]> {
     for (const variables of this.#scopes.values()) {
       for (const variable of variables.values()) {

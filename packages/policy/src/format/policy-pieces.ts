@@ -16,7 +16,6 @@ export type PieceRole =
   | "start"
   | "rest";
 
-/** A word, string, punctuation mark, comment or macro line. */
 export interface Piece {
   readonly role: PieceRole;
   readonly text: string;

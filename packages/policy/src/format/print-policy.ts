@@ -5,7 +5,6 @@
 import { bracketOf, type Piece } from "./policy-pieces.ts";
 import { joinLines, type PrintedLine } from "./printed-lines.ts";
 
-/** Spaces per indentation level. */
 const step = 2;
 
 export function printPieces(pieces: readonly Piece[]): string {
@@ -40,7 +39,6 @@ class Printer {
   #isGuarded = false;
   /** Indentation of the promise or attribute that is being printed. */
   #statement = 0;
-  /** Indentation of the line of each open bracket. */
   #open: number[] = [];
   #before: Piece | undefined;
 
@@ -51,7 +49,6 @@ class Printer {
     this.#follow(piece);
   }
 
-  /** Adds a block that stays on one line. */
   addWhole(pieces: readonly Piece[]): void {
     const [first, ...rest] = pieces;
     if (first === undefined) return;

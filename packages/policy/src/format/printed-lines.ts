@@ -1,5 +1,3 @@
-/** Aligns the attributes and trailing comments of consecutive output lines. */
-
 /** An output line. `text` excludes the indentation. */
 export interface PrintedLine {
   readonly indent: number;
@@ -13,7 +11,6 @@ export interface PrintedLine {
 /** Columns whose widths differ by more than this are not aligned, because the gaps would be too wide. */
 const spreadMax = 24;
 
-/** @returns the aligned text, ending in a line feed */
 export function joinLines(lines: readonly PrintedLine[]): string {
   const set = groupsOf(lines, (a, b) => a.columns.length > 0 && a.columns.length === b.columns.length).flatMap(
     inColumns,

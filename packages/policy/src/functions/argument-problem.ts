@@ -1,4 +1,3 @@
-/** Validates function arguments: literals before evaluation, and all other arguments during it. */
 import type { PolicyValue } from "../evaluate/policy-value.ts";
 import type { Parameter } from "./function-types.ts";
 import { parseLenientInteger } from "./number-text.ts";

@@ -33,7 +33,6 @@ const constants: Readonly<Record<string, number>> = {
 
 const units = ["k", "m", "g", "t", "p"];
 
-/** Operators by precedence, lowest first. */
 const levels: readonly Readonly<Record<string, (left: number, right: number) => number>>[] = [
   {
     "==": (left, right) => Number(left === right),
@@ -53,7 +52,6 @@ interface Reader {
   depth: number;
 }
 
-/** Maximum nesting of parentheses. */
 const depthMax = 100;
 
 /** Evaluates the expression at the start of `text`, or returns `undefined` if there is none. An empty string is 0. */

@@ -23,7 +23,6 @@ function daysBefore(year: number, month: number): number {
   return era * 146_097 + dayOfEra - 719_468;
 }
 
-/** Converts Unix time to a GMT date. */
 export function dateOf(epochSeconds: number): BrokenDownTime {
   const days = Math.floor(epochSeconds / daySeconds);
   const rest = epochSeconds - days * daySeconds;

@@ -6,7 +6,6 @@ import { itemsOfArgument } from "./collection-argument.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { matches, selectMatching } from "./pattern-argument.ts";
 
-/** Predicates and conditionals on classes, strings and variables. */
 export const classFunctions = {
   and: {
     parameters: [parameter("class", "class")],

@@ -10,7 +10,6 @@ import { treeOf } from "./json-tree.ts";
  * container, or inline JSON.
  */
 
-/** Resolves an argument to its collection, or to `undefined` if the variable does not exist. */
 export function collectionOf(argument: Argument | undefined, context: FunctionContext): PolicyValue | undefined {
   if (argument === undefined) return undefined;
   if (argument.value.kind !== "scalar") return argument.value;
@@ -69,7 +68,6 @@ export function itemsOfArgument(
   return collection === undefined ? undefined : textsOf(collection, digits);
 }
 
-/** Resolves an argument to JSON, for functions that merge or traverse data containers. */
 export function jsonOfArgument(argument: Argument | undefined, context: FunctionContext): JsonValue | undefined {
   const collection = collectionOf(argument, context);
   return collection === undefined ? undefined : jsonOf(collection);

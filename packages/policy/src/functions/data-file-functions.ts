@@ -1,4 +1,3 @@
-/** Functions that parse data containers from JSON, YAML, CSV and `NAME=value` files. */
 import { isJsonArray, isJsonObject, type JsonParse, type JsonValue, parseJson } from "../evaluate/json-value.ts";
 import { data } from "../evaluate/policy-value.ts";
 import { blankRowLine, parseCsv, separatorOf } from "./csv-text.ts";

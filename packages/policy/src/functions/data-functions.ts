@@ -3,7 +3,6 @@ import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.t
 import { collectionOf, jsonOfArgument, members, textsOf } from "./collection-argument.ts";
 import { type FunctionFamily, parameter } from "./function-types.ts";
 
-/** Functions on data containers and classic arrays. */
 export const dataFunctions = {
   getindices: {
     parameters: [parameter("container", "list")],

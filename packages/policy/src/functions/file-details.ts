@@ -38,7 +38,6 @@ const fields: Readonly<Record<string, (details: FileDetails, path: string) => st
 
 export const statFields: readonly string[] = Object.keys(fields);
 
-/** Formats one `filestat` field. Returns an empty string for an unknown field. */
 export function statText(path: string, field: string, details: FileDetails): string {
   return String(fields[field]?.(details, path) ?? "");
 }

@@ -1,4 +1,3 @@
-/** Functions that find files by name. */
 import { data, list } from "../evaluate/policy-value.ts";
 import { filesMatching } from "./file-glob.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";

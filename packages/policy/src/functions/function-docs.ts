@@ -190,7 +190,6 @@ export const functionDocs: Readonly<Record<FunctionName, string>> = {
   callstack_promisers: "The promisers on the call stack.",
 };
 
-/** Returns the description of a function, or undefined for an unknown name. */
 export function functionDoc(name: string): string | undefined {
   return Object.hasOwn(functionDocs, name) ? functionDocs[name as FunctionName] : undefined;
 }

@@ -26,7 +26,6 @@ import { textFunctions } from "./text-functions.ts";
 import { timeFunctions } from "./time-functions.ts";
 import { versionFunctions } from "./version-functions.ts";
 
-/** Functions grouped by topic, as in the manual. */
 const groups = {
   strings: { ...textFunctions, ...patternFunctions },
   numbers: { ...numberFunctions, ...rangeFunctions },
@@ -42,7 +41,6 @@ const groups = {
   "not implemented": absentFunctions,
 } satisfies Readonly<Record<string, FunctionFamily>>;
 
-/** `groups` with a uniform type, for iteration. */
 export const functionGroups: Readonly<Record<string, FunctionFamily>> = groups;
 
 type Groups = typeof groups;

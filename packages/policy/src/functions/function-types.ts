@@ -23,7 +23,6 @@ export interface Parameter {
   readonly range?: readonly [min: number, max: number];
 }
 
-/** An evaluated argument. */
 export interface Argument {
   /** Value of a scalar. Empty for lists and data containers. */
   readonly text: string;
@@ -77,7 +76,6 @@ export interface FunctionContext {
 /** A Boolean for predicates, or `undefined` if the call failed or is still unresolved. */
 export type FunctionResult = PolicyValue | boolean | undefined;
 
-/** Signature and implementation of a built-in function. */
 export interface PolicyFunction {
   readonly parameters: readonly Parameter[];
   /** Number of trailing parameters that are optional. @default 0 */
@@ -96,14 +94,12 @@ export interface PolicyFunction {
   apply(args: readonly Argument[], context: FunctionContext, position: SourcePosition): FunctionResult;
 }
 
-/** A group of related functions, by name. */
 export type FunctionFamily = Readonly<Record<string, PolicyFunction>>;
 
 export function parameter(name: string, type: ParameterType = "string", options?: readonly string[]): Parameter {
   return options === undefined ? { name, type } : { name, type, options };
 }
 
-/** Declares an integer parameter that may be negative. */
 export function signedParameter(name: string): Parameter {
   return { name, type: "int", range: [-99_999_999_999, 99_999_999_999] };
 }

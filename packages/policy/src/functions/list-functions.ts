@@ -1,4 +1,3 @@
-/** Functions on lists. Each accepts every form in `collection-argument.ts`, and none modifies its argument. */
 import { jsonScalarText } from "../evaluate/json-value.ts";
 import { list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
 import { collectionOf, itemsOfArgument, members, textsOf } from "./collection-argument.ts";

@@ -1,4 +1,3 @@
-/** Functions that expand a pattern for each item of a collection, and `string_mustache`. */
 import { isJsonArray, isJsonObject, type JsonValue, jsonScalarText, parseJson } from "../evaluate/json-value.ts";
 import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
 import { canonify } from "../hard-classes/canonify.ts";

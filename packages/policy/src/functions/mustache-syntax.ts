@@ -37,10 +37,8 @@ interface Reader {
   close: string;
 }
 
-/** Maximum nesting of sections. */
 const depthMax = 100;
 
-/** Parses a template. Never throws. */
 export function parseMustache(text: string): MustacheParse {
   const reader: Reader = { text, at: 0, open: "{{", close: "}}" };
   const stack: OpenSection[] = [{ name: "", inverted: false, usesKey: false, parts: [] }];

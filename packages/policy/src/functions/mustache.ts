@@ -31,10 +31,8 @@ interface Rendering {
   error?: string;
 }
 
-/** Maximum length of a rendered template. */
 const textMax = 8 * 1024 * 1024;
 
-/** Renders a template. Never throws. */
 export function renderMustache(template: string, value: JsonValue): MustacheResult {
   const parsed = parseMustache(template);
   if (!parsed.ok) return parsed;

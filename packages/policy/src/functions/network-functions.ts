@@ -2,7 +2,6 @@ import { scalar } from "../evaluate/policy-value.ts";
 import { hostNames } from "../hard-classes/hard-classes.ts";
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
-/** Functions on IP addresses and host names. */
 export const networkFunctions = {
   iprange: {
     parameters: [parameter("range"), parameter("interface")],

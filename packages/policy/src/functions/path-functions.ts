@@ -1,5 +1,3 @@
-/** Functions that manipulate paths without accessing the file system. */
-
 import { scalar } from "../evaluate/policy-value.ts";
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { patternAt, splitByPattern } from "./pattern-argument.ts";

@@ -1,5 +1,3 @@
-/** Character classes and escapes of regular expressions. */
-
 export type CharacterTest = (character: string) => boolean;
 
 /** As observed in CFEngine, a no-break space is not whitespace. */

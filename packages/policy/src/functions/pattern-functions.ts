@@ -1,4 +1,3 @@
-/** Functions that extract the groups of a regular expression. The match is not anchored. */
 import { data, scalar } from "../evaluate/policy-value.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { patternAt } from "./pattern-argument.ts";

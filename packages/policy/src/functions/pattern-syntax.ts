@@ -50,7 +50,6 @@ const nestingMax = 100;
 /** Perl's limit for counted repetition. */
 const countMax = 65_535;
 
-/** Parses a regular expression. Never throws. */
 export function parsePattern(written: string): PatternParse {
   const source = withoutQuoting(written);
   if (source.length > lengthMax) return { ok: false, error: `it is longer than ${lengthMax} characters` };

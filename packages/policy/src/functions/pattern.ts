@@ -21,7 +21,6 @@ export type PatternMatch =
   | { readonly kind: "no-match" }
   | { readonly kind: "too-costly" };
 
-/** A compiled regular expression. */
 export interface Pattern {
   /** Names of the named groups, indexed by group number. */
   readonly groupNames: readonly (string | undefined)[];

@@ -5,7 +5,6 @@
  */
 import type { PatternNode } from "./pattern-syntax.ts";
 
-/** One element of the sequence: a character set and its repetition. */
 interface Unit {
   /** Membership of each ASCII character. `acceptsOthers` applies to all other characters. */
   readonly accepted: readonly boolean[];
@@ -18,7 +17,6 @@ const ascii = Array.from({ length: 128 }, (_, index) => String.fromCharCode(inde
 /** Sample letters, spaces and symbols outside ASCII. */
 const others = ["\u00a0", "\u00e4", "\u00c4", "\u017f", "\u2028", "\u212a", "\u3000", "\ud83d", "\uffff"];
 
-/** A pattern translated to native regular expressions. */
 export interface QuickPattern {
   /** Matches only at `lastIndex`. */
   readonly here: RegExp;

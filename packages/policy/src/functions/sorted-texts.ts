@@ -3,7 +3,6 @@
  * sorted lexically, and equal items are reversed.
  */
 
-/** Names of the sort orders. */
 export const sortings = ["lex", "int", "real", "IP", "ip", "MAC", "mac"] as const;
 
 /**

@@ -1,4 +1,3 @@
-/** Functions that inspect the evaluation's variables, classes and bundles, and their tags. */
 import type { JsonObject, JsonValue } from "../evaluate/json-value.ts";
 import { data, list, scalar } from "../evaluate/policy-value.ts";
 import { jsonOf } from "./collection-argument.ts";

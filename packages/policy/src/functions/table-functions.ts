@@ -1,4 +1,3 @@
-/** Functions that read rows of fields from a file or string into arrays, data containers or lists. */
 import type { JsonValue } from "../evaluate/json-value.ts";
 import { data, list, scalar } from "../evaluate/policy-value.ts";
 import type { ArrayElement } from "../evaluate/variable-table.ts";

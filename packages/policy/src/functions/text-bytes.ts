@@ -6,7 +6,6 @@ export function utf8Length(text: string): number {
   return length;
 }
 
-/** Returns the longest prefix that fits in `bytes` bytes. */
 export function utf8Prefix(text: string, bytes: number): string {
   if (text.length * 3 <= bytes) return text;
   let left = bytes;
@@ -19,7 +18,6 @@ export function utf8Prefix(text: string, bytes: number): string {
   return text.slice(0, end);
 }
 
-/** Returns the longest suffix that fits in `bytes` bytes. */
 export function utf8Suffix(text: string, bytes: number): string {
   const tooMany = utf8Length(text) - bytes;
   if (tooMany <= 0) return text;

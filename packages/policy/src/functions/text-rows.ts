@@ -7,7 +7,6 @@ import { numberAt } from "./number-functions.ts";
 import { patternAt, splitByPattern } from "./pattern-argument.ts";
 import { utf8Prefix } from "./text-bytes.ts";
 
-/** The last four parameters of every function that reads rows. */
 export const rowParameters = [
   parameter("comment", "regex"),
   parameter("separator", "regex"),

@@ -17,7 +17,6 @@ export interface AttributeProblem {
   readonly hint?: string;
 }
 
-/** Validates the expanded value of an attribute against its row in the attribute table. */
 export function attributeProblems(attribute: GuestAttribute, text: string): readonly AttributeProblem[] {
   switch (attribute.type) {
     case "option":

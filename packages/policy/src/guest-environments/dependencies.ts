@@ -1,7 +1,6 @@
 /** Resolves `depends_on` between guests and networks. The handle of a promise that iterates covers all its guests. */
 import type { Diagnostic, EnvironmentPromise } from "@berth/model";
 
-/** One entry of a promise's `depends_on`. */
 export interface Dependency {
   readonly promise: EnvironmentPromise;
   readonly handle: string;
@@ -11,7 +10,6 @@ export interface Dependency {
   readonly isCircle: boolean;
 }
 
-/** Returns all dependencies, in promise order. */
 export function dependenciesOf(promises: readonly EnvironmentPromise[]): readonly Dependency[] {
   const dependent = promises.filter(({ dependsOn }) => dependsOn.length > 0);
   if (dependent.length === 0) return [];

@@ -21,7 +21,6 @@ export class AttributeReader {
     this.#round = round;
   }
 
-  /** Whether any attribute read so far has an error. */
   get failed(): boolean {
     return this.#failed;
   }
@@ -65,7 +64,6 @@ export class AttributeReader {
     return this.#find(place, name);
   }
 
-  /** Returns the items of a list attribute. A scalar counts as a list of one. */
   items(place: GuestAttribute["place"], name: string): readonly string[] {
     const found = this.#find(place, name);
     const value = found === undefined ? undefined : evaluateValue(found.attribute.value, found.context);

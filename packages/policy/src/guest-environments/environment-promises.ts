@@ -29,10 +29,8 @@ import { statedFields } from "./stated-fields.ts";
 
 /** Converts each iteration of a `guest_environments` promise to a validated guest or network for the agent. */
 
-/** Collects the evaluated guests and networks. */
 export interface EnvironmentSink {
   readonly environments: Map<string, EnvironmentPromise>;
-  /** Handles of guest and network promises. */
   readonly environmentHandles: Set<string>;
   /** Handles of the executed promises of other types. */
   readonly handles: Set<string>;

@@ -17,7 +17,6 @@ const defaultNetworkClasses: ReadonlySet<string> = new Set([
   "net_iface_virbr0",
 ]);
 
-/** Warns about likely mistakes in `environment_host`. */
 export function checkHostClass(expression: ClassExpression, position: SourcePosition, state: EvaluationState): void {
   if (expression.kind === "and") warnOfOwnName(expression.operands, position, state);
   for (const name of classNamesOf(expression)) {

@@ -1,4 +1,3 @@
-/** Converts host names, addresses and versions to valid class names. */
 const outsideOfClassNames = /[^a-zA-Z0-9_]/;
 const eachOutside = /[^a-zA-Z0-9_]/g;
 const outsideOfAscii = /[^ -~]/;

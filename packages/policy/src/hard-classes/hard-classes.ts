@@ -40,7 +40,6 @@ function prefixes(name: string): string[] {
   return parts.map((_, index) => parts.slice(0, index + 1).join("_"));
 }
 
-/** Returns the host's fully qualified name, short name and domain, in lowercase. */
 export function hostNames(facts: HostFacts): { fqhost: string; uqhost: string; domain: string } {
   const hostName = facts.hostName.toLowerCase();
   const resolved = (facts.fqdn ?? "").toLowerCase();

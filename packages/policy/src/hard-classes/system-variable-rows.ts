@@ -8,7 +8,6 @@ import { hostNames } from "./hard-classes.ts";
 import type { HostFacts, InterfaceFacts } from "./host-facts.ts";
 import { monthName, weekdayName } from "./time-classes.ts";
 
-/** Input from which the system variables are computed. */
 export interface HostPlace {
   readonly facts: HostFacts;
   /** Absolute path of the policy's entry file. */
@@ -97,7 +96,6 @@ const humanName = ({ facts }: HostPlace) => {
   return id === undefined ? undefined : (humanNames[id] ?? id.charAt(0).toUpperCase() + id.slice(1));
 };
 
-/** Variables of the bundle `sys` by name. */
 export const systemVariableRows = {
   host: text("The kernel's host name.", ({ facts }) => facts.hostName),
   fqhost: text("The host's name with its domain.", ({ facts }) => hostNames(facts).fqhost),
@@ -231,7 +229,6 @@ export const systemVariableRows = {
   winsysdir: windows("The Windows system directory."),
 } satisfies Readonly<Record<string, ValueRow | ArrayRow | AbsentRow>>;
 
-/** `systemVariableRows` as a map, for looking up arbitrary names. */
 export const systemVariableTable: ReadonlyMap<string, ValueRow | ArrayRow | AbsentRow> = new Map(
   Object.entries(systemVariableRows),
 );

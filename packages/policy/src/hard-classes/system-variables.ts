@@ -8,7 +8,6 @@ import {
   type ValueRow,
 } from "./system-variable-rows.ts";
 
-/** Builds the `$(sys.*)` and `$(const.*)` variables from the table in `system-variable-rows.ts`. */
 
 /** A variable to define. For example, `sys.ipv4[eth0]` is `{ scope: "sys", name: "ipv4", index: "eth0" }`. */
 export interface SystemVariable {

@@ -3,7 +3,6 @@
  * validation, completion, hover text and spelling suggestions derive.
  */
 
-/** The kind of value that an attribute accepts. */
 export type AttributeShape = "scalar" | "list" | "container" | "body" | "bundle" | "any";
 
 /** Constraint on a scalar value, or on each element of a list. */
@@ -26,23 +25,18 @@ export type AttributeRow = readonly [type: AttributeType, doc: string];
 
 export type AttributeRows = Readonly<Record<string, AttributeRow>>;
 
-/** Table entry of a promise type or body type. */
 export interface TypeRow {
   readonly doc: string;
   readonly attributes: AttributeRows;
 }
 
-/** Any string. */
 export const text: AttributeType = { shape: "scalar" };
-/** Any list of strings. */
 export const texts: AttributeType = { shape: "list" };
 /** A reference to a body whose type is the attribute's name. */
 export const body: AttributeType = { shape: "body" };
-/** A reference to a bundle. */
 export const bundle: AttributeType = { shape: "bundle" };
 /** A data container: a function result, or a JSON or YAML string. */
 export const container: AttributeType = { shape: "container" };
-/** A string or a list. */
 export const anything: AttributeType = { shape: "any" };
 
 /** A menu option: one of the given values. */
@@ -66,10 +60,8 @@ export function int(min = 0, max = numberMax): AttributeType {
   return { shape: "scalar", rule: { kind: "int", min, max } };
 }
 
-/** Any integer, including negative ones. */
 export const integer = int(-numberMax, numberMax);
 
-/** A real number within inclusive bounds. */
 export function real(min: number, max: number): AttributeType {
   return { shape: "scalar", rule: { kind: "real", min, max } };
 }
@@ -94,7 +86,6 @@ export const path = like(/^"?\/.*$/, "an absolute path");
 export const filled = like(/^.+$/, "a non-empty string");
 /** A class or variable name, which may contain variable references. */
 export const name = like(/^[\w$(){}[\].:]+$/, "a name of letters, digits and _");
-/** Exit codes of commands. */
 export const codes = listOf(like(/^[-\d_$(){}[\].]+$/, "an exit code"));
 export const condition: AttributeType = { shape: "scalar", rule: { kind: "class" } };
 /** File permissions in chmod syntax. */
@@ -103,7 +94,6 @@ export const mode = like(
   'a mode such as "640" or "u=rw,g=r"',
 );
 export const mail = like(/^.*@.*$/, "an email address");
-/** A syslog facility. */
 export const facility = oneOf(
   "LOG_USER",
   "LOG_DAEMON",

@@ -1,4 +1,3 @@
-/** Body types and their attributes. Those for files are in `file-body-types.ts`. */
 import { guestRows } from "../guest-environments/guest-rows.ts";
 import {
   type AttributeRows,
@@ -22,7 +21,6 @@ import {
 } from "./attribute-type.ts";
 import { fileBodyRows } from "./file-body-types.ts";
 
-/** Attributes common to all bodies except control bodies. */
 export const bodyCommonAttributes: AttributeRows = {
   inherit_from: [body, "A body of the same type that supplies the attributes not set here."],
   meta: [anything, "Tags for inventories and searches."],

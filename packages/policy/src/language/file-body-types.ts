@@ -1,4 +1,3 @@
-/** Body types of `files` promises and file edits. */
 import {
   between,
   filled,

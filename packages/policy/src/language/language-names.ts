@@ -9,7 +9,6 @@ import { editPromiseRows } from "./edit-promise-types.ts";
 import { commonAttributes, promiseBlockRows, promiseTypeRows } from "./promise-types.ts";
 
 export interface KnownAttribute extends AttributeType {
-  /** One-sentence description. */
   readonly doc: string;
   /** Whether CFEngine has removed the attribute, so that it has no effect. */
   readonly removed: boolean;
@@ -45,11 +44,9 @@ const bundlePromiseTypes = {
 const removedAttributes: ReadonlySet<string> = new Set(["host_licenses_paid"]);
 
 export const bundleTypes: readonly string[] = Object.keys(bundlePromiseTypes);
-/** Built-in promise types of all bundle types. */
 export const promiseTypes: readonly string[] = Object.keys(promiseRows);
 /** Body types, except those that exist only as `body TYPE control`. */
 export const bodyTypes: readonly string[] = Object.keys(bodyTypeRows);
-/** Valid types for `body TYPE control`. */
 export const controlTypes: readonly string[] = Object.keys(controlTypeRows);
 
 const homes = new Map(Object.entries(bundlePromiseTypes).map(([type, promises]) => [type, new Set<string>(promises)]));
@@ -59,32 +56,26 @@ export function promiseTypesOf(bundleType: string): ReadonlySet<string> {
   return homes.get(bundleType) ?? new Set();
 }
 
-/** Returns the description of a promise type, or undefined if it is unknown. */
 export function promiseTypeDoc(promiseType: string): string | undefined {
   return rowOf(promiseRows, promiseType)?.doc;
 }
 
-/** Returns the description of a body type or control body, or undefined if it is unknown. */
 export function bodyTypeDoc(bodyType: string, isControl: boolean): string | undefined {
   return rowOf(isControl ? controlTypeRows : bodyTypeRows, bodyType)?.doc;
 }
 
-/** The attributes of a built-in promise type, undefined for another type. */
 export function promiseAttributesOf(promiseType: string): AttributeTable | undefined {
   return tableOf("promise", promiseRows, promiseType, commonAttributes);
 }
 
-/** The attributes of `body TYPE name`, undefined for an unknown body type. */
 export function bodyAttributesOf(bodyType: string): AttributeTable | undefined {
   return tableOf("body", bodyTypeRows, bodyType, bodyCommonAttributes);
 }
 
-/** The attributes of `body TYPE control`, undefined for an unknown type. */
 export function controlAttributesOf(bodyType: string): AttributeTable | undefined {
   return tableOf("control", controlTypeRows, bodyType, {});
 }
 
-/** The attributes of `promise agent name`. */
 export function promiseBlockAttributes(): AttributeTable {
   return cached("promise block", () => tableFrom(promiseBlockRows, {}));
 }

@@ -264,7 +264,6 @@ export const promiseTypeRows = {
   },
 } as const satisfies Readonly<Record<string, TypeRow>>;
 
-/** Attributes of `promise agent name { ... }`. */
 export const promiseBlockRows: AttributeRows = {
   interpreter: [filled, "Interpreter that runs the module."],
   path: [filled, "Path of the module that implements this promise type."],

@@ -14,7 +14,6 @@ export interface PolicyFile {
   readonly blocks: readonly Block[];
 }
 
-/** A top-level block of a policy file. */
 export type Block = Bundle | Body | PromiseBlock;
 
 /** A bundle: `bundle agent name(parameter, ...) { ... }`. */
@@ -46,7 +45,6 @@ export interface Section {
 /** One promise: `"promiser" -> promisee attribute => value, ... ;` */
 export interface PolicyPromise {
   readonly kind: "promise";
-  /** Position of the promiser. */
   readonly position: SourcePosition;
   /** The closest preceding class guard in the section. Absent means `any`. */
   readonly guard?: Guard;
@@ -85,7 +83,6 @@ export interface PromiseBlock {
 /** `name => value` in a promise or in a body. */
 export interface Attribute {
   readonly kind: "attribute";
-  /** Position of the attribute's name. */
   readonly position: SourcePosition;
   readonly name: Identifier;
   readonly value: Value;
@@ -114,7 +111,6 @@ export type Value = StringLiteral | ListLiteral | Call | Name | VariableReferenc
 /** A string in double quotes, single quotes or backticks. */
 export interface StringLiteral {
   readonly kind: "string";
-  /** Position of the opening quote. */
   readonly position: SourcePosition;
   /** The contents with escapes resolved. `$(x)` and `@(x)` are not expanded. */
   readonly text: string;
@@ -122,7 +118,6 @@ export interface StringLiteral {
   readonly raw: string;
 }
 
-/** A list: `{ a, b }`. */
 export interface ListLiteral {
   readonly kind: "list";
   readonly position: SourcePosition;

@@ -1,4 +1,3 @@
-/** Checks that referenced bodies and bundles exist and receive the right number of arguments. */
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import { type AttributeTable, bodyAttributesOf, bodyTypes, promiseAttributesOf } from "../language/language-names.ts";
 import type { Attribute, Body, Bundle, Identifier, Value } from "./ast.ts";
@@ -6,14 +5,12 @@ import { type CheckFindings, candidatesMax } from "./check-findings.ts";
 import { closestWord } from "./closest-word.ts";
 import { bodyKey, type Definitions, qualifiedName } from "./definitions.ts";
 
-/** A reference to a body or bundle. */
 interface Reference {
   readonly name: string;
   readonly position: SourcePosition;
   readonly argumentCount: number;
 }
 
-/** Reports each undefined name and wrong argument count in the block. */
 export function checkReferences(block: Bundle | Body, definitions: Definitions, findings: CheckFindings): void {
   if (block.kind === "body") {
     const table = bodyAttributesOf(block.bodyType.text);
@@ -30,7 +27,6 @@ export function checkReferences(block: Bundle | Body, definitions: Definitions, 
   }
 }
 
-/** The block and promise type that contain the attributes. */
 interface Place {
   readonly block: Bundle | Body;
   readonly promiseType: string | undefined;

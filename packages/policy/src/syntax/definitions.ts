@@ -1,4 +1,3 @@
-/** Indexes the definitions in a policy and reports duplicates. */
 import type { Diagnostic } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "./ast.ts";
 import type { CheckFindings } from "./check-findings.ts";
@@ -37,7 +36,6 @@ export function definitionsOf(files: readonly PolicyFile[], findings: CheckFindi
   return { bundles, bodies, promiseTypes };
 }
 
-/** The key of {@link Definitions.bodies}. */
 export function bodyKey(bodyType: string, namespace: string, name: string): string {
   return `${bodyType} ${qualifiedName(namespace, name)}`;
 }

@@ -2,7 +2,6 @@ import type { Diagnostic, RelatedPosition, Severity, SourcePosition } from "@ber
 import { oddBlanks } from "./character-class.ts";
 import type { SourceText } from "./source-text.ts";
 
-/** Optional fields of a diagnostic. */
 export interface FindingDetails {
   /** Suggested replacement, printed as "did you mean". */
   readonly hint?: string;
@@ -24,7 +23,6 @@ export class DiagnosticSink {
     this.#source = source;
   }
 
-  /** Reports a problem at a node's position. */
   reportAt(code: string, position: SourcePosition, length: number, message: string, details?: FindingDetails): void {
     const start = this.#source.offsetOf(position);
     this.report(code, start, start + length, message, details);
@@ -64,7 +62,6 @@ export class DiagnosticSink {
       : ` (column ${at + 1} of this line contains a no-break space or similar character: replace it with a plain space)`;
   }
 
-  /** Returns all diagnostics in source order. */
   finish(): readonly Diagnostic[] {
     const sorted = this.#findings
       .sort((left, right) => left.offset - right.offset)

@@ -1,10 +1,8 @@
 import type { Attribute } from "./ast.ts";
 import type { ParseContext } from "./parse-context.ts";
 
-/** The promise or body whose attributes are checked. */
 export interface AttributeHolder {
   readonly what: "promise" | "body";
-  /** The promise or body type, such as `guest_environments` or `environment_resources`. */
   readonly type: string;
 }
 

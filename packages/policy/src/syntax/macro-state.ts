@@ -53,7 +53,6 @@ export class MacroState {
     this.#open = undefined;
   }
 
-  /** Reports an unclosed `@if`. Must be called at the end of the input. */
   finish(): void {
     if (this.#open === undefined) return;
     const { start, length } = this.#open;

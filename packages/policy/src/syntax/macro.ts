@@ -22,7 +22,6 @@ export const languageFeatures: ReadonlySet<string> = new Set([
   "copyfrom_restrict_keys",
 ]);
 
-/** A parsed macro line. */
 export type Macro =
   | { readonly kind: "if"; readonly holds: boolean; readonly length: number }
   | { readonly kind: "else" | "endif"; readonly length: number }
@@ -42,7 +41,6 @@ const versionTests: Readonly<
   between_versions: { versions: 2, holds: (first, second) => first >= 0 && second <= 0 },
 };
 
-/** Names of the `@if` conditions, for error messages. */
 export const macroConditions: readonly string[] = [...Object.keys(versionTests), "feature"];
 
 const conditionPattern = /^@if ([a-z_]{1,32})\(([^()\n]{0,128})\)/;

@@ -1,4 +1,3 @@
-/** Parses `name => value` in a promise or body, with error recovery around the arrow and after the value. */
 import type { Attribute, Guard, Identifier, StringLiteral, Value } from "./ast.ts";
 import { blockWords, type ParseContext } from "./parse-context.ts";
 import { stringNode } from "./parse-string.ts";

@@ -1,5 +1,3 @@
-/** Parses the top-level blocks `bundle`, `body` and `promise`. */
-
 import { bundleTypes } from "../language/language-names.ts";
 import type { Attribute, Block, Body, Identifier } from "./ast.ts";
 import { parseBodyAttributes } from "./parse-body.ts";
@@ -7,7 +5,6 @@ import { parseBundleBody } from "./parse-bundle.ts";
 import { blockWords, type ParseContext } from "./parse-context.ts";
 import { skipToBlock } from "./recovery.ts";
 
-/** The keyword that starts a block. */
 export type BlockWord = "bundle" | "body" | "promise";
 
 /**

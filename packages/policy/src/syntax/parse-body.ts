@@ -1,4 +1,3 @@
-/** Parses the contents of a body or promise block: guards, and attributes that each end with a semicolon. */
 import type { Attribute, Guard } from "./ast.ts";
 import { reportDuplicates } from "./duplicate-attributes.ts";
 import { takeForeignComment } from "./foreign-comment.ts";

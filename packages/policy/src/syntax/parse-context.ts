@@ -38,12 +38,10 @@ export class ParseContext {
     this.lexer = new Lexer(this.source, this.sink);
   }
 
-  /** The position of the current token. */
   here(): SourcePosition {
     return this.source.positionAt(this.lexer.start);
   }
 
-  /** Reports a problem at the current token. */
   reportHere(code: string, message: string, details?: FindingDetails): void {
     this.sink.report(code, this.lexer.start, this.lexer.end, message, details);
   }
@@ -82,7 +80,6 @@ export class ParseContext {
     return languageWords.get(text) ?? text;
   }
 
-  /** Whether the token after the current one is of this kind. */
   nextIs(kind: "word" | "=>" | "->" | "::" | ";" | ","): boolean {
     const { lexer } = this;
     const next = lexer.peek();

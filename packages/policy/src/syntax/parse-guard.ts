@@ -1,4 +1,3 @@
-/** Parses class guards, such as `linux.debian::` and `"$(list)"::`, in bundles and bodies. */
 import type { Severity } from "@berth/model";
 import { classExpressionDiagnostic, parseClassExpression } from "../class-expression/parse-class-expression.ts";
 import type { Guard } from "./ast.ts";

@@ -1,4 +1,3 @@
-/** Parses one promise, from its promiser to its semicolon. */
 import type { Attribute, Guard, PolicyPromise, StringLiteral, Value } from "./ast.ts";
 import { reportDuplicates } from "./duplicate-attributes.ts";
 import { takeForeignComment } from "./foreign-comment.ts";
@@ -17,7 +16,6 @@ export interface PromiseDraft {
   semicolon: number;
 }
 
-/** Parses the promisee and attributes that follow a promiser. */
 export function parsePromiseRest(
   context: ParseContext,
   promiser: StringLiteral,
@@ -54,7 +52,6 @@ function parsePromisee(context: ParseContext): Value | undefined {
   return parseValue(context, "right-side");
 }
 
-/** Parses a promise's attributes and its closing `;`. */
 export function parsePromiseAttributes(context: ParseContext, draft: PromiseDraft): void {
   const { lexer } = context;
   if (lexer.kind === "=>") {
@@ -107,7 +104,6 @@ function takeComma(context: ParseContext, value: Value | undefined): "goes-on" |
   return "ended";
 }
 
-/** Whether the current string is the next promiser. */
 function startsPromise(context: ParseContext): boolean {
   return context.nextIs("word") || context.nextIs("->") || context.nextIs("::");
 }

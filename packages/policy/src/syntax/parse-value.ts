@@ -1,4 +1,3 @@
-/** Parses attribute values, list elements and arguments. */
 import type { Call, Identifier, ListLiteral, Name, Value, VariableReference } from "./ast.ts";
 import { takeMissingOpeningQuote, takeTypographicString, takeUnquoted, takeUnquotedXml } from "./broken-value.ts";
 import { blockWords, type ParseContext } from "./parse-context.ts";
@@ -62,7 +61,6 @@ function parseWrongList(context: ParseContext, close: "]" | ")", depth: number):
   return { kind: "list", position, elements };
 }
 
-/** Whether the current token can start a value. */
 export function atValue(context: ParseContext): boolean {
   const { kind } = context.lexer;
   return kind === "string" || kind === "word" || kind === "variable" || kind === "{" || kind === "unterminated";
@@ -142,7 +140,6 @@ function isBracketClose(context: ParseContext): boolean {
   return lexer.kind === "unknown" && lexer.text[lexer.start] === "]";
 }
 
-/** Parses a comma-separated sequence, including both brackets. */
 function parseElements(context: ParseContext, close: Closer, place: ValuePlace, depth: number): Value[] {
   const { lexer } = context;
   const open = lexer.start;

@@ -23,7 +23,6 @@ export function skipStatement(context: ParseContext): void {
   }
 }
 
-/** Skips to the next block or the end of the file. */
 export function skipToBlock(context: ParseContext): void {
   const { lexer } = context;
   while (lexer.kind !== "end" && !context.atBlock()) {

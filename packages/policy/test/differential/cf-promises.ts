@@ -5,7 +5,6 @@ import { join } from "node:path";
 /** Result of checking one policy with cf-promises. */
 export interface Verdict {
   readonly accepted: boolean;
-  /** Combined stdout and stderr. */
   readonly output: string;
 }
 

@@ -135,7 +135,6 @@ const controls: readonly string[] = [
   inBundle('reports:\n "x";').replaceAll("\n", "\r\n"),
 ];
 
-/** Every edge case as a complete policy. */
 export const edgeCases: readonly string[] = [
   ...edgePromises.map(inBundle),
   ...blocks.map((block) => `body common control { bundlesequence => { "m" }; }\nbundle agent m\n{\n}\n${block}`),

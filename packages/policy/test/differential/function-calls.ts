@@ -172,7 +172,6 @@ export interface FunctionCall {
   readonly report: string;
 }
 
-/** @param index the call's number within the policy */
 export function randomCall(random: Random, name: string, index: number): FunctionCall {
   const called = functionTable.get(name);
   if (called === undefined) throw new Error(`there is no function ${name}`);
@@ -212,7 +211,6 @@ function argumentFor(random: Random, parameter: Parameter | undefined): string {
   return random.pick(named[name] ?? words[type] ?? ['"x"']);
 }
 
-/** Builds a policy that reports the result of each call. */
 export function policyOfCalls(calls: readonly FunctionCall[]): string {
   const promises = (kind: FunctionCall["kind"]) =>
     calls.filter((call) => call.kind === kind).map(({ promise }) => `  ${promise}`);

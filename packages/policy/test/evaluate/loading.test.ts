@@ -1,4 +1,3 @@
-/** Returns a policy whose `main` bundle has the given reports. */
 import { describe, expect, test } from "vitest";
 import { brief, errorCodes, evaluate, facts } from "../evaluation-support.ts";
 

@@ -1,4 +1,3 @@
-/** Formats a policy and asserts that formatting succeeded. */
 import { readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";

@@ -7,7 +7,6 @@ import { functionTable } from "../../src/functions/function-table.ts";
 import { errorCodes, evaluate } from "../evaluation-support.ts";
 import { evaluated, files } from "./function-host.ts";
 
-/** Returns the formatted value of a variable of `type` that is set by `call`. */
 function resultOf(type: string, call: string): string | undefined {
   const given = `"cpus[web1]" string => "2"; "cpus[db1]" string => "8"; "flat" data => '{ "web1": "2", "db1": "8" }';
     "deep" data => '{ "web1": { "rack": "a", "n": { "x": 1 } }, "l": [ "m" ] }'; "tagged" string => "x", meta => { "unit=gib", "b" };`;

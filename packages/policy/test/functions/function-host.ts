@@ -3,7 +3,6 @@ import { createHash } from "node:crypto";
 import type { PolicyWorld } from "../../src/index.ts";
 import { evaluate, worldOf } from "../evaluation-support.ts";
 
-/** File contents by path. */
 export const files = {
   "/f/table": "# name:size\nweb1:2:a\n\ndb1:8\n",
   "/f/numbers": "2\n8\n16\n",

@@ -19,7 +19,6 @@ Berth implements the functions of CFEngine 3.21 with cf-agent's results, except 
 - \`shuffle\` and \`randomint\` give other values than cf-agent.
 `;
 
-/** Builds a Markdown table of unimplemented names, with one row per reason. */
 function byReason(title: string, absent: readonly (readonly [name: string, reason: string])[]): string[] {
   const rows = [...Map.groupBy(absent, ([, reason]) => reason)].map(
     ([reason, same]) => `| ${same.map(([name]) => `\`${name}\``).join(", ")} | ${reason} |`,

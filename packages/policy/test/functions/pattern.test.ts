@@ -8,7 +8,6 @@ function pattern(source: string): Pattern {
   return result.pattern;
 }
 
-/** Returns the ranges of all successive matches in a string. */
 function matchesIn(source: string, text: string): string[] {
   const found: string[] = [];
   for (let from = 0; from <= text.length; ) {

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { guestAttributes } from "../../src/index.ts";
 import { brief, errorCodes, evaluate } from "../evaluation-support.ts";
 
-/** Returns a policy with one guest `g`, additional attributes and bodies. */
 function guest(attributes: string, bodies = ""): string {
   return `bundle agent main {\nguest_environments:\n"g" environment_host => "any"${attributes === "" ? "" : `, ${attributes}`};\n}\n${bodies}`;
 }

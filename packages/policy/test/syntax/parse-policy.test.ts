@@ -4,7 +4,6 @@ import { parsePolicy, policyLengthMax } from "../../src/syntax/parse-policy.ts";
 import { positionInString } from "../../src/syntax/parse-string.ts";
 import { findingsOf, inBundle } from "../support.ts";
 
-/** Formats a value compactly: strings in quotes, lists in braces, calls with parentheses. */
 function brief(value: Value | undefined): string {
   switch (value?.kind) {
     case undefined:

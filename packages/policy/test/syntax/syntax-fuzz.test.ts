@@ -9,7 +9,6 @@ import { parsePolicy } from "../../src/syntax/parse-policy.ts";
 const seedDirectory = new URL("../../../../test/fixtures/seed/", import.meta.url);
 const seeds = readdirSync(seedDirectory).map((name) => readFileSync(new URL(name, seedDirectory), "utf8"));
 
-/** Valid and invalid fragments of the language. */
 const pieces = [
   ..."{}()[];,:.|&!@$#=->+<\\`'\"\n\t \r~/%^*?",
   "=>",
@@ -89,7 +88,6 @@ const mutatedSeed = fc
     return text;
   });
 
-/** Asserts the parser's invariants for one input. */
 function examine(text: string): void {
   const { ast, diagnostics } = parsePolicy(text, "p.cf");
   const lines = text.split("\n");
