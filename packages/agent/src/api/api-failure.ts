@@ -1,13 +1,13 @@
 import { AgentError, type AgentErrorCode, reasonOf } from "@berth/runtime/agent-error";
 
-/** What the body of an answer other than 2xx says. */
+/** The `error` object in the body of a non-2xx response. */
 export interface ApiFailure {
   readonly code: string;
   readonly message: string;
   readonly remedy?: string;
 }
 
-/** A request that is answered with an HTTP status of its own. Thrown by routes, caught by the server. */
+/** An error with an explicit HTTP status. Routes throw it, and the server turns it into the response. */
 export class RefusedRequest extends Error {
   readonly status: number;
   readonly failure: ApiFailure;
@@ -20,7 +20,7 @@ export class RefusedRequest extends Error {
   }
 }
 
-/** Status of a failure that the agent itself threw; what is not listed is the agent's own trouble. */
+/** HTTP status per `AgentError` code. Codes that are not listed are internal errors (500). */
 const statusOf: Partial<Record<AgentErrorCode, number>> = {
   NOT_FOUND: 404,
   OPERATION_INVALID: 409,
@@ -30,7 +30,7 @@ const statusOf: Partial<Record<AgentErrorCode, number>> = {
   NOT_AUTHORISED: 403,
 };
 
-/** @returns the status and body for whatever a route threw */
+/** Maps an error thrown by a route to an HTTP status and body. */
 export function failureOf(error: unknown): { readonly status: number; readonly failure: ApiFailure } {
   if (error instanceof RefusedRequest) return { status: error.status, failure: error.failure };
   if (error instanceof AgentError) {

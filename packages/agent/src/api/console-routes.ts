@@ -27,7 +27,7 @@ export const consoleRoutes: readonly Route[] = [
       permission: "admin",
       summary: summaries[call],
       schema: consoleCalls[call][0],
-      // As text, so that redaction cannot alter the data.
+      // The response is returned as a string so that redaction cannot alter the console data.
       handle: async ({ agent, name }, body) => JSON.stringify(await consolesOf(agent).call(name, call, body as never)),
     }),
   ),

@@ -4,16 +4,16 @@ import type { AgentEvent } from "../core/events/event-file.ts";
 import { type EventsQuery, isAskedFor } from "./event-query.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
-/** What may come for a reader that does not read, before it is cut off. */
+/** Bytes of new events that may queue up for a stalled client before it is disconnected. */
 const waitingBytesMax = 1_048_576;
-/** A line without content, so that a reader notices an agent that went away, and the agent a reader that did. */
+/** Interval between empty keep-alive lines, which let each side notice that the other is gone. */
 const pulseMs = 5_000;
-/** Pulses that a reader may let pass without reading anything at all. @default 12: a minute */
+/** Keep-alive intervals that a client may go without reading before it is disconnected (one minute). */
 const stalledMax = 12;
 
 /**
- * Streams events as one JSON object per line: first those that were there already, at the pace of the reader, then each as it comes. A
- * reader that does not read is cut off; it comes back with the id of the last line that it saw.
+ * Streams events as one JSON object per line: first the backlog, at the client's pace, then each new event. A client
+ * that stops reading is disconnected, and can resume from the id of the last event it received.
  */
 export function followEvents(agent: RunningAgent, query: EventsQuery, response: ServerResponse): void {
   response.writeHead(200, { "content-type": "application/x-ndjson; charset=utf-8", "cache-control": "no-store" });

@@ -1,19 +1,19 @@
 /**
- * Where health, metrics and the status page are served, and under which names.
+ * The address and host names under which health checks, metrics and the status page are served.
  *
- * They tell guests and hosts by name, and no reader signs in. So they stay on this machine unless the configuration names an address that others
- * reach. A web page in an operator's browser could still ask there under a name of its own that leads to this address; such names are refused.
+ * These pages reveal guest and host names and need no authentication, so they stay on loopback unless the configuration
+ * names another address. A web page in an operator's browser could still reach them through DNS rebinding, so requests
+ * with an unknown host name are refused.
  */
 import { isIP } from "node:net";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** An address to listen on. */
 export interface HttpAddress {
   readonly host: string;
   readonly port: number;
 }
 
-/** `host:port`. @throws AgentError CONFIG_INVALID */
+/** Parses `host:port`. @throws AgentError CONFIG_INVALID */
 export function parseHttpAddress(text: string): HttpAddress {
   const match = /^(?:\[([0-9a-fA-F:]+)\]|([^:]+)):(\d{1,5})$/.exec(text);
   const port = Number(match?.[3]);
@@ -25,19 +25,22 @@ export function parseHttpAddress(text: string): HttpAddress {
   return { host: match[1] ?? match[2] ?? "", port };
 }
 
-/** `localhost`, 127.0.0.0/8 or ::1. */
+/** Matches `localhost`, 127.0.0.0/8 and ::1. */
 export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }
 
-/** Under which names a listener answers. */
+/** The host names for which a listener accepts requests. */
 export interface ServedNames {
   readonly listen: HttpAddress;
-  /** Of this machine, and what the configuration adds; any case. */
+  /** This machine's names and those added by the configuration. Compared case-insensitively. */
   readonly names: readonly string[];
 }
 
-/** Whether a Host header names this very listener: by a name that is known, or by an address, which no name server can point elsewhere. */
+/**
+ * Whether a Host header refers to this listener, either by a known name or by an IP address, which DNS rebinding cannot
+ * redirect.
+ */
 export function isServedName(header: string | undefined, { listen, names }: ServedNames): boolean {
   if (header === undefined) return true;
   const match = /^(?:\[([0-9a-fA-F:]+)\]|([^:]*))(?::\d+)?$/.exec(header);

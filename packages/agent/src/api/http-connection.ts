@@ -1,29 +1,34 @@
-/** HTTP/1.1 around the routes: limits, parsing, answers. Nothing that a caller sends can cost more than these limits. */
+/**
+ * The HTTP/1.1 layer under the routes: request limits, parsing and responses. The limits bound the cost of any request.
+ */
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { RefusedRequest } from "./api-failure.ts";
 
-/** They hold for every route on every listener, and are checked before its schema. */
+/** Limits for every route on every listener. They are checked before the route's schema. */
 export const requestLimits = {
-  /** A member list of 1,024 hosts with their addresses stays below this. */
+  /** Large enough for a member list of 1,024 hosts with their addresses. */
   bodyBytes: 1_048_576,
-  /** With the path and the query. */
+  /** Includes the path and the query. */
   headerBytes: 16_384,
-  /** Twice the guests of the largest fleet. Validation reports every wrong item, which for longer lists can outlast a lease. */
+  /**
+   * Twice the number of guests in the largest fleet. Validation reports every invalid item, which for longer lists can
+   * take longer than a lease.
+   */
   listItems: 20_000,
-  /** Of one object, or of the query. */
+  /** Maximum number of fields in one object or in the query. */
   fields: 64,
   depth: 16,
 } as const;
 
-/** A caller writes its headers at once; one that does not holds a slot for this long only. */
+/** Clients send their headers immediately. This timeout limits how long an idle client occupies a connection slot. */
 const headersMs = 5_000;
 const requestMs = 10_000;
-/** People, scripts, a scraper, the hook of every guest that starts: none of them keeps a connection. */
+/** Ample for operators, scripts, scrapers and the hooks of starting guests, none of which keeps a connection open. */
 const connectionsMax = 128;
 
-/** Sets what a server bears; the header limit goes into its options ({@link serverOptions}). */
+/** Applies the timeouts and connection limits. The header size limit is set through {@link serverOptions}. */
 export function limitServer(server: Server): void {
   server.headersTimeout = headersMs;
   server.requestTimeout = requestMs;
@@ -33,7 +38,7 @@ export function limitServer(server: Server): void {
   server.on("clientError", refuseConnection);
 }
 
-/** Node's own answers to these have no body. */
+/** Responds to a malformed or timed-out request with a JSON error. Node's default responses have no body. */
 function refuseConnection({ code }: NodeJS.ErrnoException, socket: Duplex): void {
   const [status, message] =
     code === "HPE_HEADER_OVERFLOW"
@@ -46,13 +51,12 @@ function refuseConnection({ code }: NodeJS.ErrnoException, socket: Duplex): void
         : [400, "the request is not valid HTTP"];
   const body = `${JSON.stringify({ error: { code: "OPERATION_INVALID", message } })}\n`;
   const head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nconnection: close\r\ncontent-type: application/json`;
-  // After other bytes it could land in the middle of an answer.
+  // If bytes were already written, the error could land in the middle of another response.
   if (socket.writable && (socket as Socket).bytesWritten === 0)
     socket.write(`${head}\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
   socket.destroy();
 }
 
-/** Options of `createServer`. */
 export const serverOptions = { maxHeaderSize: requestLimits.headerBytes, connectionsCheckingInterval: 1_000 } as const;
 
 /** @throws RefusedRequest 413 */
@@ -61,7 +65,7 @@ export function checkDeclaredSize(request: IncomingMessage): void {
   if (declared > requestLimits.bodyBytes) throw tooLarge(`of ${declared} bytes `);
 }
 
-/** The whole body as text. @throws RefusedRequest 413 */
+/** Reads the whole body as UTF-8. @throws RefusedRequest 413 */
 export async function readBody(request: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
@@ -82,7 +86,7 @@ function invalid(message: string): RefusedRequest {
   return new RefusedRequest(400, "OPERATION_INVALID", message);
 }
 
-/** JSON of a body; an empty one is an empty object. @throws RefusedRequest 400 */
+/** Parses a JSON body. An empty body counts as an empty object. @throws RefusedRequest 400 */
 export function parseBody(text: string): unknown {
   if (text.trim() === "") return {};
   let body: unknown;
@@ -119,7 +123,7 @@ function tooManyFields(what: string, count: number): RefusedRequest {
   );
 }
 
-/** The decoded parts of a path and its query. @throws RefusedRequest 400 */
+/** Splits a request target into decoded path segments and the query. @throws RefusedRequest 400 */
 export function parseTarget(target: string): { readonly path: readonly string[]; readonly query: URLSearchParams } {
   const split = target.indexOf("?");
   const query = new URLSearchParams(split === -1 ? "" : target.slice(split + 1));
@@ -132,7 +136,7 @@ export function parseTarget(target: string): { readonly path: readonly string[];
   }
 }
 
-/** Sends one whole answer. */
+/** Sends a complete response, unless a response has already begun or the connection is closed. */
 export function send(response: ServerResponse, status: number, text: string, type = "application/json"): void {
   if (response.headersSent || response.destroyed) return;
   response.writeHead(status, {
@@ -140,7 +144,7 @@ export function send(response: ServerResponse, status: number, text: string, typ
     "content-length": Buffer.byteLength(text),
     "cache-control": "no-store",
     "x-content-type-options": "nosniff",
-    // What is left of a body that was refused is not read.
+    // Close the connection so that the rest of an oversized body need not be read.
     ...(status === 413 ? { connection: "close" } : {}),
   });
   response.end(text);

@@ -1,12 +1,11 @@
-/** So that no number of readers keeps the agent from its lease: whatever they ask, the rest of the agent has its turn between two answers. */
+/** Throttles API reads so that they cannot starve lease renewal: the event loop runs between any two responses. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
-/** Answers one request. */
 export type Answering = (request: IncomingMessage, response: ServerResponse) => void;
 
 /**
- * @returns what lets handlers answer one reader in each turn of the event loop, all of them together. A POST goes first: libvirt's hook and
- *   operators wait for no page
+ * Returns a wrapper for request handlers. All wrapped handlers together serve one read request per event loop
+ * iteration. POST requests skip the queue, so that libvirt's hook and operator commands never wait for a page.
  */
 export function oneEachTurn(): (answering: Answering) => Answering {
   let last: Promise<unknown> = Promise.resolve();

@@ -1,4 +1,7 @@
-/** Puts the fleet's own spelling into a request before any route sees it. A new route gets this by naming its field `guest`. */
+/**
+ * Replaces guest and host names in a request with the fleet's Unicode form of them, before any route sees the request.
+ * A new route opts in by naming its field `guest`.
+ */
 import type { AgentSnapshot } from "../status/agent-snapshot.ts";
 import { knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";

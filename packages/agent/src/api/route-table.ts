@@ -1,6 +1,6 @@
 /**
- * Every route of the API; `npm run reference` writes the manual's table from it. A GET is answered from one snapshot and waits for
- * no hypervisor or peer, so status works while both are unreachable.
+ * The routes of the API; `npm run reference` generates the manual's table from them. A GET is served from one snapshot
+ * and waits for no hypervisor or peer, so status works while both are unreachable.
  */
 import { redact } from "@berth/model";
 import * as z from "zod";
@@ -31,10 +31,10 @@ import { type Route, type RouteContext, route } from "./route.ts";
 import { encodeBooks, encodeSnapshot } from "./snapshot-wire.ts";
 import { knownName } from "./typed-name.ts";
 
-/** Characters of the domain XML that the hook sends; a real one has a few thousand. */
+/** Maximum length of the domain XML that the hook sends, in characters. A real definition has a few thousand. */
 const hookXmlMax = 500_000;
 
-/** Any other body is accepted and ignored, as in earlier releases. */
+/** A body that does not match is accepted and ignored, for compatibility with earlier releases. */
 const reloadBody = z.object({ operator: text.optional() }).catch({});
 
 export const routes: readonly Route[] = [
@@ -208,7 +208,7 @@ function describe(kind: DescribedKind, listKind: string): View {
   };
 }
 
-/** Resolves a name that was typed slightly differently. */
+/** Resolves a typed name that differs from a known name only in Unicode form or, for hosts, in letter case. */
 function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): string {
   if (kind === "network")
     return knownName(
@@ -219,7 +219,7 @@ function nameOf(kind: DescribedKind, typed: string, snapshot: AgentSnapshot): st
   return knownName(typed, known, kind === "guest");
 }
 
-/** A witness needs no hypervisor, dead-man, lease or policy. */
+/** Responds to `/readyz`. A witness is ready without a hypervisor, dead-man, lease or policy. */
 function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): void {
   const { claims, hypervisorProblem, deadMan, policy, members, self } = snapshot;
   const missing: string[] = [];
@@ -233,7 +233,9 @@ function sendReadiness(snapshot: AgentSnapshot, { response }: RouteContext): voi
   send(response, missing.length === 0 ? 200 : 503, `${missing.join("\n") || "ready"}\n`, "text/plain");
 }
 
-/** Logs the whole command: some assert what no program can verify. */
+/**
+ * Runs an operator command. The whole command is logged, because some commands assert facts that Berth cannot verify.
+ */
 async function operate(
   { agent, log, response }: RouteContext,
   request: OperationRequest,

@@ -8,7 +8,10 @@ import { checkDeclaredSize, parseBody, readBody, send } from "./http-connection.
 import { withKnownNames } from "./request-names.ts";
 import type { RunningAgent } from "./running-agent.ts";
 
-/** Each includes those before it. `public`: `http_listen`. `observer`: the read-only socket. `admin`: the main socket. */
+/**
+ * Permission levels; each includes the earlier ones. `public` is granted on `http_listen`, `observer` on the read-only
+ * socket and `admin` on the main socket.
+ */
 const permissions = ["public", "observer", "admin"] as const;
 export type Permission = (typeof permissions)[number];
 
@@ -30,15 +33,21 @@ export interface Route<Input = unknown> {
   /** A segment in capitals is a placeholder. */
   readonly path: string;
   readonly permission: Permission;
-  /** For the API reference, which leaves out routes without one. */
+  /** The description in the API reference. Routes without a summary are not listed there. */
   readonly summary?: string;
-  /** Of the body of a POST, or the query of a GET. */
+  /** Validates the body of a POST or the query of a GET. */
   readonly schema?: z.ZodType<Input>;
-  /** For input that does not match the schema. @default 400 */
+  /** HTTP status for input that does not match the schema. @default 400 */
   readonly invalidStatus?: number;
-  /** The names come from libvirt, to which another Unicode form is another domain. @default false: people type them */
+  /**
+   * Disables Unicode matching of names. Set for names that come from libvirt, which treats each Unicode form as a
+   * different domain. @default false
+   */
   readonly exactNames?: boolean;
-  /** @returns a JSON value or its text, sent with `response.statusCode`; undefined if it has responded itself */
+  /**
+   * @returns a JSON value or serialized JSON, sent with `response.statusCode`; undefined if the handler sent the
+   * response
+   */
   handle(context: RouteContext, input: Input): Reply | Promise<Reply>;
 }
 
@@ -55,7 +64,10 @@ interface Match {
   readonly name: string;
 }
 
-/** Among the routes that the caller may use. Public routes accept any method, as health probes differ in theirs. */
+/**
+ * Finds the matching route among those that the caller may use. Public routes accept any method, because health probes
+ * differ in the method they use.
+ */
 export function findRoute(
   routes: readonly Route[],
   method: string,

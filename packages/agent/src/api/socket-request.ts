@@ -1,23 +1,22 @@
-/** One HTTP request over the agent's socket, and what each way of failing means for the person who asked. */
+/** HTTP requests over the agent's Unix socket, with each kind of failure mapped to an error for the operator. */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 
-/** Whom to ask, and for how long. */
 export interface SocketTarget {
   readonly socketPath: string;
-  /** Of the whole request. @default 5000 */
+  /** Timeout for the whole request. @default 5000 */
   readonly deadlineMs?: number;
   /** Sent as JSON by POST; absent for GET. */
   readonly body?: object;
 }
 
-/** An agent that answers from memory and takes this long is as good as gone. */
+/** The agent responds from memory, so an agent that takes this long is treated as unreachable. */
 const defaultDeadlineMs = 5_000;
-/** A snapshot of 10,000 guests is some 20 MB. */
+/** Response size limit. A snapshot of 10,000 guests is about 20 MB. */
 const answerBytesMax = 268_435_456;
 
-/** The body of a successful answer. @throws AgentError see {@link failure} */
+/** Returns the body of a successful response. @throws AgentError see {@link toAgentError} */
 export async function textRequest(target: SocketTarget, path: string): Promise<string> {
   const { signal, done } = deadline(target);
   try {
@@ -32,7 +31,7 @@ export async function textRequest(target: SocketTarget, path: string): Promise<s
   }
 }
 
-/** The lines of an answer that does not end, empty ones left out, until `signal` or the agent ends it. */
+/** Yields the non-empty lines of a streaming response, until `signal` aborts or the agent closes the stream. */
 export async function* lineRequest(target: SocketTarget, path: string, signal: AbortSignal): AsyncGenerator<string> {
   const first = deadline(target);
   let response: IncomingMessage;
@@ -78,7 +77,7 @@ function open({ socketPath, body }: SocketTarget, path: string, signal: AbortSig
     const headers =
       text === undefined ? {} : { "content-type": "application/json", "content-length": Buffer.byteLength(text) };
     const method = text === undefined ? "GET" : "POST";
-    // Without one of node's agents, which would look for a server name that a path does not have.
+    // Bypass Node's HTTP agent, which would try to derive a server name that a socket path does not have.
     const createConnection = () => connect(socketPath);
     const asked: ClientRequest = request({ createConnection, path, method, headers, signal });
     asked.once("response", resolve);
@@ -116,7 +115,7 @@ const unreachable: Readonly<Record<string, string>> = {
   EPIPE: "the connection was closed; the agent is stopping",
 };
 
-/** What a system error means: no agent there, or no right to ask. */
+/** Maps a system error to NOT_AUTHORISED (permission denied) or AGENT_UNREACHABLE. */
 function failure(error: unknown, { socketPath }: SocketTarget): Error {
   if (error instanceof AgentError) return error;
   const { code = "" } = error as NodeJS.ErrnoException;
@@ -143,7 +142,7 @@ const codes: Readonly<Record<number, AgentErrorCode>> = {
   503: "AGENT_UNREACHABLE",
 };
 
-/** Codes of a refusal that a caller tells apart; any other one is read off the status. */
+/** Error codes that are taken over from the response body. For any other code, the HTTP status decides. */
 const carried: readonly AgentErrorCode[] = [
   "NOT_FOUND",
   "OPERATION_INVALID",

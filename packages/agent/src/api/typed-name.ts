@@ -1,6 +1,6 @@
 /**
- * Names as people type them: a Mac writes ä as two characters, and host names have no letter case. The name that is known counts;
- * one that is known exactly as it is typed comes first. Between several others nothing is guessed.
+ * Resolves a typed name to a known name. Names match across Unicode forms (macOS writes ä as two characters) and, for
+ * hosts, across letter case. An exact match wins. If several other names match, the typed name is returned unchanged.
  */
 export function knownName(typed: string, known: Iterable<string>, hasLetterCase = true): string {
   const names = new Set(known);
@@ -11,12 +11,12 @@ export function knownName(typed: string, known: Iterable<string>, hasLetterCase 
   return other === undefined ? match : typed;
 }
 
-/** False for plain ASCII, which spares nearly every request the look-up. */
+/** Whether a name may have other Unicode forms. False for plain ASCII, so nearly every request skips the lookup. */
 export function hasOtherForms(name: string): boolean {
   return /[^\p{ASCII}]/u.test(name);
 }
 
-/** {@link knownName} for many names, at the cost of one pass over the known ones. */
+/** Returns a {@link knownName} lookup that indexes the known names once, for resolving many names. */
 export function nameFinder(known: Iterable<string>): (typed: string) => string {
   const byForm = Map.groupBy(known, (name) => name.normalize("NFC"));
   return (typed) => knownName(typed, byForm.get(typed.normalize("NFC")) ?? []);

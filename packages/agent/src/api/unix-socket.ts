@@ -1,6 +1,6 @@
 /**
- * The agent's socket file. A file that a dead agent left is replaced; one behind which an agent answers is not, for two agents on
- * one host would each show half of the truth.
+ * The agent's socket file. A stale file left by a dead agent is replaced. A socket on which an agent listens is not,
+ * because two agents on one host would each report only part of its state.
  */
 import { spawnSync } from "node:child_process";
 import { chmodSync, chownSync, lstatSync, unlinkSync } from "node:fs";
@@ -9,16 +9,16 @@ import { connect } from "node:net";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
-/** Bytes that the kernel's `sun_path` holds, its last zero left out (unix(7)). */
+/** Capacity of the kernel's `sun_path`, without the terminating NUL (unix(7)). */
 const pathBytesMax = 107;
-/** Owner and group; others have no business there. */
+/** Only the owner and the group may connect. */
 const socketMode = 0o660;
 
 /**
- * Listens on a path.
+ * Listens on a Unix socket.
  *
- * @throws AgentError STATE_FILE_LOCKED when an agent answers there, STATE_FILE_UNAVAILABLE when it cannot be made, CONFIG_INVALID for a
- *   path that is too long or no socket
+ * @throws AgentError STATE_FILE_LOCKED if an agent already listens there, STATE_FILE_UNAVAILABLE if the socket cannot
+ * be created, CONFIG_INVALID if the path is too long or is not a socket
  */
 export async function listenOnSocket(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > pathBytesMax) {
@@ -37,9 +37,10 @@ export async function listenOnSocket(server: Server, path: string): Promise<void
 }
 
 /**
- * Lets a group use the socket. Before this only its owner can: the mode that a new socket has lets no other user write to it.
+ * Grants a group access to the socket. Until then only its owner can connect, because a new socket is not writable by
+ * other users.
  *
- * @returns why the group could not be given it; undefined when it was
+ * @returns the reason why the group could not be set, or undefined on success
  */
 export function openToGroup(path: string, group: string): string | undefined {
   let problem: string | undefined;
@@ -61,7 +62,8 @@ function groupId(group: string): number | undefined {
   const line = readUtf8("/etc/group", "state")
     .split("\n")
     .find((one) => one.startsWith(`${group}:`));
-  // One of a directory, such as LDAP. Its server may be a guest that waits for this agent.
+  // The group may come from a directory service such as LDAP. Its server may be a guest that waits for this agent,
+  // hence the timeout.
   const entry = line ?? spawnSync("getent", ["group", "--", group], { encoding: "utf8", timeout: 1_000 }).stdout;
   return entry ? Number(entry.split(":")[2]) : undefined;
 }
@@ -79,7 +81,7 @@ async function clearPath(path: string): Promise<void> {
   unlinkSync(path);
 }
 
-/** Whether a process accepts connections there. Refused means that its process is gone. */
+/** Whether a process accepts connections on the socket. A refused connection means that the listener is gone. */
 function answers(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);

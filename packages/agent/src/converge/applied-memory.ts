@@ -1,4 +1,6 @@
-/** After a pass: reads back what was defined, and remembers it with the text of policy that it was made of. */
+/**
+ * After a convergence run, reads back the applied definitions and stores each with the policy text it was built from.
+ */
 
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import { isActive, type Observation, type ObservedDomain, type ObservedNetwork } from "@berth/model";
@@ -17,16 +19,16 @@ export interface AppliedRequest {
   readonly applied: AppliedDefinitions;
   readonly items: readonly PromisePlan[];
   readonly results: ReadonlyMap<PromisePlan, ItemResult>;
-  /** Names of guests whose passwords were not told: their definitions are not what is there. */
+  /** Guests whose passwords the hypervisor withheld, so that the definitions read are incomplete. */
   readonly redacted: ReadonlySet<string>;
   readonly observation: Observation;
   readonly definitions: { readonly domains: DefinitionKnowledge; readonly networks: DefinitionKnowledge };
-  /** Definitions for the next start, from before the pass. */
+  /** `guest` and `network` hold the inactive definitions from before the convergence run, by name. */
   readonly guest: ReadonlyMap<string, string>;
   readonly network: ReadonlyMap<string, string>;
 }
 
-/** @throws AgentError STATE_FILE_UNAVAILABLE, or where the hypervisor is lost */
+/** @throws AgentError STATE_FILE_UNAVAILABLE, or if the connection to the hypervisor is lost */
 export async function rememberApplied(request: AppliedRequest): Promise<void> {
   const { applied, items, observation } = request;
   const domains = new Map(observation.domains.map((domain) => [domain.name, domain]));
@@ -42,7 +44,7 @@ export async function rememberApplied(request: AppliedRequest): Promise<void> {
   }
 }
 
-/** Definitions that are read back together. @default 256: the texts of a whole new fleet are never in memory at the same moment */
+/** Definitions read back per batch, so that those of a whole new fleet are never in memory at once. */
 const atOnce = 256;
 
 interface Observed {
@@ -73,7 +75,10 @@ async function rememberSome(
   }
 }
 
-/** Nearly always: nothing was done, and both texts are those that are remembered. */
+/**
+ * Whether nothing needs storing, the common case: no step was planned, and both the policy text and the definition
+ * match the stored ones.
+ */
 function isQuiet(item: PromisePlan, request: AppliedRequest): boolean {
   if (item.steps.length > 0) return false;
   if (item.inForce === undefined) return true;
@@ -86,7 +91,9 @@ function knownOf({ definitions }: AppliedRequest, { promise }: PromisePlan): App
   return (promise.kind === "guest" ? definitions.domains : definitions.networks).applied.get(promise.name);
 }
 
-/** Whether the definition is what the plan wanted. A guest that does not start has its new definition all the same. */
+/**
+ * Whether the definition is the one that the plan intended. A guest that fails to start still has its new definition.
+ */
 function isSettled(item: PromisePlan, { results, redacted }: AppliedRequest): boolean {
   const result = results.get(item);
   if (item.inForce === undefined || item.withheld !== undefined || item.failure !== undefined) return false;

@@ -1,7 +1,10 @@
 import { ComparisonCache } from "@berth/domain-xml";
 import { AppliedDefinitions } from "../guests/definitions/applied-definitions.ts";
 
-/** What is remembered between the passes of one process: comparisons, per connection, and what was applied last. */
+/**
+ * State kept between the convergence runs of one process: a comparison cache per connection, and the last applied
+ * definitions.
+ */
 export class ConnectionCaches {
   readonly applied: AppliedDefinitions;
   readonly #byUri = new Map<string, ComparisonCache>();

@@ -15,21 +15,21 @@ import { PromiseLocks } from "./promise-locks.ts";
 import { PromiseRounds } from "./promise-rounds.ts";
 
 export interface ConvergeOptions {
-  /** Empty: the configured policy. */
+  /** Policy files. If empty, the configured policy is used. */
   readonly files: readonly string[];
-  /** `-D`. */
+  /** Classes to define (`-D`). */
   readonly classes?: readonly string[];
-  /** `-N`. */
+  /** Classes to negate (`-N`). */
   readonly negatedClasses?: readonly string[];
-  /** `-b`. */
+  /** Overrides the bundle sequence (`-b`). */
   readonly bundleSequence?: readonly string[];
-  /** `-n` and `plan`: find out and report, change nothing. @default false */
+  /** Plans and reports without changing anything (`-n`, `berth plan`). @default false */
   readonly dryRun?: boolean;
-  /** `-K`: evaluate whatever `ifelapsed` says. A dry run always does. @default false */
+  /** Evaluates promises regardless of `ifelapsed` (`-K`). A dry run always does. @default false */
   readonly ignoreLocks?: boolean;
-  /** Report how each state is reached. @default false: it is only read with `-v` */
+  /** Reports how each state is reached (`-v`). @default false */
   readonly explain?: boolean;
-  /** After it the running steps end, no further one begins, and the report says so. */
+  /** On abort, running steps finish, no further step begins, and the report is marked as interrupted. */
   readonly signal?: AbortSignal;
   readonly onEvent?: (event: PassEvent) => void;
 }
@@ -40,8 +40,8 @@ export type HostObservation = { readonly type: GuestType; readonly uri?: string 
 );
 
 /**
- * This host: its configuration, its hypervisor connections and what was remembered of them. Keep one for many passes.
- * Call {@link BerthHost.close} at the end, or declare it with `await using`.
+ * The local host: its configuration, hypervisor connections and caches. Reuse one instance for many convergence runs.
+ * Call {@link BerthHost.close} when done, or declare the instance with `await using`.
  */
 export class BerthHost implements AsyncDisposable {
   readonly #config: BerthConfig;
@@ -57,8 +57,8 @@ export class BerthHost implements AsyncDisposable {
   }
 
   /**
-   * One pass: policy, then for each promise what must be done, then doing it. Failures are in the report; this rejects
-   * only for a bug, or for a state folder that cannot be used (AgentError STATE_FILE_LOCKED).
+   * Performs one convergence run: evaluates policy, plans each promise and executes the plan. Failures are in the
+   * report. Rejects only on a bug or if the state directory cannot be used (AgentError STATE_FILE_LOCKED).
    */
   async converge(options: ConvergeOptions): Promise<PassReport> {
     const startedAt = new Date();
@@ -75,8 +75,8 @@ export class BerthHost implements AsyncDisposable {
       },
     );
     const rounds = new PromiseRounds(pass, this.#locks(options));
-    // Classes that promises define by their outcome may let further promises and reports hold: three rounds, as
-    // CFEngine goes three times through a bundle.
+    // Classes defined by promise outcomes may enable further promises and reports. Like CFEngine, evaluate up to three
+    // rounds.
     for (let round = 0; round < 3 && !hasErrors(load.diagnostics); round += 1) {
       await rounds.run(load.promises);
       const defined = rounds.definedClasses(load.classes);
@@ -99,7 +99,10 @@ export class BerthHost implements AsyncDisposable {
     };
   }
 
-  /** What the hypervisors have, promised or not. @param types default: those that can be reached without configuration */
+  /**
+   * Observes all guests and networks of the hypervisors, promised or not. @param types defaults to the hypervisors that
+   * need no configuration
+   */
   async observations(types: readonly GuestType[] = guestTypes): Promise<readonly HostObservation[]> {
     return Promise.all(
       types.map(async (type): Promise<HostObservation> => {
@@ -115,7 +118,7 @@ export class BerthHost implements AsyncDisposable {
     );
   }
 
-  /** How the hypervisor behind a URI defines these guests, for their next start. */
+  /** Reads the inactive definitions (those for the next start) of the named guests from the hypervisor at `uri`. */
   async guestDefinitions(uri: string, names: readonly string[]): Promise<XmlResults> {
     return (await this.#connections.get(uri)).domainXml(names, "inactive");
   }

@@ -1,6 +1,7 @@
 /**
- * The planner's part in a fleet: networks, disks, definitions, pending changes, undefine. Power is the protocol's, so every
- * step that starts, stops, suspends or resumes is left out of what is performed; the plan is checked as a whole before.
+ * Convergence in a fleet: networks, disks, definitions, pending changes and undefining. Only the ownership protocol
+ * controls power, so the plan is checked as a whole and then executed without its steps that start, stop, suspend or
+ * resume a guest.
  */
 
 import { join } from "node:path";
@@ -27,7 +28,7 @@ interface Dependencies extends Pick<HostContext, "config" | "policy" | "domains"
   readonly ownership: Pick<HostContext["ownership"], "view" | "guest" | "owns">;
   readonly hypervisors: { readonly connections: HypervisorConnections };
   readonly startCheck: Pick<StartCheck, "recordOf" | "waiver" | "awaitsRestore">;
-  /** Guests that live on no host. */
+  /** Converges managed guests, which run in a cloud and not on a host. */
   readonly managed: Pick<ManagedPass, "run">;
 }
 
@@ -49,7 +50,7 @@ export class FleetPass {
   readonly #deps: Dependencies;
   readonly #locks: PromiseLocks;
   readonly #caches: ConnectionCaches;
-  /** Of their own: a plan for a few guests would forget what is remembered of all the others. */
+  /** Separate caches for `prepare`: a plan for a few guests would evict the entries of all the others. */
   readonly #preparedCaches: ConnectionCaches;
   #waiting: PreparedBatch | undefined;
   #preparing: Promise<void> = Promise.resolve();
@@ -62,7 +63,7 @@ export class FleetPass {
     this.#locks = new PromiseLocks(path, () => Math.floor(Date.now() / 1000));
   }
 
-  /** Everything that policy promises; failures are in the report. */
+  /** Converges all promises of the policy in force. Failures are in the report. */
   async run(): Promise<PassReport> {
     const policy = this.#deps.policy.inForce;
     const startedAt = new Date();
@@ -98,7 +99,7 @@ export class FleetPass {
   #ownershipOf(known: GuestView | undefined, leaseRemainingMs: number): Ownership {
     if (known === undefined) return { kind: "elsewhere", reason: "its claim is not known yet" };
     const { guest, claim, owned, reason, record } = known;
-    // Policy is applied on top of the recorded definition, so that one has to be in place first.
+    // Policy is applied on top of the recorded definition, so that definition must be restored first.
     if (owned && !this.#deps.startCheck.awaitsRestore(guest, record?.version))
       return this.#holds(guest, claim?.epoch ?? 0, leaseRemainingMs);
     const owner = owned ? undefined : (claim?.owner ?? undefined);
@@ -111,7 +112,10 @@ export class FleetPass {
     return { kind: "holds", epoch, validUntilMs, mayHaveData: hasRun && startCheck.waiver(guest) === undefined };
   }
 
-  /** A pass waits only for what a pass of this host brings about. The order in which guests start is the protocol's. */
+  /**
+   * Returns a lookup of the handles that a promise waits for. A convergence run waits only for dependencies that it can
+   * fulfill on this host; the ownership protocol orders guest starts.
+   */
   #awaited({ promises }: PolicyInForce): (promise: EnvironmentPromise) => readonly string[] {
     const isOurs = ({ kind, type, name }: EnvironmentPromise) =>
       kind === "network" || (isManagedType(type) && this.#deps.ownership.owns(name));
@@ -122,7 +126,7 @@ export class FleetPass {
     return (promise) => byPromise.get(promise)?.map(({ handle }) => handle) ?? [];
   }
 
-  /** Disks and definition of a held guest are its operator's. */
+  /** Skips held guests: during a hold, their disks and definitions are left to the operator. */
   async #runUnheld(pass: Pass, promises: readonly EnvironmentPromise[], view: HostView) {
     const held = promises.filter((promise) => isGuest(promise) && guestHold(view, promise.name) !== undefined);
     const reports = new Map(
@@ -144,8 +148,8 @@ export class FleetPass {
   }
 
   /**
-   * Makes sure that everything is there which the start of a guest needs. Guests that ask while others are being prepared
-   * are prepared together afterwards. @throws AgentError OPERATION_FAILED with the reason
+   * Creates everything that a guest needs in order to start. Requests that arrive while a batch is being prepared form
+   * the next batch. @throws AgentError OPERATION_FAILED with the reason
    */
   async prepare(guest: GuestId): Promise<void> {
     this.#waiting ??= this.#nextBatch();
@@ -156,7 +160,7 @@ export class FleetPass {
     throw new AgentError("OPERATION_FAILED", report.reason);
   }
 
-  /** A batch takes guests until the one before it is through. */
+  /** Opens a batch, which accepts guests until the previous batch has finished. */
   #nextBatch(): PreparedBatch {
     const guests = new Set<GuestId>();
     const reports = this.#preparing.then(async () => {
@@ -170,7 +174,7 @@ export class FleetPass {
     return { guests, reports };
   }
 
-  /** Only what the guests need: themselves, and the networks of their hypervisors. */
+  /** Converges only the given guests and the networks of their hypervisors. */
   async #prepareAll(guests: ReadonlySet<GuestId>): Promise<ReadonlyMap<GuestId, PromiseReport>> {
     const { promises } = this.#deps.policy.inForce;
     const wanted = promises.filter(({ kind, name }) => kind === "guest" && guests.has(name));
@@ -180,7 +184,8 @@ export class FleetPass {
       guests.has(name)
         ? this.#holds(name, this.#deps.ownership.guest(name)?.claim?.epoch ?? 0, 0)
         : { kind: "elsewhere", reason: "not asked for" };
-    // A start needs networks that come up; those that go are the whole pass's, which looks who is on them.
+    // A start only needs networks to come up. Stopping or deleting a network is left to the full convergence run, which
+    // checks for attached guests.
     const pass = this.#pass(this.#preparedCaches, ownership, (item) =>
       item.promise.kind === "network" && item.goal !== "active" ? { ...item, steps: [] } : this.#withoutPower(item),
     );
@@ -208,10 +213,11 @@ export class FleetPass {
   }
 
   /**
-   * The plan lets guests stop before their network goes. Here the protocol stops them, after this pass, so the network waits for
-   * them: one that is promised to be down while any guest has still to stop, one that is to be deleted for all guests on it.
+   * Defers the removal of networks that are in use. The plan stops guests before their network, but in a fleet the
+   * protocol stops them after this convergence run. A network promised to be down therefore waits while any guest has
+   * yet to stop, and a network to be deleted waits for all attached guests.
    *
-   * @param inUse what is on the networks that go
+   * @param inUse describes what is attached to each network that is to be stopped or deleted
    */
   #networksLast(inUse: ReadonlyMap<EnvironmentPromise, string>): (item: PromisePlan) => PromisePlan {
     let stopping = false;
@@ -229,7 +235,10 @@ export class FleetPass {
     };
   }
 
-  /** A guest is undefined only where it is off already, and where the protocol has let go of it. */
+  /**
+   * Removes the power steps from a plan. A guest is undefined only if it is already off and this host has released its
+   * claim.
+   */
   #withoutPower(item: PromisePlan): PromisePlan {
     const isOff = item.steps.every(({ kind }) => !powerSteps.has(kind));
     const mayUndefine = isOff && !this.#deps.ownership.owns(item.promise.name);
@@ -243,8 +252,8 @@ function isGuest({ kind }: EnvironmentPromise): boolean {
 }
 
 /**
- * An outcome that says nothing by itself gets the protocol's sentence: why the guest is here, or is not. A guest that does not run although it
- * should is no kept promise, whether or not a pass could do anything about it.
+ * Fills in an empty reason with the protocol's explanation of why the guest is or is not on this host. A guest that
+ * should run but does not is reported as failed, even if convergence cannot repair it.
  */
 function withReason(report: PromiseReport, view: GuestView | undefined): PromiseReport {
   const trouble = report.kind === "guest" && report.outcome === "kept" ? view?.trouble : undefined;

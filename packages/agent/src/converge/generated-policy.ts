@@ -1,15 +1,19 @@
-/** What the policy that `berth import` and `berth new` write has in common. */
+/** Helpers for the policy that `berth import` and `berth new` generate. */
 import { hash } from "node:crypto";
 import { generatedHeading } from "@berth/policy";
 
 export interface Appending {
-  /** The policy has no bundlesequence, and an older release would no longer run its `main` once it has one. */
+  /**
+   * Adds `main` to the sequence. Set if the existing policy has no bundlesequence, because an older release would stop
+   * running its `main` once there is one.
+   */
   readonly keepsMain: boolean;
 }
 
 /**
- * A heading and a control body that runs the bundle. A namespace may have only one control body, so each gets its own, and
- * such texts can be concatenated. Berth runs the sequences of all; cf-agent only one, so an appended one is hidden from it.
+ * Returns a heading and a control body that runs the bundle. A namespace may have only one control body, so each
+ * generated text gets its own namespace and the texts can be concatenated. Berth runs all their bundle sequences;
+ * cf-agent runs only one, so an appended sequence is hidden from cf-agent.
  */
 export function selfStarting(command: "import" | "new", bundle: string, appending?: Appending): string {
   const sequence = [...(appending?.keepsMain ? ["main"] : []), bundle].map((name) => `"default:${name}"`).join(", ");
@@ -25,7 +29,7 @@ export function shortDigest(text: string): string {
   return hash("sha256", text).slice(0, 6);
 }
 
-/** A string of the policy language that evaluates to this text. */
+/** Returns a policy string literal that evaluates to `text`. */
 export function quoted(text: string): string {
   return `"${text.replace(/[\\"]/g, "\\$&").replace(/\$(?=[({])/g, "$(const.dollar)")}"`;
 }

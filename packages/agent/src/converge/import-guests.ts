@@ -1,4 +1,4 @@
-/** Writes guests that are there down as policy, then asks a pass whether the policy leaves everything as it is. */
+/** Generates policy for existing guests, then verifies with a dry run that the policy would change nothing. */
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -21,9 +21,9 @@ export interface ImportRequest {
   readonly answers: readonly HostObservation[];
   readonly isWanted: (domain: ObservedDomain) => boolean;
   readonly hostname: string;
-  /** Class of the hosts that may have the guests. @default that of this host's name */
+  /** The class of the hosts that may run the guests. @default the class of this host's name */
   readonly environmentHost?: string | undefined;
-  /** Writes a bundle of this name to add to an existing policy. @default a whole policy */
+  /** If set, generates a bundle of this name to add to an existing policy, and not a complete policy. */
   readonly bundle?: string | undefined;
 }
 
@@ -33,7 +33,7 @@ export interface ImportedGuests {
   readonly notes: readonly string[];
 }
 
-/** Changes nothing. */
+/** Generates the policy without changing anything on the host. */
 export async function importGuests(host: BerthHost, request: ImportRequest): Promise<ImportedGuests> {
   const { answers, isWanted, hostname, bundle } = request;
   const found = await Promise.all(answers.map((answer) => readPlace(host, answer, isWanted)));
@@ -59,7 +59,7 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
 
 type Found = Pick<ImportedGuests, "existing" | "notes">;
 
-/** The wanted guests of one hypervisor, and the networks that they use. */
+/** Reads the selected guests of one hypervisor and the networks that they use. */
 async function readPlace(
   host: BerthHost,
   answer: HostObservation,
@@ -73,7 +73,7 @@ async function readPlace(
   );
   const guests = await host.guestDefinitions(uri, namesOf(domains));
   const used = new Set([...guests.texts.values()].flatMap(networksIn));
-  // A promised network starts with its host: one that does not would be changed.
+  // A promised network is active and set to autostart, so importing any other network would change it.
   const needed = answer.observation.networks.filter(({ name }) => used.has(name));
   const kept = needed.filter(({ active, autostart }) => active && autostart);
   const networks = await host.networkDefinitions(uri, namesOf(kept));
@@ -102,7 +102,10 @@ async function readPlace(
   };
 }
 
-/** One connection can serve several types, as the embedded hypervisor's does. */
+/**
+ * Derives the guest type from the XML, because one connection can serve several types, as the embedded hypervisor's
+ * does.
+ */
 function typeIn(xml: string): string | undefined {
   const parse = parseXml(xml);
   const stated = (parse.ok && attributeOf(parse.root, "type")) || "";
@@ -142,7 +145,7 @@ function networksIn(xml: string): readonly string[] {
   });
 }
 
-/** What a pass with this policy would change, in words: it is to be nothing. */
+/** Describes what converging this policy would change. The list should be empty. */
 async function changesOf(host: BerthHost, policy: string, environmentHost: string): Promise<readonly string[]> {
   const directory = await mkdtemp(join(tmpdir(), "berth-import-"));
   try {

@@ -3,9 +3,9 @@ import { quoted, selfStarting, shortDigest } from "./generated-policy.ts";
 
 export interface Existing {
   readonly name: string;
-  /** `kvm`, `kvm_net`, ... */
+  /** The `environment_type`, such as `kvm` or `kvm_net`. */
   readonly type: string;
-  /** The state that keeps it as it is. */
+  /** The `environment_state` that leaves the guest or network unchanged. */
   readonly state: "create" | "suspended" | "down";
   readonly xml: string;
 }
@@ -13,22 +13,29 @@ export interface Existing {
 export interface ImportInit {
   readonly existing: readonly Existing[];
   readonly environmentHost: string;
-  /** Names the bundle of a file that another policy includes. It then has no control body, and its bodies have this prefix. */
+  /**
+   * The bundle name for a file that another policy includes. The file then has no control body, and its body names have
+   * this prefix.
+   */
   readonly bundle?: string | undefined;
 }
 
-/** However it is escaped, a promiser with `$(` or `${` counts as holding an unknown variable. */
+/**
+ * Whether a name can be a promiser. A promiser with `$(` or `${` counts as containing an unknown variable, however it
+ * is escaped.
+ */
 export function canBePromised(name: string): boolean {
   return !/\$[({]/.test(name);
 }
 
 export function importedPolicy({ existing, environmentHost, bundle }: ImportInit): string {
   const bodies = new Map<Existing, string>();
-  // CFEngine takes any body named `control` for a control body.
+  // CFEngine treats any body named `control` as a control body.
   const taken = new Set([...blockWords, "control"]);
   const mark = shortDigest(JSON.stringify([existing, environmentHost]));
   for (const one of existing) {
-    // Another import may have the same network, or a guest whose name differs only in punctuation.
+    // Another import may have the same network, or a guest whose name differs only in punctuation, so those get a
+    // suffix.
     const mayRecur = one.type.endsWith("_net") || canonify(one.name) !== one.name;
     const own = mayRecur ? `${one.name}_${mark}` : one.name;
     bodies.set(one, freeName(canonify(bundle === undefined ? own : `${bundle}_${one.name}`), taken));
@@ -45,7 +52,8 @@ export function importedPolicy({ existing, environmentHost, bundle }: ImportInit
 }
 
 function promiseOf({ name, type, state }: Existing, body: string, environmentHost: string): string {
-  // Where `environment_host` does not hold, a network is stopped: another host would lose its own network of that name.
+  // A network is stopped on hosts outside `environment_host`, so another host would lose its own network of that name.
+  // Use `if` instead.
   const isLimited = type.endsWith("_net") && environmentHost !== "any";
   const condition = isLimited ? `\n    if                    => ${quoted(environmentHost)},` : "";
   return `  ${quoted(name)}${condition}
@@ -56,7 +64,7 @@ function promiseOf({ name, type, state }: Existing, body: string, environmentHos
 `;
 }
 
-/** Two names may differ only in what a body's name cannot have. */
+/** Returns a unique body name. Distinct names can collide once their invalid characters are replaced. */
 function freeName(wanted: string, taken: Set<string>): string {
   const start = /^[0-9]/.test(wanted) ? `_${wanted}` : wanted;
   let name = start;

@@ -1,9 +1,9 @@
 /**
- * Guests in clouds that this host manages. Only one host does at a time, so the plan for them is that of a host alone; and each call that changes
- * something asks once more whether that still holds.
+ * Convergence of the cloud guests that this host manages. Only one host manages a guest at a time, so the guest is
+ * planned as on a standalone host, and every mutating call checks again that this host still manages it.
  *
- * A cloud answers when it likes, and an instance takes a minute to stop. Nothing else waits for that: what is still under way after a moment is
- * reported by the pass after it.
+ * Cloud APIs are slow, and an instance can take a minute to stop. Nothing else waits for that: work still in progress
+ * after a short timeout is reported by the next convergence run.
  */
 
 import type { GuestId } from "@berth/claims";
@@ -35,24 +35,24 @@ interface Dependencies extends Pick<HostContext, "config" | "home" | "ownership"
   readonly openHypervisor?: HypervisorOpener;
 }
 
-/** How long a pass waits for the clouds. @default 5 s: most looks take less than one */
+/** How long a convergence run waits for the clouds. Most observations take less than 1 s. */
 const patienceMs = 5_000;
 
 type Reports = ReadonlyMap<EnvironmentPromise, PromiseReport>;
 
-/** Passes over the clouds, one at a time. */
+/** Runs convergence for the clouds, one run at a time. */
 export class ManagedPass {
   readonly #deps: Dependencies;
   readonly #connections: HypervisorConnections;
   readonly #caches: ConnectionCaches;
   readonly #end = new AbortController();
   readonly #prepared = new Set<GuestType>();
-  /** Of the claim under which each cloud guest was last managed here. */
+  /** The epoch of the claim under which this host last managed each cloud guest. */
   readonly #epochs = new Map<GuestId, number>();
   #running: Promise<void> | undefined;
   #underWay: ReadonlySet<EnvironmentPromise> = new Set();
   #next: readonly EnvironmentPromise[] | undefined;
-  /** By kind and name. */
+  /** The reports of the last run, keyed by kind and name. */
   #last: ReadonlyMap<string, PromiseReport> = new Map();
 
   constructor(dependencies: Dependencies) {
@@ -63,8 +63,9 @@ export class ManagedPass {
   }
 
   /**
-   * To be called as soon as policy names a type. What speaks to a cloud takes half a second of this thread to load, which a host has to spare before
-   * it holds leases, and not at a takeover. Nothing is asked yet; what is wrong is told by the pass.
+   * Loads the cloud drivers; call it as soon as policy names a type. Loading blocks this thread for half a second,
+   * which a host can afford before it holds a lease but not during a failover. No request is sent yet, and errors are
+   * reported by the convergence run.
    */
   async prepare(types: readonly GuestType[]): Promise<void> {
     const managed = types.filter((type) => isManagedType(type) && !this.#prepared.has(type));
@@ -74,7 +75,7 @@ export class ManagedPass {
 
   async run(promises: readonly EnvironmentPromise[]): Promise<Reports> {
     const managementOf = this.#management();
-    // A switch of vSphere belongs to no guest, and making it twice makes one: every host with the class looks after it.
+    // A vSphere switch belongs to no guest and creating it is idempotent, so every host with the class manages it.
     const managed = promises.map((promise): [EnvironmentPromise, Management] => [
       promise,
       promise.kind === "network" ? { here: true } : managementOf(promise.name),
@@ -90,14 +91,17 @@ export class ManagedPass {
     return new Map(managed.map(([promise, management]) => [promise, this.#report(promise, management)]));
   }
 
-  /** What was begun in a cloud goes on there. */
+  /** Stops converging. Operations already submitted to a cloud continue there. */
   async close(): Promise<void> {
     this.#end.abort();
     await this.#running;
     await this.#connections.close();
   }
 
-  /** A guest that has just come to be managed here waits for those that are under way, and not for the next pass. */
+  /**
+   * Runs until no work is queued, so that a newly managed guest waits only for the run in progress and not for the next
+   * scheduled one.
+   */
   async #runAll(first: readonly EnvironmentPromise[]): Promise<void> {
     let promises: readonly EnvironmentPromise[] | undefined = first;
     while (promises !== undefined && !this.#end.signal.aborted) {
@@ -130,7 +134,10 @@ export class ManagedPass {
     this.#last = new Map([...reports.values()].map((report) => [`${report.kind} ${report.name}`, report]));
   }
 
-  /** Another host may just have launched these guests. Returns the errors of those for which that could not be recorded. */
+  /**
+   * Records failovers of cloud guests, which another host may just have launched. Returns the error for each guest
+   * whose failover could not be recorded.
+   */
   async #recordTakeovers(promises: readonly EnvironmentPromise[]): Promise<ReadonlyMap<GuestId, unknown>> {
     const { config, ownership } = this.#deps;
     const launches = new RecentLaunches(tokenDirectoryOf(config));
@@ -141,7 +148,7 @@ export class ManagedPass {
       const { epoch } = view.claim;
       const last = this.#epochs.get(name) ?? 0;
       try {
-        // Each change of ownership adds one, so these epochs leave no room for another owner.
+        // Each change of ownership increments the epoch, so these epochs rule out an intervening owner.
         if (![1, last, last + 1].includes(epoch)) await launches.recordTakeover(name);
         this.#epochs.set(name, epoch);
       } catch (error) {
@@ -151,7 +158,10 @@ export class ManagedPass {
     return unrecorded;
   }
 
-  /** Requires claim and lease, as for a local guest, and that no other host expects the guest in another cloud or region. */
+  /**
+   * Returns a check of whether this host manages a guest. That requires the claim and a lease, as for a local guest,
+   * and that no other host expects the guest in another cloud or region.
+   */
   #management(): (guest: GuestId) => Management {
     const { ownership, config, home, hypervisors } = this.#deps;
     const isLeased = ownership.standing().leaseRemainingMs > 0;
@@ -174,7 +184,7 @@ export class ManagedPass {
     };
   }
 
-  /** Whatever came before the call may have taken longer than the lease. */
+  /** Checked before each step, because the preceding work may have outlasted the lease. */
   #requireManagement(guest: GuestId): void {
     const management = this.#management()(guest);
     if (!management.here) throw new AgentError("ABORTED", `${guest} is no longer managed here: ${management.reason}`);

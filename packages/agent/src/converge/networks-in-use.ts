@@ -1,21 +1,25 @@
 /**
- * Networks that policy takes away, with the guests that are still on them.
+ * Finds the guests still attached to networks that policy stops or deletes.
  *
- * A plan lets guests stop before their network goes. In a fleet the protocol stops them, in its own time, or leaves them where they
- * are; so a network that goes has to look for itself whether a guest is on it. libvirt counts the interfaces, of guests that Berth does not know too.
+ * A plan stops guests before their network. In a fleet the protocol stops them later, or not at all, so each such
+ * network must be checked for attached guests. libvirt counts the interfaces, including those of guests that Berth does
+ * not know.
  */
 import { attributeOf, parseXml } from "@berth/domain-xml";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, hypervisorOf, isManagedType } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 
-/** What is on each network that is promised to be down or deleted, in words; nothing of those without guests. Never rejects. */
+/**
+ * Describes what is attached to each network that is promised to be down or deleted. Unused networks are omitted. Never
+ * rejects.
+ */
 export async function networksInUse(
   promises: readonly EnvironmentPromise[],
   connections: HypervisorConnections,
 ): Promise<ReadonlyMap<EnvironmentPromise, string>> {
   const going = promises.filter(({ kind, type, state }) => {
-    // vSphere itself refuses to take a port group from its guests.
+    // vSphere itself refuses to remove a port group that is in use.
     return kind === "network" && (state === "down" || state === "delete") && !isManagedType(hypervisorOf(type));
   });
   const looks = going.map(async (promise) => [promise, await whatIsOn(promise, connections)] as const);

@@ -3,6 +3,6 @@ import type { HypervisorReport, PromiseReport, StepReport } from "./pass-report.
 
 export type PassEvent =
   | { readonly kind: "hypervisor"; readonly report: HypervisorReport }
-  /** Without `report` the step begins, with it the step has ended. */
+  /** Emitted without `report` when a step begins, and with `report` when it ends. */
   | { readonly kind: "step"; readonly name: string; readonly step: Step; readonly report?: StepReport }
   | { readonly kind: "promise-ended"; readonly report: PromiseReport };

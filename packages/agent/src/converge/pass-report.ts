@@ -3,17 +3,17 @@ import type { FailedPromise } from "@berth/p2p/agent-notice";
 import type { PendingChange, PolicyDrift, Step } from "@berth/planner";
 
 /**
- * What one pass found and did, as plain data: the table and the JSON of the command are two views of it.
- * Times are RFC 3339 in UTC, durations seconds.
+ * The result of one convergence run, as plain data. The CLI renders it as a table or as JSON and the agent snapshot
+ * contains it, so its field names are fixed. Times are RFC 3339 in UTC, and durations are in seconds.
  */
 export interface PassReport {
   readonly startedAt: string;
   readonly durationSeconds: number;
-  /** Nothing was changed: `-n`, `plan`. Steps then have the result `planned`. */
+  /** True if nothing was changed (`-n`, `berth plan`). Steps then have the result `planned`. */
   readonly dryRun: boolean;
-  /** A signal ended the pass early; what was not begun has the result `not-run`. */
+  /** True if a signal ended the run early. Steps that had not begun have the result `not-run`. */
   readonly interrupted: boolean;
-  /** Findings about the policy. With an error among them nothing was evaluated, planned or performed. */
+  /** Diagnostics for the policy. If any is an error, nothing was evaluated, planned or executed. */
   readonly diagnostics: readonly Diagnostic[];
   readonly reports: readonly string[];
   readonly promises: readonly PromiseReport[];
@@ -26,21 +26,21 @@ export interface PromiseReport {
   readonly kind: EnvironmentPromise["kind"];
   readonly type: EnvironmentPromise["type"];
   readonly promised: EnvironmentPromise["state"];
-  /** One clause: how the state is reached here, such as "running" or "down, for class web1_host does not hold here". */
+  /** A clause that describes the target state on this host, such as "running". */
   readonly here: string;
   readonly outcome: Outcome;
-  /** Why the outcome is what it is; for a failure the hypervisor's own reason. Empty for an ordinary `kept`. */
+  /** The reason for the outcome; for a failure, the hypervisor's own message. Empty for an ordinary `kept`. */
   readonly reason: string;
   readonly steps: readonly StepReport[];
-  /** Why the promise failed, for programs; `reason` says the same for people. */
+  /** The machine-readable form of a failure; `reason` is the human-readable form. */
   readonly failure?: FailureReport;
-  /** Differences that wait for the guest's next start, or that Berth does not change by itself. */
+  /** Differences that wait for the guest's next start, or that Berth does not apply automatically. */
   readonly pending: readonly PendingChange[];
-  /** Disks that policy no longer describes. Absent where there are none. */
+  /** Disks that policy no longer describes. Absent if there are none. */
   readonly drift?: readonly PolicyDrift[];
-  /** What a person should know about the promise although it could be carried out. */
+  /** Problems that did not prevent the promise from being carried out. */
   readonly warnings: readonly string[];
-  /** How the state is reached, line by line; only where it was asked for (`-v`). */
+  /** How the state is reached, line by line. Present only on request (`-v`). */
   readonly explanation?: readonly string[];
   readonly position: SourcePosition;
   readonly bundle: string;
@@ -57,7 +57,7 @@ export interface StepReport {
 }
 
 export interface FailureReport {
-  /** A code of `AgentError`, or one of the plan checker's. */
+  /** An `AgentError` code or a code of the plan checker. */
   readonly code: string;
   readonly message: string;
   readonly remedy?: string;
@@ -65,10 +65,10 @@ export interface FailureReport {
 
 export interface HypervisorReport {
   readonly type: GuestType;
-  /** Absent where the configuration names no host for the type. */
+  /** Absent if the configuration names no host for the type. */
   readonly uri?: string;
   readonly reachable: boolean;
-  /** libvirt's own reason when it is not reachable. */
+  /** libvirt's error if the hypervisor is unreachable. */
   readonly error?: FailureReport;
 }
 

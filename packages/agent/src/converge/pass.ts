@@ -25,19 +25,22 @@ export interface PassInit {
   readonly explain: boolean;
   readonly signal?: AbortSignal;
   readonly onEvent: (event: PassEvent) => void;
-  /** Whose the guests are. @default one host and no peers: it owns whatever its classes match */
+  /** Determines the ownership of the guests. @default a standalone host, which owns whatever its classes match */
   readonly ownership?: (promises: readonly EnvironmentPromise[]) => OwnershipMap;
-  /** @default a look at everything */
+  /** Options for observing the hypervisor. @default a full observation */
   readonly look?: PollOptions;
-  /** As {@link ExecutionInit.mayBegin}. */
+  /** See {@link ExecutionInit.mayBegin}. */
   readonly mayBegin?: ExecutionInit["mayBegin"];
-  /** What of a checked plan is left to this pass, where something else does the rest. @default everything */
+  /**
+   * Reduces each item of the checked plan to the steps that this run executes, if another component performs the rest.
+   * @default all steps
+   */
   readonly restrict?: (item: PromisePlan) => PromisePlan;
 }
 
 /**
- * Brings a set of promises that do not depend on each other to their states, one hypervisor connection beside the
- * other: observe, fetch what the planner needs, plan, check the plan, perform it, report.
+ * Converges a set of mutually independent promises, with all hypervisor connections in parallel: observe, fetch what
+ * the planner needs, plan, check the plan, execute it, and report.
  */
 export class Pass {
   readonly hypervisors: HypervisorReport[] = [];
@@ -66,7 +69,7 @@ export class Pass {
     return reports;
   }
 
-  /** Types with one URI are planned together, since they share one set of names. */
+  /** The grouping key. Types with the same URI are planned together, because they share one namespace. */
   #uriOrType(type: GuestType): string {
     try {
       return this.#deps.connections.uriOf(type);
@@ -92,7 +95,7 @@ export class Pass {
     }
   }
 
-  /** Once for each type, however many rounds a pass has; a failure always. */
+  /** Reports a reachable hypervisor once per type, however many rounds the run has. Every failure is reported. */
   #noteHypervisors(types: readonly GuestType[], uri: string | undefined, error?: FailureReport): void {
     for (const type of types) {
       if (error === undefined && this.hypervisors.some((report) => report.type === type)) continue;
@@ -200,7 +203,7 @@ export class Pass {
   }
 }
 
-/** Requests for instances with their gaps filled by the cloud. */
+/** Has the cloud driver fill in the values that each instance request leaves unspecified. */
 async function readRequests(hypervisor: Hypervisor, requests: ReadonlyMap<string, string>) {
   return new Map(
     await Promise.all(
@@ -209,12 +212,15 @@ async function readRequests(hypervisor: Hypervisor, requests: ReadonlyMap<string
   );
 }
 
-/** One host and no peers: it owns whatever its classes match. */
+/** The ownership on a standalone host, which owns whatever its classes match. */
 function soleOwnership(promises: readonly EnvironmentPromise[]): ReadonlyMap<string, Ownership> {
   return new Map(promises.filter(({ kind }) => kind === "guest").map(({ name }) => [name, { kind: "sole" }]));
 }
 
-/** Both views of what was asked for; a refusal of either one is enough not to plan with half of the knowledge. */
+/**
+ * Combines the inactive and active definitions. A refusal of either counts for both, so that nothing is planned from
+ * partial data.
+ */
 function xmlTexts(inactive: XmlResults, active: XmlResults): XmlTexts {
   return {
     inactive: inactive.texts,
@@ -224,7 +230,10 @@ function xmlTexts(inactive: XmlResults, active: XmlResults): XmlTexts {
   };
 }
 
-/** A definition that was made of a text without its passwords would take them from the guest: a display would be open to every user. */
+/**
+ * Fails an item that would redefine a guest from XML without its passwords. That would remove the passwords and open
+ * the guest's display to every user.
+ */
 function withoutLoss(item: PromisePlan, redacted: ReadonlySet<string>): PromisePlan {
   const { name } = item.promise;
   if (!redacted.has(name) || item.steps.every(({ kind }) => kind !== "define-domain")) return item;

@@ -6,26 +6,29 @@ import type { FailureReport, StepReport } from "./pass-report.ts";
 
 export interface ItemResult {
   readonly steps: readonly StepReport[];
-  /** What runs was asked to take and did not, or not yet, by the name of the change: the reason. */
+  /**
+   * Live changes that were requested but refused or have not taken effect yet. Maps the name of each change to the
+   * reason.
+   */
   readonly asked: Readonly<Record<string, string>>;
-  /** Those of them that were refused. */
+  /** The live changes that were refused and remain pending. */
   readonly waiting: readonly PendingChange[];
   readonly failure?: FailureReport;
-  /** A signal came before the item was through. */
+  /** Whether the signal aborted before all steps had begun. */
   readonly interrupted: boolean;
 }
 
 export interface ExecutionInit {
   readonly signal?: AbortSignal;
-  /** Called right before something is changed, where the hypervisor can tell that moment; what it throws ends the step. */
+  /** Called immediately before a change, if the driver can identify that point. An exception fails the step. */
   readonly mayBegin?: (step: Step) => void;
   readonly onStep?: (name: string, step: Step, report: StepReport | undefined) => void;
 }
 
 /**
- * Carries out a plan: stage after stage, the items of a stage side by side, the steps of an item in order. The plan
- * decides everything; a step that fails ends its item and no other. After a signal the running steps end and no further
- * one begins.
+ * Executes a plan: stages in order, the items of a stage concurrently, and the steps of an item in order. The plan
+ * makes all decisions, and a failed step ends only its own item. After an abort, running steps finish and no further
+ * step begins.
  */
 export async function performPlan(
   plan: Plan,
@@ -112,12 +115,12 @@ async function performStep(
   return report;
 }
 
-/** Stops mostly wait, so they do not take the place of a start. */
+/** Stops spend most of their time waiting, so they have their own concurrency limit and do not delay starts. */
 function laneOf(step: Step, lanes: Lanes): Semaphore {
   return ["shutdown-domain", "destroy-domain", "stop-network"].includes(step.kind) ? lanes.stops : lanes.changes;
 }
 
-/** The report of anything that an adapter threw; what is not an {@link AgentError} is a bug and is thrown on. */
+/** Converts a driver's error to a report. Anything but an {@link AgentError} is a bug and is rethrown. */
 export function failureOf(error: unknown): FailureReport {
   if (!(error instanceof AgentError)) throw error;
   return {

@@ -34,7 +34,10 @@ export class PolicyLoader {
     return isSettled;
   }
 
-  /** What is in force after `current`: a policy with errors contributes only its diagnostics. Undefined when nothing changed. */
+  /**
+   * Loads the policy and returns the successor of `current`, or undefined if nothing changed. A policy with errors
+   * contributes only its diagnostics.
+   */
   async load(current: PolicyInForce): Promise<PolicyInForce | undefined> {
     const config = withFollowedPolicy(this.#config);
     const load = await loadPolicy({ files: [], config, othersWait: true }, this.#memo);
@@ -44,7 +47,7 @@ export class PolicyLoader {
     if (hasErrors(diagnostics)) return { ...current, diagnostics, bad: true };
     const digest = digestOf(load, dirname(config.policyPath));
     const isSameText = digest === current.digest && current.generation > 0;
-    // A policy that runs commands is evaluated each time, and mostly yields the same promises.
+    // A policy that runs commands is evaluated on every load, but usually yields the same promises.
     const isSame = isSameText && isDeepStrictEqual([promises, guarded], [current.promises, current.guarded]);
     return {
       generation: current.generation + (isSame ? 0 : 1),
@@ -60,7 +63,7 @@ export class PolicyLoader {
   }
 }
 
-/** Names are relative to the policy's directory, so that hosts can compare digests. */
+/** Hashes the policy files. File names are relative to the policy's directory, so that hosts can compare digests. */
 function digestOf({ sources }: PolicyLoad, directory: string): string {
   const named = [...sources].map(([file, text]) => `${relative(directory, file)}\0${text}\0`);
   return createHash("sha256").update(named.sort().join("")).digest("hex");

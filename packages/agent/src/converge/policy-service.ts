@@ -25,10 +25,13 @@ import { writePromisedGuests } from "../store/promised-guests-file.ts";
 import type { ManagedPass } from "./managed-pass.ts";
 import { PolicyLoader } from "./policy-loader.ts";
 
-/** Submissions are batched for this long, and on a slow host for longer, so that they take at most a twentieth of the time. */
+/**
+ * Bounds of the delay for batching submissions. The delay grows on a slow host, so that submissions take at most 5% of
+ * the time.
+ */
 const batchMs = { min: 100, max: 10_000 };
 
-/** Findings about how a fleet protects the promised guests, which are recomputed at each submission. */
+/** Codes of the findings about how the fleet protects the promised guests. They are recomputed at each submission. */
 const fleetCodes = new Set([
   "META_RULE_INVALID",
   ...fleetFindingCodes,
@@ -55,12 +58,14 @@ export class PolicyService implements Service {
   readonly #pools: ReturnType<typeof poolVolumes>;
   #volumeGroups = listedGroups();
   #submitted = "";
-  /** The names on disk; undefined at first, because an earlier run may have left others. */
+  /**
+   * The guest names last written to disk. Initially undefined, because an earlier agent run may have written others.
+   */
   #persistedNames: string | undefined;
   #problem = "";
   #loggedFindings: ReadonlySet<string> = new Set();
   #conflicts: { readonly promises: PolicyInForce["promises"]; readonly findings: readonly Diagnostic[] } | undefined;
-  /** A submission failed; the next reload repeats it. */
+  /** Set when a submission fails, so that the next reload repeats it. */
   #needsRetry = false;
   #batchMs = batchMs.min;
   #loading: Promise<PolicyInForce> | undefined;
@@ -126,7 +131,7 @@ export class PolicyService implements Service {
     if (await this.#refreshPools()) this.submit();
   }
 
-  /** One submission for all calls within a short time. */
+  /** Schedules a submission. Calls in quick succession share one submission. */
   submitSoon(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
@@ -153,7 +158,10 @@ export class PolicyService implements Service {
     return policy.inForce;
   }
 
-  /** Disk identities and findings depend on the storage pools and on LVM's volumes too. Returns whether those have changed. */
+  /**
+   * Refreshes the storage pools and LVM volumes, on which disk identities and findings also depend. Returns whether
+   * they changed.
+   */
   async #refreshPools(): Promise<boolean> {
     const { policy } = this.#deps;
     const usesKvm = [...policy.inForce.promises, ...policy.inForce.guarded].some(({ type }) => type === "kvm");
@@ -166,7 +174,7 @@ export class PolicyService implements Service {
     return true;
   }
 
-  /** A listing that takes longer counts at the next reload. */
+  /** Lists inactive LVM volumes, waiting at most 2 s. A later result takes effect at the next reload. */
   async #findVolumes(): Promise<void> {
     const { home, policy } = this.#deps;
     if (!home.hypervisor) return;
@@ -177,7 +185,7 @@ export class PolicyService implements Service {
     await settledWithin(2_000, findInactiveVolumes(disks.flat(), diskHost(this.#pools.resolver), 30_000));
   }
 
-  /** Spread over many turns: in one stretch this takes a slow host longer than its lease. */
+  /** Fills the caches in time slices. Done in one go, this can block a slow host for longer than its lease. */
   async #warmCaches({ promises, guarded }: PolicyInForce): Promise<void> {
     const context = this.#context();
     const steps = [...promises, ...guarded].map(
@@ -206,7 +214,10 @@ export class PolicyService implements Service {
     this.#persistedNames = names.join("\n");
   }
 
-  /** Errors for a pushed policy, but only warnings for one in force: the claims keep the second guest from starting. */
+  /**
+   * Finds identity and storage conflicts. They are errors for a pushed policy but only warnings for the policy in
+   * force, where the claims keep the second guest from starting.
+   */
   #conflictsOf(promises: PolicyInForce["promises"]): readonly Diagnostic[] {
     if (this.#conflicts?.promises !== promises) {
       const { agent, home } = this.#deps;
@@ -220,7 +231,7 @@ export class PolicyService implements Service {
     return this.#conflicts.findings;
   }
 
-  /** Shows the findings in status beside the policy's own, and logs each new one. */
+  /** Adds the findings to the policy's diagnostics in status, and logs each new finding. */
   #report(findings: readonly Diagnostic[]): void {
     const { policy, eventLog } = this.#deps;
     const own = policy.inForce.diagnostics.filter(({ code }) => !fleetCodes.has(code));

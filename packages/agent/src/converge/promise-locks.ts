@@ -6,20 +6,20 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 import { makeStateDirectory, stateFileError } from "@berth/runtime/state/state-directory";
 
 /**
- * `ifelapsed` and `expireafter`, as CFEngine keeps them: a promise that was evaluated less than `ifelapsed` minutes ago
- * is not evaluated again, nor one that another process is at, unless that one is at it for longer than `expireafter`.
- * A promise is known by its content: one that was edited counts as new. One with `ifelapsed` 0 is never held back and
- * leaves no trace; one that failed is tried again at the next pass.
+ * Implements `ifelapsed` and `expireafter` as CFEngine does. A promise is skipped if it was evaluated less than
+ * `ifelapsed` minutes ago, or if another process has been working on it for less than `expireafter` minutes. A promise
+ * is identified by its content, so an edited promise counts as new. A promise with `ifelapsed` 0 is never locked or
+ * recorded, and a failed promise is retried in the next convergence run.
  */
 export type LockVerdict = { readonly held: false } | { readonly held: true; readonly reason: string };
 
 interface LockEntry {
-  /** When the promise was last evaluated to its end, seconds since 1970. */
+  /** When the last complete evaluation ended, in Unix seconds. Entries are stored in `promise-locks.json`. */
   last?: number;
   running?: { pid: number; since: number };
 }
 
-/** Entries older than this belong to promises that are gone. @default 400 days: longer than any useful ifelapsed */
+/** Older entries are assumed to belong to removed promises. Longer than any useful `ifelapsed`. */
 const forgetAfterSeconds = 400 * 86_400;
 
 export class PromiseLocks {
@@ -31,7 +31,10 @@ export class PromiseLocks {
     this.#nowSeconds = nowSeconds;
   }
 
-  /** Takes the lock of each promise that may be evaluated now; the others get the reason why not. No verdict: free. */
+  /**
+   * Locks each promise that may be evaluated now, and returns the reason for each that may not. A promise without a
+   * verdict needs no lock.
+   */
   async take(promises: readonly EnvironmentPromise[]): Promise<ReadonlyMap<EnvironmentPromise, LockVerdict>> {
     const now = this.#nowSeconds();
     const verdicts = new Map<EnvironmentPromise, LockVerdict>();
@@ -49,7 +52,7 @@ export class PromiseLocks {
     return verdicts;
   }
 
-  /** Gives back the locks; those of `evaluated` promises carry the time from now on. */
+  /** Releases the locks, and records the current time for the promises in `evaluated`. */
   async giveBack(taken: readonly EnvironmentPromise[], evaluated: ReadonlySet<EnvironmentPromise>): Promise<void> {
     const now = this.#nowSeconds();
     const lockable = taken.filter(isLockable);
@@ -84,7 +87,7 @@ export class PromiseLocks {
     try {
       return JSON.parse(readUtf8(this.#path, "state")) as Record<string, LockEntry>;
     } catch {
-      // Absent or damaged: the worst is that promises are evaluated sooner than they had to be.
+      // The file is missing or damaged. At worst, promises are evaluated sooner than necessary.
       return {};
     }
   }
@@ -108,7 +111,7 @@ function whyHeld(promise: EnvironmentPromise, entry: LockEntry, now: number): st
     const seconds = now - running.since;
     if (seconds < expireAfterMinutes * 60) return `process ${running.pid} has been working on it for ${seconds} s`;
   }
-  // A clock that was set back must not hold a promise for ever.
+  // A clock that was set back must not lock a promise indefinitely.
   if (last === undefined || last > now || now - last >= ifElapsedMinutes * 60) return undefined;
   return `evaluated ${now - last} s ago, ifelapsed is ${ifElapsedMinutes} min`;
 }

@@ -5,15 +5,15 @@ import type { FailureReport, PromiseReport, StepReport } from "./pass-report.ts"
 import type { ItemResult } from "./plan-execution.ts";
 
 /**
- * From what was planned and what happened to what is said about a promise. One place decides the outcome, so the table,
- * the JSON, the exit code and the classes that a promise defines can never disagree.
+ * Derives a promise's report from its plan and the execution result. The outcome is decided only here, so the table,
+ * the JSON, the exit code and the outcome classes always agree.
  */
 export interface OutcomeInput {
   readonly item: PromisePlan;
-  /** Absent in a dry run, and where nothing had to be done. */
+  /** Absent in a dry run, or if there was nothing to do. */
   readonly result?: ItemResult;
   readonly violation?: PlanViolation;
-  /** With the steps explained, for `-v`. */
+  /** Whether to include an explanation of the steps (`-v`). */
   readonly explain: boolean;
 }
 
@@ -34,7 +34,9 @@ function driftWarning({ what, remedy }: PolicyDrift): string {
   return `policy has drifted: ${what}. The guest keeps its current image; ${remedy}`;
 }
 
-/** A report is printed, logged and sent: what libvirt shows to root only does not belong there. */
+/**
+ * Redacts a step's XML. Reports are printed, logged and sent, so they must not contain what libvirt shows only to root.
+ */
 function withoutPasswords(report: StepReport): StepReport {
   const { step } = report;
   if (step.kind === "define-domain" && step.otherwise !== undefined) {
@@ -81,7 +83,7 @@ function judge(item: PromisePlan, result: ItemResult | undefined, violation: Pla
   if (result.failure !== undefined) {
     return { outcome: "failed", reason: result.failure.message, failure: result.failure };
   }
-  // All that there was to do was asked for and refused: it waits, and nothing was changed.
+  // Every step was a live change that was refused. The changes remain pending, and nothing was modified.
   if (result.steps.length === 0 && result.waiting.length > 0) return { outcome: item.outcomeWithoutSteps, reason: "" };
   if (result.interrupted) return { outcome: "skipped", reason: "interrupted before all steps were done" };
   return { outcome: "repaired", reason: [...new Set(item.steps.map(({ reason }) => reason))].join("; ") };
@@ -111,7 +113,7 @@ const classKeys: Readonly<Record<Outcome, readonly string[]>> = {
   skipped: [],
 };
 
-/** The classes that a promise defines by its outcome: `body classes`, CFEngine's attribute names. */
+/** Returns the classes that a promise defines for an outcome, through CFEngine's `body classes` attributes. */
 export function outcomeClasses(promise: EnvironmentPromise, outcome: Outcome): readonly string[] {
   return classKeys[outcome].flatMap((key) => promise.classes[key] ?? []);
 }

@@ -4,7 +4,7 @@ import type { PromiseReport } from "./pass-report.ts";
 import type { PromiseLocks } from "./promise-locks.ts";
 import { outcomeClasses, reportUnplanned } from "./promise-outcome.ts";
 
-/** The promises of one pass in the order that `depends_on` asks for, each evaluated once. */
+/** Evaluates each promise of a convergence run once, in the order that `depends_on` requires. */
 export class PromiseRounds {
   readonly #pass: Pick<Pass, "run">;
   readonly #locks: PromiseLocks | undefined;
@@ -12,7 +12,7 @@ export class PromiseRounds {
   readonly #order = new Set<string>();
   readonly #awaited: (promise: EnvironmentPromise) => readonly string[];
 
-  /** @param awaited the handles that a promise waits for. @default all of its `depends_on` */
+  /** @param awaited returns the handles that a promise waits for; by default all of its `depends_on` */
   constructor(
     pass: Pick<Pass, "run">,
     locks: PromiseLocks | undefined,
@@ -23,12 +23,12 @@ export class PromiseRounds {
     this.#locks = locks;
   }
 
-  /** In policy order, which is also the order of a table. */
+  /** The reports in policy order. */
   get reports(): readonly PromiseReport[] {
     return [...this.#order].flatMap((key) => this.#done.get(key)?.report ?? []);
   }
 
-  /** Classes that the outcomes so far define and that do not hold yet. */
+  /** Returns the classes that the outcomes so far define and that are not yet in `holding`. */
   definedClasses(holding: ReadonlySet<string>): readonly string[] {
     const defined = [...this.#done.values()].flatMap(({ promise, report }) => outcomeClasses(promise, report.outcome));
     return [...new Set(defined)].filter((name) => !holding.has(name));
@@ -53,7 +53,10 @@ export class PromiseRounds {
     }
   }
 
-  /** First what depends on nothing, then what depends on that, until no dependency can be met any more. */
+  /**
+   * Runs the promises without dependencies, then their dependents, and so on. Promises whose dependencies cannot be met
+   * are skipped.
+   */
   async #runInOrder(promises: readonly EnvironmentPromise[]): Promise<void> {
     let waiting = promises;
     while (waiting.length > 0) {
@@ -70,7 +73,7 @@ export class PromiseRounds {
     }
   }
 
-  /** What stands in the way of each promise that depends on something not kept yet. */
+  /** Describes the unmet dependency of each promise that has one. */
   #obstacles(waiting: readonly EnvironmentPromise[]): ReadonlyMap<EnvironmentPromise, string> {
     const obstacles = new Map<EnvironmentPromise, string>();
     const dependent = waiting.filter(({ dependsOn }) => dependsOn.length > 0);
@@ -90,7 +93,10 @@ export class PromiseRounds {
     return obstacles;
   }
 
-  /** Not where it failed or a signal came first: the next pass should try at once. */
+  /**
+   * False if the promise failed or was interrupted, so that the next convergence run retries it regardless of
+   * `ifelapsed`.
+   */
   #wasEvaluated(promise: EnvironmentPromise): boolean {
     const report = this.#done.get(promiseKey(promise))?.report;
     if (report === undefined) return false;
@@ -102,7 +108,7 @@ export class PromiseRounds {
   }
 }
 
-/** Kept or repaired; in a dry run, would be repaired. */
+/** Whether a dependency is met: it was kept or repaired or, in a dry run, would be repaired. */
 function isMet({ outcome, steps }: PromiseReport): boolean {
   return outcome === "kept" || outcome === "repaired" || steps.some(({ result }) => result === "planned");
 }

@@ -10,7 +10,9 @@ interface Dependencies extends Pick<HostContext, "agent" | "home" | "eventLog"> 
   readonly passes: Pick<FleetPass, "run">;
 }
 
-/** Runs one reconciliation at a time, periodically and on request. A request during a run causes one more. */
+/**
+ * Performs one convergence run at a time, periodically and on request. A request during a run schedules one more run.
+ */
 export class Reconciler implements Service {
   lastReport: PassReport | undefined;
   running: Promise<void> | undefined;
@@ -37,7 +39,10 @@ export class Reconciler implements Service {
     });
   }
 
-  /** A run applies the policy that it loads itself. Requesting another would never end for a policy that evaluates differently each time. */
+  /**
+   * Requests a run, unless the current run loaded the change itself. Otherwise a policy that evaluates differently each
+   * time would cause endless runs.
+   */
   onPolicyChanged(): void {
     if (!this.#isLoadingPolicy) this.request();
   }

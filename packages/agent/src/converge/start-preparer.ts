@@ -23,7 +23,10 @@ interface Dependencies extends Pick<HostContext, "config" | "policy"> {
   readonly passes: Pick<FleetPass, "prepare">;
 }
 
-/** Surrounds every start by the agent: acquire the disks, check the record, restore it, apply policy on top, start paused, record. */
+/**
+ * Wraps every guest start by the agent: acquire the disks, check the state record, restore it, apply policy on top,
+ * start the guest paused, and record the new state.
+ */
 export class StartPreparer {
   readonly #deps: Dependencies;
   readonly #applied: AppliedDefinitions;
@@ -33,7 +36,10 @@ export class StartPreparer {
     this.#applied = new AppliedDefinitions(dependencies.config);
   }
 
-  /** @throws AgentError REFUSED if the guest would not start from the state it last wrote; DiskAccessError; what the hypervisor throws */
+  /**
+   * @throws AgentError REFUSED if the guest would not start from the state it last wrote; DiskAccessError; any error of
+   * the hypervisor
+   */
   prepare(guest: GuestId, required: StateVersion | undefined, start: () => Promise<void>): Promise<void> {
     return this.#deps.diskAccess.use(guest, "start", async (acquire) => {
       await this.#prepare(guest, required, this.#deps.replicas.guard(guest, acquire));
@@ -49,7 +55,7 @@ export class StartPreparer {
     const own = record?.applied === true ? await this.#definitionOf(guest) : undefined;
     const verdict = await startCheck.checkData(guest, required, own, acquire);
     const current = startCheck.recordOf(guest);
-    // A newer record has arrived meanwhile.
+    // Start over if a newer record arrived during the check.
     if (current !== (own === undefined ? (verdict.facts?.record ?? current) : record))
       return this.#prepare(guest, required, acquire);
     startCheck.enforce(guest, verdict);
@@ -69,7 +75,7 @@ export class StartPreparer {
       const here = facts?.firmware[index];
       if (canInstall(firmware, here) && !hasOriginal(firmware, here)) await installFirmware(firmware);
     }
-    // With a waiver, a definition whose disks are not here gives way to the one that policy describes.
+    // With a waiver, a recorded definition whose disks are missing here is replaced by the one that policy describes.
     const lacksDisks = facts?.disks.some(({ status }) => status.is === "missing") === true;
     const isUsable =
       !lacksDisks || startCheck.waiver(record.guest) === undefined || policy.needsDefinition(record.guest);
@@ -92,7 +98,7 @@ export class StartPreparer {
       );
     const root = overlays.reduce((domain, { target, path }) => withOverlay(domain, target, path), parse.root);
     await this.#perform(guest, writeXml(root), "an operator accepted its unrecorded overlay");
-    // The overlay may have one of its own.
+    // The overlay may itself have an unrecorded overlay.
     await this.#checkChain(guest, acquire);
   }
 
@@ -101,7 +107,10 @@ export class StartPreparer {
     await hypervisor.perform({ kind: "define-domain", domain: guest, xml, tag: "next boot", reason });
   }
 
-  /** Policy then changes only what it has changed since the record's, as it would have on the old host. */
+  /**
+   * Restores the recorded definition and the policy text it was built from. Convergence then applies only later policy
+   * changes, as it would have on the previous host.
+   */
   async #define(record: StoredRecord): Promise<void> {
     const { records } = this.#deps;
     const { guest, uuid, policy, xml } = record;

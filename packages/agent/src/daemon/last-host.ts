@@ -10,11 +10,11 @@ export interface LastHost {
   readonly self: HostId;
   readonly members: MemberDocument;
   readonly config: Configuration;
-  /** Guests with an action in progress: one might stay paused. */
+  /** Guests with an action in progress. Leaving now could leave them paused. */
   readonly busy: readonly GuestId[];
 }
 
-/** Undefined when it may leave. */
+/** Returns the reason why the host cannot leave, or undefined if it can. */
 export function whyNotLeave({ self, members, config, busy }: LastHost): string | undefined {
   const others = members.members.map(({ hostId }) => hostId).filter((host) => host !== self);
   if (others.length > 0) return `${others.join(", ")} are also members of the fleet, and may start its guests`;
@@ -23,7 +23,10 @@ export function whyNotLeave({ self, members, config, busy }: LastHost): string |
   return busy.length > 0 ? `${busy.join(", ")} are being started or changed: try again when that is done` : undefined;
 }
 
-/** From its next poll on the dead-man pauses no guest. @throws AgentError DEAD_MAN_FEED_FAILED */
+/**
+ * Empties the dead-man's guest list, so that it pauses no guest from its next poll on. @throws AgentError
+ * DEAD_MAN_FEED_FAILED
+ */
 export function freeGuests(link: DeadManLink): void {
   const feed = link.readFeed();
   if (feed !== undefined) link.writeFeed({ ...feed, guests: [] });

@@ -4,11 +4,14 @@ import { setTimeout as delay } from "node:timers/promises";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { Services } from "./services.ts";
 
-/** The wait for the voters is one lease, within these bounds. Renewals go on meanwhile. */
+/** Bounds of the wait for the voters, which otherwise lasts one lease period. Renewals continue meanwhile. */
 const waitMs = { min: 3_000, max: 8_000 };
 const pollMs = 20;
 
-/** Created by whoever stops the agent together with its guests, as at host shutdown. A long lease would only delay their failover. */
+/**
+ * Path of a marker file, created by whatever stops the agent together with its guests, as at host shutdown. A long
+ * lease would then only delay their failover.
+ */
 function finalStopPath(runDir: string): string {
   return join(runDir, "final-stop");
 }
@@ -17,7 +20,10 @@ export function forgetFinalStop(runDir: string): void {
   rmSync(finalStopPath(runDir), { force: true });
 }
 
-/** Takes the long lease that keeps guests running until the next agent starts. Returns within a bounded time, granted or not. */
+/**
+ * Requests the long lease that keeps guests running until the next agent starts. Returns within a bounded time, whether
+ * or not the lease is granted.
+ */
 export async function prepareRestart(services: Services): Promise<void> {
   const { agent, protocol, ownership, store } = services;
   if (agent.restartGraceSeconds === 0 || existsSync(finalStopPath(agent.runDir)) || !votersGrantHolds(services)) return;
@@ -25,12 +31,15 @@ export async function prepareRestart(services: Services): Promise<void> {
   protocol.handle({ kind: "operator", command: { kind: "restarting", forMs, stamp: Date.now() } });
   const untilMs = performance.now() + Math.min(waitMs.max, Math.max(waitMs.min, protocol.config.profile.fenceMs));
   while (ownership.standing().preparesRestart && !protocol.ended && performance.now() < untilMs) await delay(pollMs);
-  // The dead-man's new deadline and the last replies wait for the writes before them.
+  // The dead-man's new deadline and the last replies are sent only after the preceding writes are durable.
   await settledWithin(waitMs.min, store.put([]));
   await delay(0);
 }
 
-/** Release 0.1.0 has no long leases, and would be asked for ever. */
+/**
+ * Whether a majority of the voters may support long leases. Release 0.1.0 does not, and requests to it would be
+ * repeated indefinitely.
+ */
 function votersGrantHolds({ protocol, network }: Services): boolean {
   const { voters } = protocol.config;
   const unable = network

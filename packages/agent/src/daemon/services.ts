@@ -1,6 +1,6 @@
 /**
- * Builds the agent's services from the bottom up and connects them. A service calls only what was built before it; what it has to
- * report upwards is an event, and every subscription is in `subscribe`.
+ * Builds the agent's services from the bottom up and connects them. A service calls only services that were built
+ * before it and reports upwards through events. Every subscription is in `subscribe`.
  */
 
 import { EventEmitter } from "node:events";
@@ -63,7 +63,7 @@ import { StoreProber } from "../storage/store-prober.ts";
 import type { RecordStore } from "../store/record-store.ts";
 import { ServiceGroup } from "./service-group.ts";
 
-/** What `start-agent.ts` has opened. */
+/** The resources that `start-agent.ts` opens. */
 export interface Resources extends Pick<HostContext, "config" | "agent" | "home" | "clock" | "network"> {
   readonly key: HostKey;
   readonly networkKey: Uint8Array | undefined;
@@ -204,7 +204,7 @@ function subscribe(services: ReturnType<typeof withStatus> & { readonly operatio
   events.on("domain-event", (event) => {
     guests.onDomainEvent(event);
     recorder.request(event.domain);
-    // A cloud guest's new manager reconciles it at once.
+    // A host that has just become a cloud guest's manager converges it immediately.
     if (event.change === "resumed" && policy.isManaged(event.domain)) reconciler.request();
   });
   events.on("frozen-guests-changed", (frozen) => guests.onFrozenGuests(frozen));

@@ -1,4 +1,7 @@
-/** Berth's own parts on this host: its state, its port, its units, libvirt's hook, and the agent. */
+/**
+ * Doctor's checks of Berth's own components on this host: the state directory, the port, the systemd units, libvirt's
+ * hook and the agent.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -62,7 +65,7 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
   }
 }
 
-/** In the order in which one rests on the other. */
+/** The checks in dependency order. */
 export const berthChecks: readonly HostCheck[] = [
   { name: "state", look: state },
   portCheck,

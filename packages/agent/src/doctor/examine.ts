@@ -1,4 +1,4 @@
-/** Everything that is looked at before a host joins a fleet, and after. */
+/** `berth doctor`: all checks of a host, before or after it joins a fleet. */
 
 import { join } from "node:path";
 import type { FleetHome } from "@berth/p2p/member-document";
@@ -14,7 +14,7 @@ import { programsCheck } from "./programs.ts";
 import { readinessCheck } from "./readiness-check.ts";
 import { storeCheck } from "./store-check.ts";
 
-/** A finding, and the part of the host that it is about. */
+/** A check result with the part of the host that it concerns. */
 export interface Finding extends CheckResult {
   readonly part: string;
 }
@@ -30,7 +30,7 @@ const checks: readonly HostCheck[] = [
   storeCheck,
 ];
 
-/** All checks side by side; the findings in the order of the table. */
+/** Runs all checks concurrently and returns their findings in the order of `checks`. */
 export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   const home = homeOf(given);
   const hypervisorMembers = home?.members.members.flatMap(({ hostId, hypervisor }) => (hypervisor ? [hostId] : []));
@@ -49,7 +49,9 @@ export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   return found.flat();
 }
 
-/** Undefined without a fleet, and where its files cannot be read: the look at the agent tells of that. */
+/**
+ * Returns undefined if the host is in no fleet or its fleet files cannot be read. The agent check reports the latter.
+ */
 function homeOf({ root, config, isMember }: CheckedHost): FleetHome | undefined {
   try {
     return isMember ? openFleetHome(join(root, config.stateDir)) : undefined;

@@ -1,4 +1,7 @@
-/** What guests need here: a hypervisor that answers, a policy without errors, and disks that a takeover cannot harm. */
+/**
+ * Doctor's checks of what guests need: a responsive hypervisor, a policy without errors, and disks that are safe for
+ * failover.
+ */
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf, operands, shellWord } from "@berth/model";
 import { typesToAsk } from "@berth/runtime/config/berth-config";
@@ -67,7 +70,6 @@ function resultOf({ severity, position, message, hint }: Diagnostic, policyPath:
   };
 }
 
-/** Last, for they rest on all others. */
 export const guestChecks: readonly HostCheck[] = [
   { name: "hypervisor", look: hypervisors, forGuests: true },
   { name: "policy", look: policy, forGuests: true },

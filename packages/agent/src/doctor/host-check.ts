@@ -1,55 +1,54 @@
-/** What one look at a part of this host comes to. */
+/** Types and result helpers for doctor's checks. */
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 
-/** `error`: Berth, or its promise, does not work like this. `warning`: it works, and something is weaker or slower than it could be. */
+/**
+ * `error`: Berth does not work, or one of its guarantees does not hold. `warning`: Berth works, but is less safe or
+ * slower than it could be.
+ */
 export type Health = "ok" | "warning" | "error";
 
-/** One finding, in words. */
 export interface CheckResult {
   readonly health: Health;
   readonly text: string;
-  /** Where one look tells of several parts. @default the name of the check */
+  /** Set if one check reports on several parts of the host. @default the name of the check */
   readonly part?: string;
-  /** What to do about it, for all that is not well. */
+  /** What to do about a warning or error. */
   readonly remedy?: string;
 }
 
-/** What the checks look at. */
+/** The host under examination. */
 export interface CheckedHost {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;
   readonly hostname: string;
-  /** Whether it belongs to a fleet. */
+  /** Whether the host belongs to a fleet. */
   readonly isMember: boolean;
-  /** What its fleet calls it. */
+  /** The host's name in its fleet. */
   readonly memberName?: string | undefined;
   readonly hypervisorMembers?: readonly string[] | undefined;
   readonly peerCount?: number | undefined;
   readonly isWitness?: boolean;
-  /** Folder that has the host's files, for one that is looked at from outside. @default "": this host */
+  /** Root directory of the host's files, for examining a host from outside. Empty for the local host. */
   readonly root: string;
 }
 
-/** One row of the table: a part of the host, and how it is looked at. Rejects for nothing but a bug. */
+/** The check of one part of the host. `run` rejects only on a bug. */
 export interface HostCheck {
   readonly name: string;
-  /** A witness does without it. */
+  /** Set if the check applies only to hosts that run guests; a witness skips it. */
   readonly forGuests?: true;
   readonly look: (host: CheckedHost) => Promise<readonly CheckResult[]>;
 }
 
-/** The part is as it should be. */
 export function ok(text: string): readonly CheckResult[] {
   return [{ health: "ok", text }];
 }
 
-/** It works, and there is something to know. */
 export function warning(text: string, remedy: string): readonly CheckResult[] {
   return [{ health: "warning", text, remedy }];
 }
 
-/** It does not work, or the promise does not hold. */
 export function failure(text: string, remedy: string): readonly CheckResult[] {
   return [{ health: "error", text, remedy }];
 }

@@ -1,4 +1,4 @@
-/** libvirt's hook and QEMU's migration sockets, each tested with a transient domain. */
+/** Checks libvirt's hook and QEMU's migration sockets, each with a transient domain. */
 import { join } from "node:path";
 import { probeHook, probeMigrationSocket } from "@berth/drivers/libvirt/doctor-probes";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -13,7 +13,7 @@ import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warnin
 const denials = "look for AppArmor or SELinux denials in `journalctl -b`";
 const needsRoot = warning("not checked: it needs root", "run `berth doctor` as root");
 
-/** Undefined unless QEMU guests run on this very machine. */
+/** Returns the QEMU URI if guests run on the local machine, otherwise undefined. */
 function localQemu({ config, root }: CheckedHost): string | undefined {
   const uri = uriOf("kvm", config) ?? "";
   return root === "" && !config.embedded && /^qemu(\+unix)?:\/\/\/system/.test(uri) ? uri : undefined;
@@ -52,7 +52,7 @@ async function migration(host: CheckedHost): Promise<readonly CheckResult[]> {
   let user = "the agent";
   const result = await probeMigrationSocket(uri, async () => {
     try {
-      // The agent's sandbox may deny what root may do.
+      // Test from the agent, because its sandbox may deny what root is allowed to do.
       const client = agentClient({ socketPath: host.agent.socketPath, deadlineMs: 5_000 });
       return (await client.checkMigrationSocket()).problem ?? undefined;
     } catch (error) {

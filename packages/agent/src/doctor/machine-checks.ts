@@ -1,11 +1,11 @@
-/** The machine under Berth: what leases, tokens and guests rest on. */
+/** Doctor's checks of the machine: host name, clock, virtualization support and watchdog. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { uriOf } from "@berth/runtime/config/berth-config";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
-/** Any of these is there while its program keeps the wall clock right. */
+/** Each of these files indicates a running time synchronization daemon. */
 const clockKeepers = [
   "run/systemd/timesync/synchronized",
   "run/chrony/chronyd.pid",
@@ -62,7 +62,7 @@ async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckRes
   return failure(`the configured device ${agent.watchdog} does not exist`, how);
 }
 
-/** In the order in which a host is set up. */
+/** The checks in the order in which a host is set up. */
 export const machineChecks: readonly HostCheck[] = [
   { name: "name", look: name },
   { name: "clock", look: clock },

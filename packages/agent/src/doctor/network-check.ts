@@ -11,7 +11,7 @@ const codes: readonly string[] = [
   "CLOCK_SKEW",
 ] satisfies FindingCode[];
 
-/** The running agent's findings about the network between this host and its peers. */
+/** Reports the running agent's findings about the network between this host and its peers. */
 export const networkCheck: HostCheck = { name: "peers", look };
 
 async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
@@ -20,7 +20,7 @@ async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<r
     const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).status();
     return networkResults(items[0]?.findings ?? []);
   } catch (error) {
-    // The check of the agent reports that it does not answer.
+    // The `agent` check already reports an unresponsive agent.
     if (error instanceof AgentError) return [];
     throw error;
   }

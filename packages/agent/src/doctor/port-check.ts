@@ -8,7 +8,10 @@ import { listed } from "../status/findings/finding.ts";
 import type { PortCheck } from "../status/health/port-monitor.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
-/** Whether peers reach this host's ports and it reaches theirs; without an agent, whether the peer port is free. */
+/**
+ * Checks that this host and its peers reach each other's ports. Without a running agent, checks that the peer port is
+ * free.
+ */
 export const portCheck: HostCheck = { name: "port", look };
 
 async function look({
@@ -59,7 +62,7 @@ export function portResults({ checked_by: peers, faults }: PortCheck, self: stri
   );
 }
 
-/** Listens there for a moment. */
+/** Listens briefly on the address, and returns the reason if that fails. */
 async function whyNotFree(address: string): Promise<string | undefined> {
   const [, , where = "", , number = ""] = address.split("/");
   const server = createServer();

@@ -6,17 +6,22 @@ import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from 
 
 export interface ProgramPackage {
   readonly programs: string;
-  /** `essential`: on every Debian system, so no package declares it. */
+  /** The Debian package relation. `essential` packages are on every Debian system and are not declared. */
   readonly relation: "essential" | "Depends" | "Recommends" | "Suggests";
-  /** Doctor looks for its programs on every host, on those that run guests, or where this path exists. */
+  /**
+   * Where doctor requires the programs: on every host, on hosts that run guests, or on hosts where the given path
+   * exists.
+   */
   readonly neededBy?: "all" | "guests" | `/${string}`;
-  /** A program that does as well. */
+  /** Another program that can be used instead. */
   readonly alternative?: string;
 }
 
 const essential = (programs: string): ProgramPackage => ({ programs, relation: "essential", neededBy: "all" });
 
-/** By Debian package. Storage back ends and fence devices name their own package when they miss a program. */
+/**
+ * The programs by Debian package. Storage backends and fence devices name their own package when a program is missing.
+ */
 export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   coreutils: essential(
     "cat chmod cp cut date dd dirname env head ln mkdir mkfifo mv readlink rm seq sha256sum sleep sort stat tail timeout touch uname",
@@ -51,7 +56,7 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
 
 export const programsCheck: HostCheck = { name: "programs", look };
 
-/** systemd's path for services; the caller's may lack sbin. */
+/** The search path of systemd services. The caller's PATH may lack the sbin directories. */
 const directories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
 async function look({ root, config, isWitness }: CheckedHost): Promise<readonly CheckResult[]> {

@@ -1,4 +1,4 @@
-/** What keeps each promised guest from running twice, and whether its storage helps with that. */
+/** Reports what protects each promised guest from split brain, and whether its storage contributes to that. */
 import { existsSync } from "node:fs";
 import { type GuestPromise, isManagedType } from "@berth/model";
 import { classifyDisk, type DiskHost, FenceCoverage } from "@berth/storage";
@@ -9,7 +9,7 @@ import { lateWriteStoppers } from "../policy/write-protection.ts";
 import { listed } from "../status/findings/finding.ts";
 import { type CheckedHost, type CheckResult, ok, warning } from "./host-check.ts";
 
-/** One line for the guests that are protected alike. */
+/** Returns one result per group of guests with the same protection. */
 export function protectionOf(
   guests: readonly GuestPromise[],
   { agent, isMember, memberName }: CheckedHost,
@@ -33,7 +33,10 @@ export function protectionOf(
   return [...alike].flatMap(([how, group]) => ok(`${namesOf(group)}: ${isMember ? "" : "in a fleet "}${how}`));
 }
 
-/** One line for each file system with disks of guests, and for each other back end. Remote storage is not touched: it may hang. */
+/**
+ * Returns one result per file system that holds guest disks, and one per other backend. Remote storage is not accessed,
+ * because it may hang.
+ */
 export function storageOf(guests: readonly GuestPromise[], host: DiskHost): readonly CheckResult[] {
   const disks = guests
     .filter(({ hostHolds }) => hostHolds)

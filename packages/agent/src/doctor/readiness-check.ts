@@ -5,7 +5,7 @@ import type { GuestItem } from "../status/items/status-items.ts";
 import { blockedText, isBlocked } from "../status/views/failover-text.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
-/** The running agent's readiness results: what this host could not take, and what could not leave it. */
+/** Reports the running agent's readiness results: guests that could not fail over to this host, or away from it. */
 export const readinessCheck: HostCheck = { name: "failover", look, forGuests: true };
 
 async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
@@ -14,7 +14,7 @@ async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<r
     const { items, asSeenBy } = await agentClient({ socketPath, deadlineMs: 5_000 }).list("guests");
     return readinessResults(items, asSeenBy);
   } catch (error) {
-    // The check of the agent reports that it does not answer.
+    // The `agent` check already reports an unresponsive agent.
     if (error instanceof AgentError) return [];
     throw error;
   }

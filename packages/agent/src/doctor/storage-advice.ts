@@ -4,10 +4,13 @@ import { promisedDefinition } from "../policy/promised-definition.ts";
 import { listed } from "../status/findings/finding.ts";
 import { type CheckResult, warning } from "./host-check.ts";
 
-/** A Ceph tool takes 60 MB. */
+/** Disks examined concurrently. The limit is low because each Ceph tool uses 60 MB of memory. */
 const concurrency = 4;
 
-/** What the back ends say about the disks of guests that may run here. Guests with the same advice share a line. */
+/**
+ * Collects the storage backends' advice on the disks of guests that may run here. Guests with the same advice share one
+ * result.
+ */
 export async function storageAdvice(
   guests: readonly GuestPromise[],
   disks: DiskHost,
@@ -32,7 +35,7 @@ export async function storageAdvice(
   );
 }
 
-/** All volumes of a replicated store change their role together. */
+/** Finds guests that share a replicated store. All volumes of such a store change their role together. */
 export function sharedReplicas(uses: readonly { readonly name: string; readonly disk: ClassifiedDisk }[]) {
   const byStore = Map.groupBy(
     uses,

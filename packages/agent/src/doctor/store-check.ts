@@ -3,7 +3,7 @@ import { agentClient } from "../api/client.ts";
 import type { StoreItem } from "../status/items/status-items.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
-/** The running agent's probes of this host's stores. */
+/** Reports the results of the running agent's store probes. */
 export const storeCheck: HostCheck = { name: "stores", look, forGuests: true };
 
 const remedies = {
@@ -18,7 +18,7 @@ async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<r
     const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).list("hosts");
     return (items.find(({ self }) => self)?.stores ?? []).flatMap(resultOf);
   } catch (error) {
-    // The check of the agent reports that it does not answer.
+    // The `agent` check already reports an unresponsive agent.
     if (error instanceof AgentError) return [];
     throw error;
   }

@@ -1,4 +1,10 @@
-/** What agents ask each other about moves, each with its answer. Keys that a later release adds are passed over. */
+/**
+ * Request and response schemas of the migration calls between agents. Unknown keys from later releases are ignored.
+ *
+ * The field names are part of the wire format. `door` is a migration endpoint, and `knock` asks for one in order to
+ * test the connection. `boots` means a restart on the destination instead of a live migration. `pausedByHand` marks a
+ * guest that an operator paused. `vouched` confirms that disks which libvirt considers local are shared.
+ */
 
 import { guestId as guest, hostId as host } from "@berth/p2p/schemas/common-schema";
 import { z } from "zod";
@@ -13,9 +19,12 @@ const nothing = z.object({});
 const obstacle = z.object({ why: text, remedy: text });
 const door = z.object({ port: z.int().min(1).max(65_535), address: text });
 const directDoor = door.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
-/** Of a host that has opted in to the direct transport. `version`: its hypervisor's. */
+/** Sent by a host that has opted in to the direct transport. `version` is its hypervisor's version. */
 const directOffer = z.object({ version: amount, cpus: z.int().min(1), obstacle: text.optional() });
-/** Of a live migration's memory. Absent before it is chosen, for a manual migration, and from an older release. */
+/**
+ * The transport for a live migration's memory. Absent until it is chosen, for a manual migration, and from older
+ * releases.
+ */
 const transport = z.enum(["relay", "direct"]).optional();
 const speed = {
   bandwidth: z.int().min(0).max(1_000_000),
@@ -38,7 +47,7 @@ const tuning = z.object({
 
 const image = z.object({
   path,
-  /** `DiskIdentity.name`. */
+  /** The image's identity across hosts (`DiskIdentity.name`). */
   name: text.optional(),
   local: z.boolean(),
   isFile: z.boolean(),
@@ -56,9 +65,12 @@ const disk = z.object({
 
 const plan = z.object({
   ...{ guest, from: host, to: host.nullable() },
-  /** `stay`: it would run nowhere else. */
+  /** `boot`: the guest is restarted on the destination. `stay`: it could not run there, and does not move. */
   how: z.enum(["live", "boot", "stay"]),
-  /** Why not live, and what would make it so. Of a live migration: why not direct, although both hosts have opted in. */
+  /**
+   * Why the migration is not live, and how to make it so. For a live migration, why it is not direct although both
+   * hosts have opted in.
+   */
   ...{ reason: text.nullable(), remedy: text.nullable() },
   ...{ memory_bytes: amount, disk_bytes: amount },
   transport,
@@ -73,19 +85,19 @@ const item = z.object({
   transport,
 });
 
-/** Of operators, to a guest's owner. */
+/** Calls that operators send to a guest's owner. */
 export const operatorCalls = {
-  /** `among`: guests that leave with it, and need room too. */
+  /** `among` lists other guests that leave at the same time and also need capacity. */
   plan: [z.object({ guest, to: host.optional(), among: z.array(guest).optional() }), plan],
   start: [
     z.object({
       moves: z.array(z.object({ guest, to: host.optional(), boots: z.boolean() })),
       tuning: tuning.optional(),
-      /** They are part of a drain, and `undrain` takes them back. */
+      /** Set if the migrations are part of a drain, so that `undrain` cancels them. */
       drain: z.boolean().optional(),
       /** The drain also shuts down guests that no other host can start. */
       anyway: z.boolean().optional(),
-      /** Seconds after which what has not arrived boots instead. */
+      /** Seconds after which a guest that has not arrived is restarted on the destination instead. */
       bootAfter: amount.optional(),
       operator,
     }),
@@ -95,10 +107,10 @@ export const operatorCalls = {
   list: [nothing, z.object({ items: z.array(item) })],
 } as const;
 
-/** Question and answer by name. */
+/** The request and response schema of each call. */
 export const moveCalls = {
   ...operatorCalls,
-  // The source asks the destination.
+  // Calls from the source to the destination.
   examine: [
     z.object({ guest, xml: text.optional(), disks: z.array(disk) }),
     z.object({
@@ -106,12 +118,14 @@ export const moveCalls = {
       obstacle: obstacle.optional(),
       copied: z.array(text),
       lacksDisk: z.boolean(),
-      /** Something lies at the path of each disk: the guest would boot from that, as after a takeover. */
+      /**
+       * Whether a file exists at the path of every disk. The guest would boot from those files, as after a failover.
+       */
       hasImages: z.boolean().optional(),
       direct: directOffer.optional(),
     }),
   ],
-  /** The peer probes the caller's ports, for doctor. An older release refuses the call. */
+  /** Asks the peer to probe the caller's ports, for `berth doctor`. Older releases refuse the call. */
   probePorts: [
     z.object({}),
     z.object({
@@ -129,7 +143,7 @@ export const moveCalls = {
     }),
   ],
   knock: [z.object({ id }), door],
-  /** Only to a host whose `examine` has offered the direct transport. */
+  /** Sent only to a host whose `examine` response offered the direct transport. */
   knockDirect: [z.object({ id }), directDoor],
   prepare: [
     z.object({
@@ -147,31 +161,28 @@ export const moveCalls = {
   finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
   drop: [z.object({ id }), nothing],
-  // After the guest has arrived. An older release refuses these two.
+  // Sent after the guest has arrived. Older releases refuse both checkpoint calls.
   forgetCheckpoints: [z.object({ id }), nothing],
   defineCheckpoint: [z.object({ id, xml: text, validate: z.boolean() }), z.object({ intact: z.boolean() })],
-  // The destination asks the source.
+  // Calls from the destination to the source.
   outcome: [z.object({ id }), z.object({ guest: z.enum(["moving", "left", "stayed"]) })],
   follow: [z.object({ id, guest, ticket: text }), nothing],
 } as const;
 
-/** Name of a call. */
 export type Call = keyof typeof moveCalls;
-/** Name of a call that the local API passes on. */
+/** The name of a call that the local API forwards. */
 export type OperatorCall = keyof typeof operatorCalls;
-/** What a call carries. */
 export type CallRequest<Name extends Call> = z.infer<(typeof moveCalls)[Name][0]>;
-/** What comes back. */
 export type CallResponse<Name extends Call> = z.infer<(typeof moveCalls)[Name][1]>;
 
-/** A file or device as one host finds it. */
+/** A disk image (file or device) as seen by one host. */
 export type Image = z.infer<typeof image>;
-/** A disk with its images as the source finds them. */
+/** A disk with its backing chain, as seen by the source. */
 export type OfferedDisk = z.infer<typeof disk>;
-/** Where the destination waits for the link. */
+/** The address and port on which the destination accepts the migration link. */
 export type MigrationEndpoint = z.infer<typeof door>;
 export type DirectOffer = z.infer<typeof directOffer>;
-/** How a guest would go. */
+/** How and to which host a guest would be moved. */
 export type MovePlan = z.infer<typeof plan>;
-/** How a move stands. */
+/** The status and progress of a migration. */
 export type MoveItem = z.infer<typeof item>;

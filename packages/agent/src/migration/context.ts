@@ -15,7 +15,7 @@ import type { FleetLinks } from "./link/fleet-links.ts";
 import type { MigrationList } from "./migration-list.ts";
 import type { MigrationRpc } from "./migration-rpc.ts";
 
-/** What live migration needs of the rest of the agent. */
+/** The agent services that live migration depends on. */
 export interface MigrationDependencies
   extends Pick<HostContext, "config" | "agent" | "clock" | "eventLog" | "policy" | "domains" | "ownership"> {
   readonly protocol: Pick<ProtocolLoop, "handle">;
@@ -46,7 +46,7 @@ export async function openMover(
   return openGuestMover(await hypervisors.of(guest), guest, agent.runDir, config);
 }
 
-/** Does `work` with a mover that lasts as long. */
+/** Runs `work` with a migration driver, and closes the driver afterwards. */
 export async function withMover<Result>(
   deps: MigrationDependencies,
   guest: GuestId,

@@ -1,10 +1,13 @@
 import type { GuestId, HostId } from "@berth/claims";
 import type { MoveItem } from "./calls.ts";
 
-/** Moves that are listed: as many fit into one answer. */
+/** Maximum number of listed migrations, chosen so that the list fits into one response. */
 const keptMax = 1_000;
 
-/** The last move of each guest that left this host, or is to. For people; nothing is decided by it. */
+/**
+ * The latest migration of each guest that has left or is to leave this host, as shown to operators. No safety decision
+ * depends on it.
+ */
 export class MigrationList {
   readonly #self: HostId;
   readonly #items = new Map<GuestId, MoveItem>();
@@ -21,7 +24,7 @@ export class MigrationList {
     return this.#items.get(guest);
   }
 
-  /** Its move, while the hypervisors work on it. */
+  /** Returns the guest's migration if the hypervisors are working on it. */
   underWay(guest: GuestId): MoveItem | undefined {
     const item = this.#items.get(guest);
     return ["preparing", "disks", "memory", "post-copy"].includes(item?.phase ?? "") ? item : undefined;

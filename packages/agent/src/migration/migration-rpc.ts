@@ -14,7 +14,10 @@ export type CallHandlers = {
   ) => CallResponse<Name> | Promise<CallResponse<Name>>;
 };
 
-/** `prepare` starts a process, and during `finish` the guest is paused. Calls not listed are answered from memory. */
+/**
+ * Timeouts per call. `prepare` starts a process, and the guest is paused during `finish`. Calls that are not listed are
+ * served from memory.
+ */
 const timeoutsMs: Partial<Record<Call, number>> = {
   plan: 50_000,
   examine: 20_000,
@@ -26,14 +29,17 @@ const timeoutsMs: Partial<Record<Call, number>> = {
 };
 const defaultTimeoutMs = 5_000;
 /**
- * These end when the peer goes down: before the migration nothing is lost yet, and after it a failover to this host waits for them.
- * A call in between may be answered after a reconnection, which saves the migration.
+ * Calls that fail as soon as the peer goes down. Before the transfer nothing is lost by that, and after it a failover
+ * to this host would wait for them. Calls during the transfer may still succeed after a reconnection, which saves the
+ * migration.
  */
 const endsWithPeer: ReadonlySet<Call> = new Set(["examine", "prepare", "forgetCheckpoints", "defineCheckpoint"]);
 
 type Channel = Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "onPeerDown"> & { readonly self: HostId };
 
-/** No call is retried: if one is lost the migration fails, and the guest keeps running. */
+/**
+ * Migration calls between agents. No call is retried: if one is lost, the migration fails and the guest keeps running.
+ */
 export class MigrationRpc {
   readonly #channel: Channel;
   readonly #answerers: CallHandlers;
@@ -45,7 +51,10 @@ export class MigrationRpc {
     this.#requests = new Requests(channel);
   }
 
-  /** @throws AgentError NOT_FOUND where that host's release knows no moves, AGENT_UNREACHABLE, OPERATION_INVALID; the signal's reason */
+  /**
+   * Sends a call to `host`, which may be this host. @throws AgentError NOT_FOUND if its release lacks live migration,
+   * AGENT_UNREACHABLE, OPERATION_INVALID; the signal's reason
+   */
   async ask<Name extends Call>(
     host: HostId,
     call: Name,

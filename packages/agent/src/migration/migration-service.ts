@@ -1,4 +1,7 @@
-/** Live migration. The protocol decides when a guest migrates and when its copy may execute; this directory transfers it. */
+/**
+ * Live migration. The protocol decides when a guest migrates and when its copy may run; the code in this directory
+ * transfers the guest.
+ */
 
 import { type Action, eitherPassed, type GuestId, type LogEvent } from "@berth/claims";
 import type { HostKey } from "@berth/p2p/identity/host-key";
@@ -52,7 +55,7 @@ export class MigrationService implements Service {
     this.departures = new Departures(this.#context);
   }
 
-  /** Registers who authorises and audits operators' commands from other hosts. */
+  /** Registers the handlers that authorize and audit operator commands from other hosts. */
   handleCommands(handlers: Pick<CallHandlers, "start" | "cancel">): void {
     this.#commands.resolve(handlers);
   }
@@ -61,7 +64,10 @@ export class MigrationService implements Service {
     this.#portChecks.resolve(handler);
   }
 
-  /** Every act of the protocol passes here; `plainly` carries it out where no move has a say. Never rejects. */
+  /**
+   * Executes an action of the protocol; every action passes through here. `performDefault` executes those that no
+   * migration affects. Never rejects.
+   */
   async perform(act: Action, plainly: () => Promise<ActionResult>): Promise<ActionResult> {
     const { guest } = act;
     if (act.kind === "cancel-move") {
@@ -84,17 +90,17 @@ export class MigrationService implements Service {
     return act.kind === "move" ? this.departures.move(act) : plainly();
   }
 
-  /** Its process here will never execute again, and ends in a moment. */
+  /** Whether the guest was handed over. Its local process will never run again and is about to end. */
   hasLeft(guest: GuestId): boolean {
     return this.departures.of(guest)?.hasLeft === true;
   }
 
-  /** Whether it is open on which host the guest's local disks are the current ones. */
+  /** Whether an unresolved migration leaves it uncertain which host has the current copy of the guest's local disks. */
   doubtsDisks(guest: GuestId): boolean {
     return this.#context.ledger.open.some((entry) => entry.guest === guest);
   }
 
-  /** To be called with each note of the protocol. */
+  /** Must be called with each log event of the protocol. */
   noted({ code, guest, text }: LogEvent): void {
     if (code === "MOVE_FAILED" && guest !== undefined) this.departures.requests.failed(guest, text);
   }
@@ -117,7 +123,10 @@ export class MigrationService implements Service {
     this.#context.links.stop();
   }
 
-  /** Waits for what is left of the guest's last move. @returns why its disks here must not be used */
+  /**
+   * Waits for the cleanup of the guest's last migration. @returns the reason, if any, why its disks on this host must
+   * not be used
+   */
   async #clear(guest: GuestId): Promise<string | undefined> {
     if (this.hasLeft(guest)) await this.departures.of(guest)?.over;
     const open = this.#context.ledger.open.filter((entry) => entry.guest === guest);

@@ -8,29 +8,32 @@ import type { Effect } from "./operation.ts";
 
 export interface OperationRequest {
   readonly command: Command;
-  /** The host that is to execute it. @default this host; for a strict request about a guest, its owner */
+  /** The host that executes the command. @default this host; for a strict request about a guest, its owner */
   readonly host?: HostId | undefined;
-  /** For the audit trail. */
+  /** The operator's name, for the audit trail. */
   readonly operator?: string | undefined;
   readonly strict?: boolean | undefined;
-  /** Authorise and validate only. */
+  /** Only authorizes and validates the command. */
   readonly dry_run?: boolean | undefined;
 }
 
-/** What a request has done or, in a dry run, would do. */
+/** What a request did or, in a dry run, would do. Sent in API responses, so its field names are fixed. */
 export interface Plan extends Effect {
   readonly fleet: string;
   readonly asSeenBy: HostId;
-  /** The host that executes it. */
+  /** The host that executes the command. */
   readonly host: HostId;
 }
 
-/** Present for a request from another host: whether this host's configuration accepts those. */
+/** Marks a request from another host. `remoteOrders` is whether this host's configuration accepts remote commands. */
 export interface RemoteOrigin {
   readonly remoteOrders: boolean;
 }
 
-/** Authorises, then validates. Pure: execution, dry runs and the CLI's check for an older agent all call it. @throws AgentError */
+/**
+ * Authorizes and then validates a request. Pure, and shared by execution, dry runs and the CLI's own check for an older
+ * agent. @throws AgentError
+ */
 export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot, origin?: RemoteOrigin): Plan {
   const { command, strict = false } = request;
   const { fleet, self, claims } = snapshot;
@@ -51,7 +54,10 @@ export function checkRequest(request: OperationRequest, snapshot: AgentSnapshot,
   return { fleet, asSeenBy: self, host, ...effect };
 }
 
-/** Peers drop an observer's calls without replying, so it would wait for its timeout. */
+/**
+ * Refuses a call from an observer to another host. Peers drop such calls without replying, so the caller would wait for
+ * its timeout.
+ */
 export function authoriseCallTo(host: HostId, snapshot: AgentSnapshot): void {
   const { self } = snapshot;
   if (host === self || reachabilityByHost(snapshot).get(self)?.member?.role !== "observer") return;

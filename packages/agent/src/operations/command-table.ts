@@ -17,7 +17,7 @@ import { switchingOff } from "./commands/switching-off.ts";
 import { takeover } from "./commands/takeover.ts";
 import type { Operation } from "./operation.ts";
 
-/** By the `kind` in each one's schema. */
+/** All operator commands, keyed by the `kind` in their schemas. */
 export const commandTable = {
   "accept-data": acceptData,
   "cancel-move": cancelMove,

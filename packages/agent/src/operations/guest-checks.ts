@@ -9,7 +9,10 @@ import { type KnownGuest, knownGuests } from "../status/views/fleet-guests.ts";
 import { reachabilityByHost } from "../status/views/reachability.ts";
 import { notFound, refusal, requireHost } from "./host-checks.ts";
 
-/** For this host its own protocol state decides; for others, the newest claim. */
+/**
+ * Returns a guest's owner. Whether this host is the owner follows from its own protocol state; for other hosts the
+ * newest claim decides.
+ */
 export function ownerOf({ view, claim }: KnownGuest, self: HostId): HostId | undefined {
   if (view?.owned === true) return self;
   const owner = claim?.claim.owner ?? undefined;
@@ -39,7 +42,7 @@ export function requireOwner({ guest }: { readonly guest: GuestId }, snapshot: A
   return owner;
 }
 
-/** The owner's own check before it gives a guest up. */
+/** The check that the owner makes before it releases a guest. */
 export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapshot: AgentSnapshot): void {
   const { self } = snapshot;
   if (knownGuests(snapshot).get(guest)?.view?.owned !== true)
@@ -47,12 +50,15 @@ export function requireOwnedHere(guest: GuestId, to: HostId | undefined, snapsho
   if (to === self) throw new AgentError("OPERATION_INVALID", `${self} already has ${guest}`);
 }
 
-/** The checks of `berth explain` that keep a host from ever starting a guest. */
+/** The checks of `berth explain` whose failure keeps a host from ever starting a guest. */
 const eligibility = ["promise", "stop", "class", "hypervisor"];
 const placement = [...eligibility, "room", "lease"];
 const everyObstacle: StartObstacle["kind"][] = ["local-data", "unchecked", "unknown", undefined];
 
-/** What a destination must satisfy. A live migration brings local data along, and the owner's plan reports readiness itself. */
+/**
+ * What a destination must satisfy for each kind of command. A live migration copies local data, and the owner's plan
+ * reports readiness itself.
+ */
 const demands = {
   takeover: { checks: eligibility, tolerates: [] },
   boot: { checks: placement, tolerates: [] },
@@ -63,7 +69,7 @@ const demands = {
 
 type Demand = keyof typeof demands;
 
-/** Why a host would not start a guest, as far as this host can tell. */
+/** Returns why `host` would not start a guest, as far as this host knows. */
 export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
   if (!on.heard) return `it is unreachable (${on.silence})`;
@@ -97,7 +103,7 @@ export function requireDestination(
   );
 }
 
-/** Why the guest would stay off if its owner gave it up; undefined if another host can take it. */
+/** Returns why the guest would stay off if its owner released it, or undefined if another host can take it. */
 export function whyStranded(
   { guest, promise }: KnownGuest,
   owner: HostId,

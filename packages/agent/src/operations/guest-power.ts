@@ -12,13 +12,16 @@ export interface GuestPowerDependencies {
   readonly hypervisors: { of(guest: GuestId): Promise<Pick<Hypervisor, "reboot">> };
 }
 
-/** Within the 3 s in which a remote command must be answered. */
+/** Must be shorter than the 3 s timeout of a remote command. */
 const rebootAnswerMs = 2_000;
-/** Within the 5 s that a client of the local API waits. */
+/** Must be shorter than the 5 s timeout of local API clients. */
 const confirmMs = 4_000;
 const confirmPollMs = 20;
 
-/** Resolves when the hypervisor has accepted the request, or is still waiting for the guest. A later failure is logged. @throws AgentError */
+/**
+ * Resolves when the hypervisor has accepted the reboot, or after 2 s if it is still waiting for the guest. A later
+ * failure is logged. @throws AgentError
+ */
 export async function rebootGuest(
   { eventLog, hypervisors }: GuestPowerDependencies,
   { guest, force }: RebootCommand,
@@ -39,7 +42,9 @@ export async function rebootGuest(
   await Promise.race([request(), delay(rebootAnswerMs, undefined, { ref: false })]);
 }
 
-/** Resolves when a majority has persisted the order that this host has just given. @throws AgentError */
+/**
+ * Resolves when a majority of the voters has persisted the stop order that this host just issued. @throws AgentError
+ */
 export async function awaitStopOrder({ ownership }: GuestPowerDependencies, guest: GuestId): Promise<void> {
   const latest = () => lastStopOrder(ownership.standing(), guest);
   const serial = latest()?.serial;

@@ -23,7 +23,10 @@ export function requireHost(host: HostId, snapshot: AgentSnapshot): Reachability
   return found;
 }
 
-/** Whether a strict request is for a witness, on which it has nothing to do. A witness rejects remote commands. */
+/**
+ * Whether a strict request targets a witness, where there is nothing to do. Throws for a remote command, which a
+ * witness rejects.
+ */
 export function isForWitness({ snapshot, host, strict, remote }: Context): boolean {
   if (!strict && !remote) return false;
   const isWitness = requireHost(host, snapshot).member?.hypervisor === false;
@@ -32,8 +35,9 @@ export function isForWitness({ snapshot, host, strict, remote }: Context): boole
 }
 
 /**
- * The protocol fences a host on the operator's word alone, so every command that fences calls this, for every caller. Only a strict
- * request must name a member: a removed host may still own guests.
+ * Refuses to fence a reachable host. The protocol fences a host solely on the operator's assertion, so every command
+ * that fences calls this, for every caller. Only a strict request must name a member, because a removed host may still
+ * own guests.
  */
 export function requireUnreachable(host: HostId, { snapshot, strict }: Context): void {
   const status = strict ? requireHost(host, snapshot) : reachabilityByHost(snapshot).get(host);
@@ -52,7 +56,7 @@ export function requireUnreachable(host: HostId, { snapshot, strict }: Context):
     );
 }
 
-/** For a command whose next step asks that host: fails as a remote command would, with the reason and a remedy. */
+/** For a command whose next step contacts `host`: fails as a remote command would, with the reason and a remedy. */
 export function requireReachable(host: HostId, snapshot: AgentSnapshot): void {
   const peer = snapshot.peers.find(({ member }) => member.hostId === host);
   if (peer === undefined || peer.state === "up") return;
@@ -82,12 +86,12 @@ function reachableVoters(snapshot: AgentSnapshot): HostId[] {
 
 export function hasQuorum(snapshot: AgentSnapshot): boolean {
   const { claims, self } = snapshot;
-  // The long lease of a held host says nothing about who is reachable now.
+  // The long lease of a held host does not prove that the voters are reachable now.
   const isRenewed = claims.leaseRemainingMs > 0 && hostHold(claims, self) === undefined;
   return isRenewed || reachableVoters(snapshot).length >= claims.votersNeeded;
 }
 
-/** The voters do the fencing: without a quorum the command would have no effect. */
+/** Requires a quorum. The voters do the fencing, so without a quorum the command would have no effect. */
 export function requireQuorum(snapshot: AgentSnapshot): void {
   if (hasQuorum(snapshot)) return;
   const { self, claims } = snapshot;
@@ -100,7 +104,7 @@ export function requireQuorum(snapshot: AgentSnapshot): void {
   );
 }
 
-/** @param subjects such as `host/h2`; a hold of the fleet always counts */
+/** Refuses if one of the subjects or the whole fleet is held. @param subjects hold subjects such as `host/h2` */
 export function requireNotHeld({ claims }: AgentSnapshot, subjects: readonly string[]): void {
   refuseHeld(claims.holds?.orders.find(({ subject }) => subject === "fleet" || subjects.includes(subject)));
 }

@@ -15,46 +15,54 @@ export interface Context {
   readonly snapshot: AgentSnapshot;
   /** The host that would execute the command. */
   readonly host: HostId;
-  /** Also refuse what is safe but pointless or disruptive. The CLI always asks for this. */
+  /** Also refuses what is safe but pointless or disruptive. The CLI always sets this. */
   readonly strict: boolean;
-  /** Another host sent the command. */
+  /** Whether another host sent the command. */
   readonly remote: boolean;
 }
 
-/** What a valid command would do. */
+/** What a valid command would do. Sent as part of a `Plan`, so its field names are fixed. */
 export interface Effect {
-  /** For the ownership protocol, in this sequence. A hold against any of them refuses the command. */
+  /** Commands for the ownership protocol, in order. A hold against any of them refuses the whole command. */
   readonly steps: readonly OperatorCommand[];
-  /** There is nothing to do, so nothing is audited or executed. */
+  /** Set if there is nothing to do. The command is then neither audited nor executed. */
   readonly unchanged?: boolean;
   /** Guests that may start elsewhere as a result. */
   readonly guests?: readonly GuestId[];
   /** `accept-data`: the next start of this guest here is exempt from the check against its state record. */
   readonly acceptsData?: { readonly guest: GuestId; readonly overlay: boolean };
-  /** `reboot`: for the hypervisor of the host that executes it. */
+  /** `reboot`: the request for the hypervisor of the executing host. */
   readonly reboots?: RebootCommand;
   /** `confirm-dead`: the host is back, and only its previous boot is fenced. */
   readonly previous_boot?: boolean;
-  /** `hold`: the hosts that must acknowledge it, those that cannot, and whether this host reaches a quorum. `change-profile`: `left_out` are unreachable. */
+  /**
+   * `hold`: `hosts` must acknowledge the hold, `left_out` cannot, and `quorum` is whether this host reaches a quorum.
+   * `change-profile`: `left_out` lists the unreachable hosts.
+   */
   readonly hosts?: readonly HostId[];
   readonly left_out?: readonly HostId[];
   readonly quorum?: boolean;
 }
 
-/** One operator command: a file in `commands/` and a row in `command-table.ts`. */
+/** The definition of an operator command. Each has a file in `commands/` and a row in `command-table.ts`. */
 export interface Operation<Schema extends z.ZodObject = z.ZodObject> {
   readonly schema: Schema;
-  /** `remote`: other hosts may send it. `dry-run`: a check on behalf of a CLI command, with nothing to execute. @default local */
+  /**
+   * `remote`: other hosts may send the command. `dry-run`: it is only a check on behalf of a CLI command. @default
+   * local only
+   */
   readonly access?: "remote" | "dry-run";
-  /** For the audit trail. */
+  /** Describes the command for the audit trail. */
   describe(command: z.infer<Schema>): string;
   /** Added to the audit entry's reason. */
   detail?(command: z.infer<Schema>): string | undefined;
-  /** The host that a strict request goes to if it names none. @default this host */
+  /** Returns the host that executes a strict request which names none. @default this host */
   target?(command: z.infer<Schema>, snapshot: AgentSnapshot): HostId;
-  /** Pure. @throws AgentError */
+  /** Validates the command and returns its effect. Must be pure. @throws AgentError */
   validate(command: z.infer<Schema>, context: Context): Effect;
-  /** For a command that the migration service executes, and that travels between hosts as this call. */
+  /**
+   * Set for a command that the migration service executes. `call` is the migration call that carries it between hosts.
+   */
   readonly migration?: {
     readonly call: "start" | "cancel";
     execute(command: z.infer<Schema>, requests: Pick<MoveRequests, "start" | "cancel">): void;

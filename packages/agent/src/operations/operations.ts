@@ -1,4 +1,6 @@
-/** The one path of operator commands, from the local API and from other hosts: authorise, validate, audit, execute. */
+/**
+ * The single path for operator commands, from the local API and from other hosts: authorize, validate, audit, execute.
+ */
 
 import type { HostEvent, HostId, OperatorCommand } from "@berth/claims";
 import type { NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
@@ -46,7 +48,7 @@ export class Operations implements Service {
     "order-answer": (from, notice) => this.orders.take(from, notice),
   };
   readonly orders: RemoteCommands;
-  /** Restored from the store when the agent starts. */
+  /** Whether this host is being drained. Restored from the store when the agent starts. */
   draining = false;
   readonly #deps: OperationsDependencies;
   readonly #source: SnapshotSource;
@@ -75,7 +77,10 @@ export class Operations implements Service {
     this.orders.stop();
   }
 
-  /** A request from the local API. Resolves once it is accepted, not once it is complete. @throws AgentError */
+  /**
+   * Handles a request from the local API. Resolves once the command is accepted, which may be before it completes.
+   * @throws AgentError
+   */
   async submit(request: OperationRequest): Promise<Plan> {
     const { self } = this.#deps.home;
     const plan = this.#check(request, self);
@@ -101,12 +106,12 @@ export class Operations implements Service {
     if (command.kind === "undrain") moves.departures.requests.cancelDrain();
   }
 
-  /** For a local request that is not in the command table. */
+  /** Audits a local request that is not in the command table. */
   audit(act: string, operator = anonymous): void {
     this.#recordInBackground({ operator, act, reason: `requested on ${this.#deps.home.self}` });
   }
 
-  /** Another host's command is executed only once it is on disk. */
+  /** Handles a migration command from another host. The command is executed only after its audit entry is on disk. */
   async #receive(request: OperationRequest, from: HostId): Promise<Record<string, never>> {
     const plan = this.#check(request, from);
     await this.#record(auditEntry(request, from));
@@ -114,7 +119,9 @@ export class Operations implements Service {
     return {};
   }
 
-  /** `RemoteCommands` has audited the command already. @returns the reason for a refusal */
+  /**
+   * Handles a remote command that `RemoteCommands` has already audited. @returns the reason for a refusal, or undefined
+   */
   async #receiveAudited(request: OperationRequest, from: HostId): Promise<string | undefined> {
     let plan: Plan;
     try {
@@ -127,7 +134,7 @@ export class Operations implements Service {
     return undefined;
   }
 
-  /** Audits every refusal, also of a dry run: that is where the CLI meets it. */
+  /** Authorizes and validates a request. Refused dry runs are audited too, because the CLI stops at its dry run. */
   #check(request: OperationRequest, from: HostId): Plan {
     const { home, agent, eventLog } = this.#deps;
     try {

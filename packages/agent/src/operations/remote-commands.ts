@@ -1,10 +1,10 @@
 /**
- * What an operator on one host asks of another: to give its guests up, to take guests again, to give one guest up.
+ * Remote commands: an operator on one host asks another host to drain, accept guests again, release a guest, and so on.
  *
- * Only the owner of a claim can give it up, so the order travels and its agent carries it out as if it had been typed there. It goes over
- * the authenticated stream between two members; the answer says that it is being carried out, or why not. An order is never repeated
- * by itself and never kept for later: one that is not answered in time may have been taken, and its sender is told so.
- * Both hosts write down who asked, from where, before anything happens.
+ * Only the owner of a claim can release it, so the command is sent to the owner's agent, which executes it as if it had
+ * been entered there. The command travels over the authenticated stream between two members, and the response either
+ * accepts it or gives a reason. A command is never retried or queued: if no response arrives in time it may have been
+ * accepted, and the sender is told so. Both hosts audit the operator and the origin before anything happens.
  */
 import type { HostId } from "@berth/claims";
 import type { AgentNotice, NoticeChannel, RemoteCommand } from "@berth/p2p/agent-notice";
@@ -15,20 +15,24 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { AuditEntry } from "../membership/audit-trail.ts";
 
 export type RemoteOutcome =
-  /** The other host carries it out from now on. */
+  /** The other host accepted the command and is executing it. */
   | { readonly kind: "taken" }
-  /** The other host says why it does not. */
   | { readonly kind: "refused"; readonly reason: string }
   | { readonly kind: "unknown-host" }
-  /** This host, or the other one, is an observer or no member: it gives no orders and gets none. */
+  /**
+   * The host `who` (this host or the target) is an observer or not a member, and can neither send nor receive commands.
+   */
   | { readonly kind: "not-entitled"; readonly who: HostId }
-  /** Not sent. The age is that of the last word of it, ms; absent where there never was one. */
+  /**
+   * Not sent: the host is unreachable. `heardAgeMs` is the time since the last contact, absent if there was none.
+   * `heardBy` lists the peers that still reach it.
+   */
   | { readonly kind: "not-reached"; readonly heardAgeMs?: number; readonly heardBy: readonly HostId[] }
-  /** Not sent: its release does not know orders. */
+  /** Not sent: the host's release does not support remote commands. */
   | { readonly kind: "too-old" }
-  /** Not sent: this host cannot write down who asked, or has too much to ask already. */
+  /** Not sent: this host cannot write the audit entry, or has too many pending commands. */
   | { readonly kind: "not-recorded"; readonly reason: string }
-  /** Sent, and no answer came. It may have been taken. */
+  /** Sent, but no response arrived. The command may have been accepted. */
   | { readonly kind: "unanswered"; readonly afterMs: number };
 
 export interface OrderDependencies {
@@ -36,27 +40,33 @@ export interface OrderDependencies {
   readonly self: HostId;
   readonly members: () => readonly FleetMember[];
   readonly peers: () => readonly MemberStatus[];
-  /** Carries an order of another host out, or says in one sentence why not. */
+  /** Executes another host's command, or returns a one-sentence reason for refusing it. */
   readonly carryOut: (
     command: RemoteCommand,
     from: HostId,
     operator: string,
   ) => Promise<string | undefined> | string | undefined;
-  /** Writes it down, or rejects. */
+  /** Appends an entry to the audit trail, or rejects. */
   readonly record: (entry: Pick<AuditEntry, "operator" | "act" | "reason">) => Promise<void>;
-  /** For the journal. `host` is the other one. */
+  /** Writes to the event log. `host` is the other host. */
   readonly note: (text: string, host: HostId, level: "info" | "warning") => void;
-  /** Monotonic, ms. */
+  /** Monotonic time in milliseconds. */
   readonly nowMs: () => number;
-  /** @default {@link answerMs} */
+  /** @default {@link responseTimeoutMs} */
   readonly answerMs?: number;
 }
 
-/** An agent answers from memory: one that takes longer is frozen or was cut off. @default 3 s, inside the local API's 5 */
+/**
+ * An agent responds from memory, so one that takes longer is frozen or partitioned. Must be shorter than the 5 s
+ * timeout of the local API.
+ */
 export const answerMs = 3_000;
-/** Orders of this host that wait for an answer. More at once is no person. */
+/** Limit on pending remote commands; only a script reaches it. */
 const maxPending = 64;
-/** Orders of one other host at once, and in a second after that: a script that releases guest by guest fits, a flood of audit lines does not. */
+/**
+ * Rate limit per sending host: the burst size and the sustained rate. It admits a script that releases guests one by
+ * one, but keeps a flood out of the audit trail.
+ */
 const burst = 20;
 const perSecond = 2;
 
@@ -70,7 +80,7 @@ export class RemoteCommands {
     this.#requests = new Requests(deps.channel);
   }
 
-  /** Asks another host; resolves with its answer, or with why there is none. Never rejects. */
+  /** Sends a command to another host and resolves with the outcome. Never rejects. */
   async ask(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
     const outcome = this.#obstacle(host) ?? (await this.#send(host, command, operator));
     const { text, level } = toldOutcome(outcome);
@@ -78,7 +88,7 @@ export class RemoteCommands {
     return outcome;
   }
 
-  /** Takes what another host sent. Its role has been checked. */
+  /** Handles a command or response from another host, whose role has already been checked. */
   take(from: HostId, notice: AgentNotice): void {
     if (notice.kind === "order") void this.#carryOut(from, notice);
     if (notice.kind === "order-answer") this.#requests.receive(from, notice);
@@ -131,7 +141,7 @@ export class RemoteCommands {
   ): Promise<void> {
     const { channel, note } = this.#deps;
     if (this.#isTooFast(from)) {
-      // Nothing is written of these: a line for each frame of a flood would be another flood.
+      // Rate-limited commands are not logged, because a line for each would flood the log.
       channel.sendNotice(from, { kind: "order-answer", id, refusal: "too many remote commands from that host" });
       return;
     }
@@ -148,7 +158,7 @@ export class RemoteCommands {
     } catch (error) {
       return `it cannot write the audit trail: ${reasonOf(error)}`.slice(0, 1_000);
     }
-    // Writing takes time, in which the sender may have been removed from the fleet.
+    // The sender may have been removed from the fleet while the audit entry was being written.
     if (!peers().some(({ member }) => member.hostId === from && member.role !== "observer"))
       return `${from} is not a member`;
     return carryOut(command, from, operator);

@@ -1,6 +1,6 @@
 import type { LogEvent, OperatorCommand } from "@berth/claims";
 
-/** The event log's entry for a command that reaches the protocol. */
+/** Builds the event log entry for a command that reaches the protocol. */
 export function stepEvent(command: OperatorCommand): LogEvent {
   const note = { level: "info", code: "OPERATOR" } as const;
   switch (command.kind) {

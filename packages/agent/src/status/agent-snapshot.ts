@@ -19,72 +19,80 @@ import type { DeadManHeartbeat, DeadManSign } from "../dead-man/dead-man-link.ts
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
 
-/** What another host said, and how long ago, ms of this host's boot clock. */
+/** A value (`what`) with its age in milliseconds of this host's boot-time clock. */
 export interface Aged<T> {
   readonly what: T;
   readonly ageMs: number;
 }
 
-/** Everything that the local API shows: a copy at one moment, made without waiting for anything. */
+/**
+ * A point-in-time copy of everything that the local API shows, taken without waiting for anything. A new CLI reads it
+ * as JSON from an older agent, so its field names are fixed.
+ */
 export interface AgentSnapshot {
   readonly fleet: string;
   readonly self: HostId;
   readonly release: string;
-  /** Wall clock of this host, ms; for display. */
+  /** This host's wall-clock time. For display. */
   readonly wallClockMs: number;
   readonly upMs: number;
   readonly claims: HostView;
   readonly policy: PolicyInForce;
-  /** Policy that was pushed to the whole fleet; absent from an agent of an older release. */
+  /** The state of fleet-wide policy pushes. Absent from older releases. */
   readonly rollout?: RolloutView;
-  /** The dead-man's last sign; `heartbeat` is the last one ever seen. */
+  /** `sign` is the dead-man's current liveness state, and `heartbeat` the last heartbeat seen. */
   readonly deadMan: { readonly sign: DeadManSign["kind"]; readonly heartbeat?: DeadManHeartbeat };
-  /** Reasons why "never twice" is weaker here than it should be; empty when it holds in full. */
+  /** Conditions that weaken split-brain protection on this host. Empty if the protection is complete. */
   readonly degraded: readonly string[];
-  /** Absent from an agent of an older release. */
+  /** Absent from older releases. */
   readonly leaseChannel?: LeaseChannelState;
   readonly portFaults?: readonly PortFault[];
   readonly members: MemberDocument;
   readonly peers: readonly MemberStatus[];
-  /** Peers whose wall clock is known to differ: theirs less this host's. Not in the snapshot of an older release. */
+  /**
+   * Peers whose wall clock is known to differ. `offsetMs` is the peer's clock minus this host's. Absent from older
+   * releases.
+   */
   readonly clockSkew?: readonly { readonly host: HostId; readonly offsetMs: number }[];
   readonly counters: Readonly<Record<PeerCounter, number>>;
   readonly facts: ReadonlyMap<HostId, Aged<HostFactsNotice> & { readonly hypervisorDownMs?: number }>;
-  /** The newest word of every host about itself and its guests, own ones included. */
+  /** The newest gossip entries of all hosts, including this one, about themselves and their guests. */
   readonly gossip: readonly Aged<GossipEntry>[];
   readonly observation?: Aged<Observation>;
-  /** Why the hypervisor does not answer; absent while it does. */
+  /** Why the hypervisor does not respond. Absent while it responds. */
   readonly hypervisorProblem?: string;
   readonly lastPass?: PassReport;
-  /** Acts under way at the hypervisor. */
+  /** The hypervisor actions in progress. */
   readonly acts: readonly Aged<Action>[];
   readonly draining: boolean;
-  /** Where guests are that run on no host, such as `ec2:eu-central-1`, by type. @default not known */
+  /** The location of managed guests by guest type, such as `ec2:eu-central-1`. Absent if unknown. */
   readonly places?: ReadonlyMap<GuestType, string>;
-  /** What hosts have to complain of, this one included. */
+  /** The health conditions that each host reports, including this one. */
   readonly troubles?: ReadonlyMap<HostId, HostHealth>;
-  /** Promises that each host did not keep, this one included. Hosts of older releases are missing. */
+  /** The promises that each host did not keep, including this host. Hosts of older releases are missing. */
   readonly failedPromises?: ReadonlyMap<HostId, { readonly promises: readonly FailedPromise[] }>;
-  /** Promised guests whose state a host's hypervisor cannot tell, this host included. */
+  /** Promised guests whose state a host's hypervisor cannot determine, by host, including this one. */
   readonly unknownGuests?: ReadonlyMap<HostId, Omit<NoticeOf<"unknown-guests">, "kind">>;
   /** The addresses and dead uplinks of each host's guests. Hosts of older releases are missing. */
   readonly guestNetworks?: ReadonlyMap<HostId, Omit<NoticeOf<"guest-networks">, "kind">>;
-  /** The guests that each host could not start, this one included. Hosts of older releases are missing. */
+  /** The guests that each host could not start, including this host. Hosts of older releases are missing. */
   readonly readiness?: ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }>;
-  /** What each host's probes say of its stores, and its guests that have lost theirs. */
+  /** Each host's store probe results, and its guests that have lost their store. */
   readonly stores?: ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">>;
-  /** Each host's replicas of mirrored disks, this one's included. Hosts without any are missing. */
+  /** Each host's replicas of mirrored disks, including this host's. Hosts without replicas are missing. */
   readonly replication?: ReadonlyMap<HostId, { readonly replicas: readonly ReplicaReport[] }>;
-  /** What happened on other hosts lately, oldest first; the last words of those that are silent too. */
+  /** Recent events from the event logs of other hosts, oldest first. The last events of unreachable hosts are kept. */
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
-  /** What hosts last said of holds, this one included. */
+  /** Each host's latest report on holds, including this host's. */
   readonly holdWords?: ReadonlyMap<HostId, HoldReport>;
-  /** The watchdog device of each host whose dead-man runs, this one included. Absent from the snapshots of releases up to 0.2.0. */
+  /** The watchdog device of each host whose dead-man runs, including this host. Absent from releases up to 0.2.0. */
   readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
-  /** Hosts and guests as the plan sees them. Few answers need them, so they are made on demand, and are not in the snapshot's JSON. */
+  /**
+   * Builds the placement snapshot. Few responses need it, so it is built on demand and is not in the snapshot's JSON.
+   */
   readonly books?: () => PlacementSnapshot;
-  /** What protects the guest on each kind of shared storage that it writes to. */
+  /** Describes what protects the guest on each kind of shared storage that it writes to. */
   readonly protectionOf?: (guest: string) => readonly string[];
-  /** Room on the disk with Berth's own state; `problem` says what to do where there is too little. */
+  /** Space on the disk that holds Berth's state. `problem` is set, with a remedy, if space is low. */
   readonly stateDisk?: { readonly freeBytes: number; readonly totalBytes: number; readonly problem?: string };
 }

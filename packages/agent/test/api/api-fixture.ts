@@ -1,4 +1,4 @@
-/** The local API over a real socket, as its suites start it: a folder for each test, and ways to ask that no client has. */
+/** Test fixture that serves the local API on a real socket in a temporary directory, and can send raw requests. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { request } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
@@ -9,7 +9,7 @@ import { agentClient } from "../../src/api/client.ts";
 import { type RunningApi, startApi } from "../../src/api/start-api.ts";
 import { fakeAgent, keptLog } from "./fake-agent.ts";
 
-/** What one test works on; made before each. */
+/** Create one per test; it cleans up when the test ends. */
 export class ApiFixture {
   readonly folder = mkdtempSync(join(tmpdir(), "berth-api-"));
   socketPath = join(this.folder, "agent.sock");
@@ -18,7 +18,7 @@ export class ApiFixture {
     onTestFinished(() => rmSync(this.folder, { recursive: true }));
   }
 
-  /** Starts the API of an agent; it ends with the test. */
+  /** Starts the API for a fake agent, and closes it when the test ends. */
   async serve(
     change: {
       agent?: ReturnType<typeof fakeAgent>;
@@ -40,7 +40,7 @@ export class ApiFixture {
     return { agent, api, lines, client: agentClient({ socketPath }) };
   }
 
-  /** Something else that listens at the socket's path. */
+  /** Starts a server other than the agent on the socket path. */
   async foreign(onConnection: (socket: Socket) => void): Promise<void> {
     const sockets = new Set<Socket>();
     const server = createServer((socket) => {
@@ -54,7 +54,7 @@ export class ApiFixture {
     });
   }
 
-  /** One raw request over the socket. */
+  /** Sends one HTTP request over the socket, bypassing the client. */
   raw(method: string, path: string, body?: string): Promise<{ status: number; text: string }> {
     return new Promise((resolve, reject) => {
       const asked = request({ socketPath: this.socketPath, method, path, agent: false }, (response) => {
@@ -69,7 +69,7 @@ export class ApiFixture {
     });
   }
 
-  /** Bytes as they are, and what comes back until the server ends it. */
+  /** Sends raw bytes, and returns everything received until the server closes the connection. */
   rawBytes(bytes: string): Promise<string> {
     return new Promise((resolve) => {
       const socket: Socket = connect(this.socketPath, () => socket.write(bytes));

@@ -1,4 +1,4 @@
-/** An agent of one host alone that shows one moment, for tests of what carries its answers. */
+/** A fake agent that serves a fixed snapshot, for tests of the API layer. */
 
 import type { AgentLog } from "@berth/runtime/process/agent-log";
 import { type RecordedOperations, recordedOperations } from "../../../../test/support/recorded-operations.ts";
@@ -6,16 +6,16 @@ import type { RunningAgent } from "../../src/api/running-agent.ts";
 import type { AgentEvent } from "../../src/core/events/event-file.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 
-/** What the agent was told, beside the agent. */
+/** A fake agent that records the commands it receives. */
 export interface FakeAgent extends RunningAgent {
   readonly operated: RecordedOperations["operated"];
   readonly ordered: RecordedOperations["ordered"];
   say(event: AgentEvent): void;
-  /** How many listen to its events. */
+  /** The number of registered event listeners. */
   readonly listeners: number;
 }
 
-/** A host in a fleet of its own, with one guest. */
+/** Returns the snapshot of a single-host fleet with one guest. */
 export function oneHost(change: Partial<AgentSnapshot> = {}): AgentSnapshot {
   const profile = { name: "lan", renewMs: 1000, fenceMs: 4000, killMs: 500, stopMs: 1000, watchdogMs: 0, rho: 0.01 };
   const claim = { owner: "h1", inc: 1, epoch: 1, runId: "h1/1/1" };
@@ -79,11 +79,11 @@ export function oneHost(change: Partial<AgentSnapshot> = {}): AgentSnapshot {
   };
 }
 
-/** An agent that shows `snapshot()` and keeps what it is told. */
+/** Creates an agent that serves `snapshot()` and records commands. */
 export function fakeAgent(snapshot: () => AgentSnapshot = oneHost): FakeAgent {
   const events: AgentEvent[] = [];
   const listeners = new Set<(event: AgentEvent) => void>();
-  // No file can be created there: these tests keep no audit trail.
+  // No file can be created under /dev/null, so these tests write no audit trail.
   const { operate, operated, ordered } = recordedOperations(snapshot, "/dev/null");
   return {
     snapshot,
@@ -112,7 +112,6 @@ export function fakeAgent(snapshot: () => AgentSnapshot = oneHost): FakeAgent {
   };
 }
 
-/** One line of a log. */
 export interface LogLine {
   readonly level: string;
   readonly code: string;
@@ -120,7 +119,7 @@ export interface LogLine {
   readonly fields: Readonly<Record<string, unknown>>;
 }
 
-/** A log that keeps its lines. */
+/** Creates a log that records its lines. */
 export function keptLog(): { readonly log: AgentLog; readonly lines: LogLine[] } {
   const lines: LogLine[] = [];
   const write =

@@ -19,11 +19,11 @@ const answer = (guest: string, operation = "prepare", subOperation = "begin") =>
   hookAnswer({ guest, operation, subOperation, agent: defaultAgentConfig(directory), stateDir: directory });
 
 describe("libvirt's hook without an agent", () => {
-  test("lets a guest pass that Berth knows nothing of", async () => {
+  test("allows a guest that is unknown to Berth", async () => {
     expect(await answer("web1")).toEqual({ kind: "allowed" });
   });
 
-  test("refuses a guest that this host owned, and says why", async () => {
+  test("refuses a guest that this host owned, with a reason", async () => {
     writeFileSync(ownedGuestsPath(directory), `${checksummedLine(JSON.stringify(["web1"]))}\n`);
     const refused = await answer("web1");
     expect(refused).toMatchObject({ kind: "refused" });
@@ -31,7 +31,7 @@ describe("libvirt's hook without an agent", () => {
     expect(await answer("web2")).toEqual({ kind: "allowed" });
   });
 
-  test("refuses a guest that policy promised when the agent last ran, also before a reboot", async () => {
+  test("refuses a guest that policy promised in the last agent run, even before a reboot", async () => {
     writePromisedGuests(directory, ["web1"]);
     expect(await answer("web1")).toMatchObject({ kind: "refused" });
     expect(await answer("web2")).toEqual({ kind: "allowed" });
@@ -50,13 +50,13 @@ describe("libvirt's hook without an agent", () => {
     ["release", "end"],
     ["prepare", "end"],
     ["started", "begin"],
-  ])("does not hold up %s %s", async (operation, subOperation) => {
+  ])("allows the operation %s %s", async (operation, subOperation) => {
     writePromisedGuests(directory, ["web1"]);
     expect(await answer("web1", operation, subOperation)).toEqual({ kind: "allowed" });
   });
 });
 
-test("a guest that no list names does not wait for an agent that hangs", async () => {
+test("a guest that is neither owned nor promised starts even if the agent hangs", async () => {
   const agent = { ...defaultAgentConfig(directory), socketPath: join(directory, "agent.sock") };
   const asked: string[] = [];
   const silent = createServer((socket) => socket.on("data", (data) => asked.push(String(data))));

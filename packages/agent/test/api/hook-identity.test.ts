@@ -35,12 +35,12 @@ describe("a guest that policy does not name", () => {
     expect(conflict({ promised: [promised("web1", { disks: ["a", "d"] })] })).toContain("the disk of web1");
   });
 
-  test("is refused where only other hosts know its name or its UUID", () => {
+  test("is refused if only other hosts' adverts mention its name or UUID", () => {
     expect(conflict({ gossip: [said("h2", "copy", 3, "h2", "another")] })).toContain("copy is owned by h2, not by h1");
     expect(conflict({ gossip: [said("h2", "web1", 3, "h2")] })).toContain("the UUID of web1, which h2 owns");
   });
 
-  test("passes where no host owns what it has, where this one does, and where an older claim is over", () => {
+  test("is allowed if the matching guest has no owner, is owned by this host, or was released in a later epoch", () => {
     const guests = [promised("web1", { uuid, disks: ["d"] })];
     expect(conflict({ promised: guests, ownerOf: () => undefined })).toBeUndefined();
     expect(conflict({ promised: guests, ownerOf: () => "h1" })).toBeUndefined();
@@ -50,7 +50,7 @@ describe("a guest that policy does not name", () => {
   });
 });
 
-test("a start's UUID and own disks are read from libvirt's XML, and bad XML says nothing", () => {
+test("startIdentity reads the UUID and exclusive disks from libvirt's XML, and returns none for invalid XML", () => {
   const host = fakeHost();
   const xml = `<domain><uuid>${uuid.toUpperCase()}</uuid><devices>
     <disk type='network'><source protocol='rbd' name='a/b'/></disk>

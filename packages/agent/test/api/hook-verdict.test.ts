@@ -22,7 +22,7 @@ function verdict(differences: Partial<HookQuestion>): string {
   return result.kind === "allowed" ? "allowed" : result.sentence;
 }
 
-describe("a start that libvirt asks about", () => {
+describe("a start that libvirt's hook checks", () => {
   test("is allowed for a guest that policy does not promise", () => {
     expect(verdict({ promise: undefined })).toBe("allowed");
   });
@@ -36,11 +36,11 @@ describe("a start that libvirt asks about", () => {
     expect(verdict({ promise: { ...promise, action: { ...promise.action, policy: "warn" } } })).toBe("allowed");
   });
 
-  test("is allowed where it is the agent's own", () => {
+  test("is allowed if the agent itself starts the guest", () => {
     expect(verdict({ isOwnStart: true })).toBe("allowed");
   });
 
-  test("is refused where it seems the agent's own, but the lease has run out", () => {
+  test("is refused for the agent's own start if the lease has expired", () => {
     const owned = view({ claim: claim("h1"), owned: true });
     expect(verdict({ isOwnStart: true, leased: false, view: owned })).toContain("has lost its lease");
   });
@@ -50,35 +50,35 @@ describe("a start that libvirt asks about", () => {
     expect(verdict({ view: unknown })).toBe("web1 may be running already, because its state is unknown: why");
   });
 
-  test("names the owner and the way where the guest is another host's", () => {
+  test("is refused with the owner's name and a remedy if another host owns the guest", () => {
     expect(verdict({ view: view({ claim: claim("h2") }) })).toBe(
       "web1 is owned by h2, not by h1: start it there, or move it here with `berth move web1 --to h1`",
     );
   });
 
-  test("is refused where the guest is promised on other hosts only, whether its owner is known or not", () => {
+  test("is refused if the guest is promised on other hosts only, whether or not its owner is known", () => {
     const elsewhere = { promise: undefined, isGuarded: true };
     expect(verdict({ ...elsewhere, view: view({ claim: claim("h2") }) })).toContain("web1 is owned by h2, not by h1");
     expect(verdict(elsewhere)).toContain("promised on other hosts only");
     expect(verdict({ ...elsewhere, view: view({ claim: claim("h1"), owned: true }) })).toBe("allowed");
   });
 
-  test("is refused where no host is known to own the guest", () => {
+  test("is refused if no host is known to own the guest", () => {
     expect(verdict({ view: view({ claim: claim(null) }) })).toContain("no host is known to own it");
   });
 
-  test("is allowed on the owner while its lease runs, and refused after", () => {
+  test("is allowed on the owner while its lease is valid, and refused afterwards", () => {
     const owned = view({ claim: claim("h1"), owned: true });
     expect(verdict({ view: owned })).toBe("allowed");
     expect(verdict({ view: owned, leased: false })).toContain("has lost its lease");
   });
 
-  test("is refused against policy that wants the guest down", () => {
+  test("is refused if policy wants the guest down", () => {
     const owned = view({ claim: claim("h1"), owned: true });
     expect(verdict({ view: owned, promise: { ...promise, state: "down" } })).toBe("policy wants web1 down");
   });
 
-  test("is refused for a guest of earlier policies while none is in force", () => {
+  test("is refused for a previously promised guest while no policy is in force", () => {
     const unknown = { promise: undefined, policyKnown: false };
     expect(verdict({ ...unknown, promisedBefore: true })).toContain("no policy is in force here");
     expect(verdict(unknown)).toBe("allowed");

@@ -1,4 +1,4 @@
-/** That nothing a caller sends to the local API costs much or ends the agent. */
+/** Tests that no request to the local API is expensive or can crash the agent. */
 import { connect } from "node:net";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { ApiFixture } from "./api-fixture.ts";
@@ -24,19 +24,19 @@ describe("hostile requests", () => {
     ["GET", "/v1/operate", 404],
     ["POST", "/v1/status", 404],
     ["POST", "/v1/members", 404],
-  ])("%s %s is answered with %i", async (method, path, status) => {
+  ])("responds to %s %s with %i", async (method, path, status) => {
     await ground.serve();
     expect((await ground.raw(method, path)).status).toBe(status);
   });
 
-  it("that declare a body of 100 MB are refused before it is sent", async () => {
+  it("refuses a declared body of 100 MB before it is sent", async () => {
     const { agent } = await ground.serve();
     const answer = await ground.rawBytes("POST /v1/operate HTTP/1.1\r\nHost: x\r\nContent-Length: 104857600\r\n\r\n{");
     expect(answer).toMatch(/^HTTP\/1\.1 413 /);
     expect(agent.operated).toEqual([]);
   });
 
-  it("that send a body in chunks without an end are cut off", async () => {
+  it("closes a connection with an endless chunked body", async () => {
     const { client } = await ground.serve();
     const chunk = `10000\r\n${"x".repeat(65_536)}\r\n`;
     await ground.rawBytes(
@@ -45,14 +45,14 @@ describe("hostile requests", () => {
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
-  it("with headers without an end, or that are no HTTP, are cut off", async () => {
+  it("refuses oversized headers and data that is not HTTP", async () => {
     const { client } = await ground.serve();
     expect(await ground.rawBytes(`GET / HTTP/1.1\r\nX: ${"x".repeat(40_000)}\r\n\r\n`)).toMatch(/^HTTP\/1\.1 431 /);
     expect(await ground.rawBytes("\x16\x03\x01 hello\r\n\r\n")).toMatch(/^HTTP\/1\.1 400 /);
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
-  it("cannot reload the policy without an audit entry", async () => {
+  it("audits every policy reload", async () => {
     const audited: unknown[] = [];
     const { client } = await ground.serve({
       agent: { ...fakeAgent(), audit: (...entry) => void audited.push(entry) },
@@ -65,7 +65,7 @@ describe("hostile requests", () => {
     ]);
   });
 
-  it("that fail inside the agent are an answer and a line in the log, not its end", async () => {
+  it("turns an internal error into an error response and a log line, and keeps running", async () => {
     const agent = fakeAgent();
     const broken = { ...agent, reload: () => Promise.reject(new TypeError("the disk is on fire")) };
     const { client, lines } = await ground.serve({ agent: broken });
@@ -74,7 +74,7 @@ describe("hostile requests", () => {
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
-  it("that follow events and do not read are cut off", async () => {
+  it("disconnects a client that follows events without reading them", async () => {
     const { agent } = await ground.serve();
     const socket = connect(ground.socketPath, () =>
       socket.write("GET /v1/events?follow=1 HTTP/1.1\r\nHost: x\r\n\r\n"),

@@ -1,4 +1,4 @@
-/** Health, readiness and metrics over HTTP. */
+/** Tests of health, readiness and metrics over HTTP. */
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { request } from "node:http";
@@ -29,7 +29,7 @@ describe("the HTTP listener", () => {
     });
   };
 
-  it("has health, readiness and metrics, and nothing else", async () => {
+  it("serves health, readiness and metrics, but not the API", async () => {
     const { api } = await ground.serve({ httpListen: "127.0.0.1:0" });
     const address = api.httpAddress ?? "";
     expect(await get(address, "/healthz")).toEqual({ status: 200, text: "ok\n" });
@@ -39,13 +39,13 @@ describe("the HTTP listener", () => {
     expect((await get(address, "/v1/operate", {}, "POST")).status).toBe(405);
   });
 
-  it("does not answer a page that came in under a name of its own", async () => {
+  it("refuses a request with an unknown Host header", async () => {
     const { api } = await ground.serve({ httpListen: "127.0.0.1:0" });
     expect((await get(api.httpAddress ?? "", "/metrics", { host: "evil.example" })).status).toBe(403);
     expect((await get(api.httpAddress ?? "", "/metrics", { host: "localhost:7948" })).status).toBe(200);
   });
 
-  it("answers under the names that the configuration adds, such as that of a proxy", async () => {
+  it("accepts host names that the configuration adds, such as that of a proxy", async () => {
     const { api } = await ground.serve({ httpListen: "127.0.0.1:0", httpNames: ["berth.example.org"] });
     expect((await get(api.httpAddress ?? "", "/healthz", { host: "Berth.example.org" })).status).toBe(200);
   });
@@ -57,16 +57,16 @@ describe("the HTTP listener", () => {
     ["0.0.0.0:7948", "h1:7948", true],
     ["0.0.0.0:7948", "evil.example:7948", false],
     ["0.0.0.0:7948", "192.0.2.7.evil.example", false],
-  ])("on %s is served to who asks for %s: %s", (listen, header, isServed) => {
+  ])("on listen address %s, accepts Host header %s: %s", (listen, header, isServed) => {
     expect(isServedName(header, { listen: parseHttpAddress(listen), names: ["h1"] })).toBe(isServed);
   });
 
-  it("needs an address and a port", async () => {
+  it("rejects a listen address that is not host:port", async () => {
     await expect(ground.serve({ httpListen: "7948" })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
     expect(existsSync(ground.socketPath)).toBe(false);
   });
 
-  it("is missed, and said to be, where its port is taken: the agent goes on", async () => {
+  it("logs an error and keeps the API running if its port is in use", async () => {
     const taken = createServer().listen(0, "127.0.0.1");
     onTestFinished(() => void taken.close());
     await once(taken, "listening");
@@ -77,7 +77,7 @@ describe("the HTTP listener", () => {
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
-  it("says what a host lacks that is not ready", async () => {
+  it("lists the reasons why a host is not ready", async () => {
     const agent = fakeAgent(() => oneHost({ hypervisorProblem: "no libvirtd", deadMan: { sign: "silent" } }));
     const { api } = await ground.serve({ agent, httpListen: "127.0.0.1:0" });
     expect(await get(api.httpAddress ?? "", "/readyz")).toEqual({

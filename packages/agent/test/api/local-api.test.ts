@@ -1,4 +1,4 @@
-/** The local API over a real socket: who is answered, what a client gets, and what operators may do. */
+/** Tests of the local API over a real socket: access control, the client, and operator commands. */
 import { chmodSync, existsSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
@@ -13,17 +13,17 @@ beforeEach(() => {
 });
 
 describe("the socket", () => {
-  it("is for its owner and group, and gone after the end", async () => {
+  it("is accessible to its owner and group, and is removed on close", async () => {
     const { api } = await ground.serve();
     expect(statSync(ground.socketPath).mode & 0o777).toBe(0o660);
     await api.close();
     expect(existsSync(ground.socketPath)).toBe(false);
   });
 
-  it("that a dead agent left behind is replaced", async () => {
+  it("replaces a stale socket file left by a dead agent", async () => {
     const dead = createServer().listen(ground.socketPath);
     await expect.poll(() => existsSync(ground.socketPath)).toBe(true);
-    // The file stays, as after a power cut, while no process listens any more.
+    // Keep the socket file after its listener is gone, as after a power failure.
     const kept = join(ground.folder, "kept");
     const { linkSync, renameSync } = await import("node:fs");
     linkSync(ground.socketPath, kept);
@@ -33,19 +33,19 @@ describe("the socket", () => {
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
-  it("at which another agent answers is refused, and that agent goes on", async () => {
+  it("refuses to start if another agent listens, and leaves that agent running", async () => {
     const { client } = await ground.serve();
     await expect(ground.serve()).rejects.toMatchObject({ code: "STATE_FILE_LOCKED" });
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
-  it("is not put in place of another file", async () => {
+  it("does not replace a file that is not a socket", async () => {
     writeFileSync(ground.socketPath, "precious");
     await expect(ground.serve()).rejects.toMatchObject({ code: "CONFIG_INVALID" });
     expect(statSync(ground.socketPath).size).toBe(8);
   });
 
-  it("with a path that the kernel cannot take is refused in words", async () => {
+  it("rejects a path that exceeds the kernel's limit, and names the limit", async () => {
     ground.socketPath = join(ground.folder, "x".repeat(120));
     await expect(ground.serve()).rejects.toMatchObject({
       code: "CONFIG_INVALID",
@@ -53,7 +53,7 @@ describe("the socket", () => {
     });
   });
 
-  it("stays with its owner when the group is unknown, and the log says so", async () => {
+  it("keeps its original group and logs a warning if the configured group is unknown", async () => {
     const { lines } = await ground.serve({ socketGroup: "no-such-group" });
     expect(lines).toContainEqual(expect.objectContaining({ code: "SOCKET_GROUP", level: "warn" }));
     expect(statSync(ground.socketPath).gid).toBe(process.getgid?.());
@@ -61,7 +61,7 @@ describe("the socket", () => {
 });
 
 describe("the client", () => {
-  it("gets the whole snapshot back as it was, passwords hidden", async () => {
+  it("receives the whole snapshot unchanged except for redacted passwords", async () => {
     const facts = new Map([["h2", { ageMs: 5, what: { degraded: ["x"] } }]]) as unknown as ReturnType<
       typeof oneHost
     >["facts"];
@@ -73,7 +73,7 @@ describe("the client", () => {
     expect(hypervisorProblem).toBe(`<graphics passwd='***' port="1"/>`);
   });
 
-  it("asks the hook, and carries the sentence of a refusal", async () => {
+  it("returns the hook's verdict, with the reason for a refusal", async () => {
     const { client } = await ground.serve();
     expect(await client.hook("web1", "prepare")).toEqual({ kind: "allowed" });
     expect(await client.hook("web2", "prepare")).toEqual({
@@ -82,7 +82,7 @@ describe("the client", () => {
     });
   });
 
-  it("gives up at its deadline when the agent accepts and does not answer", async () => {
+  it("times out if the agent accepts the connection but does not respond", async () => {
     await ground.foreign(() => {});
     const asked = agentClient({ socketPath: ground.socketPath, deadlineMs: 50 }).status();
     await expect(asked).rejects.toMatchObject({
@@ -91,7 +91,7 @@ describe("the client", () => {
     });
   });
 
-  it("tells apart an agent that is not there, one that died, and something else behind the socket", async () => {
+  it("reports AGENT_UNREACHABLE for a missing socket and for a listener that is not an agent", async () => {
     const client = agentClient({ socketPath: ground.socketPath });
     await expect(client.status()).rejects.toMatchObject({
       code: "AGENT_UNREACHABLE",
@@ -101,7 +101,7 @@ describe("the client", () => {
     await expect(client.status()).rejects.toMatchObject({ code: "AGENT_UNREACHABLE" });
   });
 
-  it("carries the agent's refusals with their codes", async () => {
+  it("preserves the error codes of the agent's refusals", async () => {
     const { client } = await ground.serve();
     await expect(client.describe("guest", "web9")).rejects.toMatchObject({ code: "NOT_FOUND" });
     await expect(client.explain("web1", "h9")).rejects.toMatchObject({
@@ -113,7 +113,7 @@ describe("the client", () => {
     });
   });
 
-  it("that follows is given the whole journal first, although that is more than what may wait for a reader", async () => {
+  it("receives the whole event backlog when following, even if it exceeds the queue limit", async () => {
     const agent = fakeAgent();
     const at = "2026-05-17T12:00:00.000Z";
     for (let id = 1; id <= 10_000; id += 1)
@@ -129,7 +129,7 @@ describe("the client", () => {
     expect(seen).toEqual(Array.from({ length: 10_001 }, (_, index) => index + 1));
   });
 
-  it("follows events until it stops, and the agent forgets it then", async () => {
+  it("follows events until aborted, after which the agent removes its listener", async () => {
     const { client, agent } = await ground.serve();
     const note = { life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X", text: "x" } as const;
     agent.say({ ...note, id: 1, guest: "web1" });
@@ -146,8 +146,8 @@ describe("the client", () => {
   });
 });
 
-describe("operators' commands", () => {
-  it("are in the log with all that was typed", async () => {
+describe("operator commands", () => {
+  it("are logged with all their arguments", async () => {
     const { client, agent, lines } = await ground.serve();
     await client.operate({ command: { kind: "confirm-dead", host: "h2", operator: "ann" } });
     expect(agent.operated).toEqual([{ kind: "confirm-dead", host: "h2", operator: "ann" }]);
@@ -160,16 +160,16 @@ describe("operators' commands", () => {
   });
 
   it.each<[string, string]>([
-    ["no command at all", ""],
+    ["an empty body", ""],
     ["an unknown kind", '{"kind":"destroy-everything"}'],
-    ["a field too many", '{"kind":"drain","force":true}'],
-    ["a vouching without a name", '{"kind":"confirm-dead","host":"h2","operator":"  "}'],
-    ["a name without an end", JSON.stringify({ kind: "claim", guest: "x".repeat(300) })],
-    ["a list in place of a text", '{"kind":"claim","guest":["web1"]}'],
+    ["an unknown field", '{"kind":"drain","force":true}'],
+    ["a blank operator name", '{"kind":"confirm-dead","host":"h2","operator":"  "}'],
+    ["an overlong name", JSON.stringify({ kind: "claim", guest: "x".repeat(300) })],
+    ["a list instead of a string", '{"kind":"claim","guest":["web1"]}'],
     ["eight voters", JSON.stringify({ kind: "change-voters", voters: Array(8).fill({ voter: "v", host: "h" }) })],
     ["no JSON", "{kind:drain}"],
-    ["a prototype", '{"__proto__":{"kind":"drain"}}'],
-  ])("with %s are refused and reach no agent", async (_what, body) => {
+    ["a __proto__ key", '{"__proto__":{"kind":"drain"}}'],
+  ])("rejects a request with %s before it reaches the agent", async (_what, body) => {
     const { agent } = await ground.serve();
     const { status, text } = await ground.raw("POST", "/v1/operate", body);
     expect({ status, operated: agent.operated }).toEqual({ status: 400, operated: [] });
@@ -177,8 +177,8 @@ describe("operators' commands", () => {
   });
 });
 
-describe("a user who may not", () => {
-  it("is told so, whether the file's mode or the agent says it", async () => {
+describe("a user without permission", () => {
+  it("gets NOT_AUTHORISED, whether the socket's mode or the agent refuses", async () => {
     await ground.foreign((socket) => socket.end("HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\n{}"));
     await expect(agentClient({ socketPath: ground.socketPath }).status()).rejects.toMatchObject({
       code: "NOT_AUTHORISED",
@@ -189,7 +189,10 @@ describe("a user who may not", () => {
   });
 });
 
-/** Asks as a user without rights: `nobody` where this is root, this very user with its own rights taken away elsewhere. */
+/**
+ * Returns the error code that an unprivileged user gets. Root drops to `nobody`; any other user removes their own
+ * access to the socket.
+ */
 async function codeOfAnotherUser(path: string): Promise<string> {
   if (process.getuid?.() !== 0) {
     chmodSync(path, 0o000);
@@ -202,7 +205,7 @@ async function codeOfAnotherUser(path: string): Promise<string> {
   }
   const { spawnSync } = await import("node:child_process");
   const client = new URL("../../src/api/client.ts", import.meta.url).href;
-  // The code is read first: the folder of the checkout may be closed to others.
+  // Import before dropping privileges, because other users may be unable to read the checkout.
   const script = `import(${JSON.stringify(client)}).then(({ agentClient }) => {
     process.setgid(65534);
     process.setuid(65534);

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
 import { ApiFixture } from "./api-fixture.ts";
 
-it("an observer sees the fleet, gives no order, and gets no definition of a guest", async () => {
+it("an observer can read the fleet's state, but cannot send commands or read the snapshot", async () => {
   const ground = new ApiFixture();
   const { agent, client } = await ground.serve({ observerGroup: String(process.getgid?.()) });
   const observer = agentClient({ socketPath: observerSocket(ground.socketPath) });
@@ -18,7 +18,7 @@ it("an observer sees the fleet, gives no order, and gets no definition of a gues
   expect([...agent.operated, ...agent.ordered]).toEqual([]);
 });
 
-it("there is no socket for observers where no group is named", async () => {
+it("creates no observer socket if no observer group is configured", async () => {
   const ground = new ApiFixture();
   await ground.serve();
   expect(existsSync(observerSocket(ground.socketPath))).toBe(false);

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { expect, it } from "vitest";
 import { oneEachTurn } from "../../src/api/one-each-turn.ts";
 
-it("lets the agent work between two answers, however many readers ask at once, and orders go first", async () => {
+it("yields to the event loop between read requests, and serves POST requests first", async () => {
   const inTurn = oneEachTurn();
   const done: string[] = [];
   const answering = inTurn(({ url = "" }) => void done.push(url));

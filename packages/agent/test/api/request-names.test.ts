@@ -12,7 +12,7 @@ function fleetOf(...names: string[]) {
   });
 }
 
-it("resolves guests wherever a request names them, and nothing else", () => {
+it("resolves guest names in every field that holds one, and leaves other fields unchanged", () => {
   const request = (name: string) => ({
     command: { moves: [{ guest: name }] },
     among: [name],
@@ -23,12 +23,12 @@ it("resolves guests wherever a request names them, and nothing else", () => {
   expect(withKnownNames(request(typed), () => fleetOf(stored, typed))).toEqual(request(typed));
 });
 
-it("guesses nothing between two guests whose names look the same", () => {
+it("leaves a name unchanged if it matches two guests", () => {
   const request = { guest: "\u212b" };
   expect(withKnownNames(request, () => fleetOf("\u00c5", "A\u030a"))).toEqual(request);
 });
 
-it("executes a command for the stored name, but passes on the name from libvirt's hook as it is", async () => {
+it("resolves the guest name of a command, but passes the name from libvirt's hook unchanged", async () => {
   const shown = fakeAgent(() => fleetOf(stored));
   const asked: string[] = [];
   const hook: typeof shown.hook = (guest, ...rest) => {

@@ -7,7 +7,7 @@ const { bodyBytes, headerBytes, listItems, fields, depth } = requestLimits;
 const manyFields = Array.from({ length: fields + 1 }, (_, at): [string, string] => [`f${at}`, "1"]);
 
 it.each(routes.map(({ method, path }) => [method, path]))(
-  "%s %s refuses what exceeds a limit, and names it",
+  "%s %s refuses a request that exceeds a limit, and names the limit",
   async (method, path) => {
     const ground = new ApiFixture();
     await ground.serve();

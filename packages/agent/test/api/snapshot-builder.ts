@@ -1,4 +1,4 @@
-/** A fleet at one moment, as its first host sees it: any number of hosts and guests, some of them silent. */
+/** Builds the snapshot of a fleet as seen by its first host, with any number of hosts and guests. */
 import type { GuestAdvert, HostAdvert } from "@berth/claims";
 import type { ObservedDomain } from "@berth/model";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
@@ -7,24 +7,24 @@ import { oneHost } from "./fake-agent.ts";
 
 type Gossip = AgentSnapshot["gossip"][number];
 
-/** What the fleet is like. */
+/** The fleet to build a snapshot of. */
 export interface Moment {
-  /** Names of the hosts, the seeing one first. */
+  /** The host names. The snapshot is that of the first host. */
   readonly hosts: readonly string[];
   /** Where each guest runs; null for nowhere. */
   readonly guests: Readonly<Record<string, string | null>>;
-  /** Hosts that are not heard, and for how many seconds. */
+  /** The unreachable hosts, with the seconds since the last contact. */
   readonly silent?: Readonly<Record<string, number>>;
-  /** Hosts that others say to hear. */
+  /** For each host, the peers that report reaching it. */
   readonly heardBy?: Readonly<Record<string, readonly string[]>>;
   readonly voters?: readonly string[];
-  /** More words of hosts. */
+  /** Additional gossip entries. */
   readonly gossip?: readonly Gossip[];
   readonly advert?: Readonly<Record<string, Partial<HostAdvert>>>;
   readonly change?: Partial<AgentSnapshot>;
 }
 
-/** What a host says of a guest that it owns. */
+/** Builds a host's advert for a guest that it owns. */
 export function guestWord(origin: string, guest: string, change: Partial<GuestAdvert> = {}): Gossip {
   const body: GuestAdvert = {
     ...{ kind: "guest", guest, uuid: `uuid-${guest}`, promised: true, mode: "quorum" },
@@ -48,7 +48,7 @@ const domain = (name: string): ObservedDomain => ({
   ...{ vcpus: { current: 1, maximum: 1 }, memoryKib: { current: 1024, maximum: 1024 } },
 });
 
-/** @returns the snapshot of the first host; it is well where nothing else is asked for */
+/** Returns the first host's snapshot. The fleet is healthy unless `layout` specifies otherwise. */
 export function buildSnapshot(moment: Moment): AgentSnapshot {
   const { hosts, guests, silent = {}, heardBy = {}, voters = hosts.slice(0, 3), gossip = [], advert = {} } = moment;
   const [self = ""] = hosts;

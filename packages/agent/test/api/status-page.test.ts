@@ -1,4 +1,4 @@
-/** What the page says, before any browser looks at it. */
+/** Tests of the status page's markup and timelines, without a browser. */
 import { describe, expect, it } from "vitest";
 import { escaped, html, prose } from "../../src/api/page/markup.ts";
 import { outages, type StoryEntry } from "../../src/api/page/outages.ts";
@@ -9,7 +9,7 @@ const entry = (by: string, seconds: number, code: string, about: Partial<StoryEn
 });
 
 describe("markup", () => {
-  it("is made by templates only: everything that is put in is text", () => {
+  it("escapes every interpolated value except other markup", () => {
     const name = `"><script>'&`;
     expect(html`<p title="${name}">${name}${false}${undefined}${[html`<b>${1}</b>`, "<"]}</p>`.text).toBe(
       `<p title="${escaped(name)}">${escaped(name)}<b>1</b>&lt;</p>`,
@@ -19,7 +19,7 @@ describe("markup", () => {
   });
 });
 
-describe("journals of several hosts", () => {
+describe("outage timelines", () => {
   const takeover = [
     entry("h1", 1, "PEER_DOWN", { host: "h3", level: "warning" }),
     entry("h2", 1.2, "PEER_DOWN", { host: "h3", level: "warning" }),
@@ -28,7 +28,7 @@ describe("journals of several hosts", () => {
     entry("h2", 6.5, "GUEST_RESUMED", { guest: "web3" }),
   ];
 
-  it("are one story, in which what several hosts saw is told once", () => {
+  it("merge the events of several hosts into one outage, without duplicate steps", () => {
     const [one, ...rest] = outages(takeover);
     expect(rest).toEqual([]);
     expect(one?.beats.map(({ text }) => text)).toEqual([
@@ -40,7 +40,7 @@ describe("journals of several hosts", () => {
     expect(one).toMatchObject({ main: "h3 became unreachable", moved: 2, startMs: 1000, endMs: 6500 });
   });
 
-  it("keep an outage apart from the ordinary start before it", () => {
+  it("separate an outage from the ordinary agent start before it", () => {
     const start = [entry("h1", -9, "LIFE_BEGINS"), entry("h1", -5, "CLAIMED", { guest: "web1" })];
     expect(outages([...start, ...takeover]).map(({ main, moved }) => `${main} ${moved}`)).toEqual([
       "h3 became unreachable 2",
@@ -48,7 +48,7 @@ describe("journals of several hosts", () => {
     ]);
   });
 
-  it("are two stories where a quiet minute lies between, the newest first", () => {
+  it("split at a quiet minute, and list the newest outage first", () => {
     const back = entry("h1", 90, "PEER_UP", { host: "h3" });
     expect(outages([...takeover, back]).map(({ main }) => main)).toEqual([
       "h3 is reachable again",

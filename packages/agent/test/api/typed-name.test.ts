@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { knownName } from "../../src/api/typed-name.ts";
 
-test("a name is known however its letters are typed", () => {
+test("knownName matches across Unicode forms, and across letter case only for host names", () => {
   const decomposed = "la\u0308den";
   expect(knownName(decomposed, ["web1", "l\u00e4den"], true)).toBe("l\u00e4den");
   expect(knownName("H1.Example.com", ["h1.example.com"], false)).toBe("h1.example.com");

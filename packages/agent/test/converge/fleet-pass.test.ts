@@ -31,7 +31,7 @@ describe("a guest that is promised to be deleted", () => {
     }
   });
 
-  test("keeps its definition when it is off, until the protocol has given it up; its disk stays", async () => {
+  test("keeps its definition while off until its claim is released, and always keeps its disk", async () => {
     ground.owned = true;
     await ground.perform({ kind: "destroy-domain", domain: "web1" });
     await ground.run(web1("delete"));
@@ -57,7 +57,7 @@ describe("a network", () => {
     expect(await networks()).toEqual(up);
   });
 
-  test("that is promised to be deleted stays while guests are on it, which its report says, and goes after the last", async () => {
+  test("that is promised to be deleted is reported as pending while guests use it, and is deleted after the last has left", async () => {
     ground.hypervisor.interfaces = 2;
     const [report] = await ground.run(lan("delete"));
     expect(report).toMatchObject({ outcome: "kept", pending: [{ what: "deleted wanted, 2 interfaces on it now" }] });
@@ -67,7 +67,7 @@ describe("a network", () => {
     expect(await networks()).toEqual([]);
   });
 
-  test("that is promised to be down is cut under guests that stay, but not under one that is on its way down", async () => {
+  test("that is promised to be down is stopped despite running guests, but waits for a guest that is stopping", async () => {
     await ground.prepare("web1", web1("create"));
     await ground.perform({ kind: "start-domain", domain: "web1", paused: false, discardSave: false });
     ground.hypervisor.interfaces = 1;
@@ -78,7 +78,7 @@ describe("a network", () => {
     expect(await networks()).toEqual([{ name: "lan", active: false }]);
   });
 
-  test("is never taken away by making a guest ready for its start", async () => {
+  test("is never deleted while preparing a guest's start", async () => {
     await ground.prepare("web1", web1("create"), lan("delete"));
     expect(await networks()).toEqual(up);
   });

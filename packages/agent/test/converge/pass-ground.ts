@@ -16,7 +16,7 @@ import { DomainState } from "../../src/core/observed-domains.ts";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 
-/** The embedded hypervisor counts no interfaces on its networks, as libvirt does; so the test says how many there are. */
+/** Unlike libvirt, the embedded hypervisor does not count the interfaces on a network, so the test sets the count. */
 class CountingHypervisor extends EmbeddedHypervisor {
   interfaces = 0;
 
@@ -28,7 +28,7 @@ class CountingHypervisor extends EmbeddedHypervisor {
   }
 }
 
-/** The pass of one host of a fleet, with what the protocol says of its guests in the test's hand. */
+/** Runs `FleetPass` for one host, with guest ownership controlled by the test. */
 export class PassGround {
   readonly #directory = mkdtempSync(join(tmpdir(), "berth-pass-"));
   readonly #config = {
@@ -40,7 +40,7 @@ export class PassGround {
   readonly hypervisor = new CountingHypervisor({ store: new StateStore(join(this.#directory, "embedded.json")) });
   readonly #pass: FleetPass;
   readonly #policy = new PolicyState();
-  /** Whether the protocol holds claims for the guests here. */
+  /** Whether this host owns the guests. */
   owned = false;
 
   constructor() {
@@ -58,19 +58,19 @@ export class PassGround {
     });
   }
 
-  /** One pass with a policy that promises these lines. */
+  /** Performs one convergence run with a policy of these promises. */
   async run(...lines: readonly GuestLine[]): Promise<readonly PromiseReport[]> {
     await this.#promise(lines);
     return (await this.#pass.run()).promises;
   }
 
-  /** Makes ready what the start of a guest needs, as the protocol asks for it. */
+  /** Prepares a guest's start, as the protocol would request it. */
   async prepare(guest: string, ...lines: readonly GuestLine[]): Promise<void> {
     await this.#promise(lines);
     await this.#pass.prepare(guest);
   }
 
-  /** What the protocol orders, or a person. */
+  /** Performs a step directly, as the protocol or an operator would. */
   async perform(step: StepInit): Promise<void> {
     await this.hypervisor.perform(stepOf(step));
   }

@@ -1,4 +1,4 @@
-/** What the journal still knows after a restart, a crash, a damaged file, and a step of the wall clock. */
+/** Tests what the event log retains after a restart, a crash, file damage and a step of the wall clock. */
 import {
   appendFileSync,
   mkdirSync,
@@ -18,7 +18,7 @@ import { keptLog } from "../api/fake-agent.ts";
 
 let directory = "";
 let path = "";
-/** Closed before their folder goes: reading may write an entry too. */
+/** Closed before their directory is removed, because reading may also write an entry. */
 let journals: EventLog[] = [];
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "berth-journal-"));
@@ -31,7 +31,7 @@ beforeEach(() => {
   });
 });
 
-/** 12:00 on some day, an hour after boot. */
+/** The wall-clock time of the tests. The host booted an hour earlier. */
 const noonMs = Date.UTC(2026, 4, 17, 12);
 const hourMs = 3_600_000;
 
@@ -45,8 +45,8 @@ function open(change: Partial<EventLogInit> = {}): EventLog {
 const note = (text: string) => ({ level: "info", code: "NOTE", text }) as const;
 const texts = (journal: EventLog, id = 0, sinceMs?: number) => journal.since(id, sinceMs).map(({ text }) => text);
 
-describe("a journal", () => {
-  it("tells what earlier lives wrote before what this one does, each with its life and with growing numbers", async () => {
+describe("EventLog", () => {
+  it("returns the entries of earlier agent runs first, with their run numbers and increasing ids", async () => {
     const first = open();
     first.write(note("a"));
     first.write(note("b"));
@@ -60,7 +60,7 @@ describe("a journal", () => {
     expect(Object.keys(told[0] ?? {}).sort()).toEqual(["at", "code", "id", "level", "life", "text"]);
   });
 
-  it("gives no number twice although a crash took the last entries from the disk", async () => {
+  it("never reuses an id, even if a crash lost the last entries", async () => {
     const first = open();
     first.write(note("a"));
     await first.close();
@@ -73,13 +73,13 @@ describe("a journal", () => {
     expect(texts(second, 2)).toEqual(["b"]);
   });
 
-  it("begins with its first number where no file is, and reads nothing for what this life has", () => {
+  it("starts at id 1 and agent run 1 if there is no file", () => {
     const journal = open();
     journal.write(note("a"));
     expect(journal.since(0)).toMatchObject([{ id: 1, life: 1, text: "a" }]);
   });
 
-  it("reads the end only of a file that has outgrown its bounds", async () => {
+  it("reads only the end of an oversized file", async () => {
     const file = (fileBytes: number) => new EventFile({ path, onProblem: () => {}, fileBytes });
     const grown = file(1e9);
     const entry = { life: 1, at: "2026-05-17T12:00:00.000Z", boot: "boot-1", bootMs: 1, ...note("x".repeat(100)) };
@@ -90,7 +90,7 @@ describe("a journal", () => {
     expect(events.length).toBeLessThan(200);
   });
 
-  it("says that the last entry was torn, leaves it out, and keeps the next ones whole", async () => {
+  it("reports and skips a torn last entry, and keeps later entries intact", async () => {
     const first = open();
     first.write(note("a"));
     first.write(note("b"));
@@ -107,7 +107,7 @@ describe("a journal", () => {
     ]);
   });
 
-  it("leaves out a line in the middle that was changed, and says how many", async () => {
+  it("skips and reports a corrupted line in the middle", async () => {
     const first = open();
     for (const text of ["a", "b", "c"]) first.write(note(text));
     await first.close();
@@ -117,7 +117,7 @@ describe("a journal", () => {
     expect(second.since(0).at(-1)).toMatchObject({ code: "JOURNAL_DAMAGED" });
   });
 
-  it("works without the disk, and says so in the log once", async () => {
+  it("works without a writable file, and logs that once", async () => {
     const { log, lines } = keptLog();
     const journal = open({ log, path: join(directory, "absent", "events.jsonl") });
     journal.write(note("a"));
@@ -129,8 +129,8 @@ describe("a journal", () => {
   });
 });
 
-describe("how old an entry is", () => {
-  it("goes by the boot clock within one boot, whatever the wall clock was set to", async () => {
+describe("the age of an entry", () => {
+  it("follows the boot-time clock within one boot, regardless of wall-clock steps", async () => {
     const ahead = open({ wallMs: () => noonMs + 24 * hourMs, bootMs: () => hourMs });
     ahead.write(note("two hours ago, by a clock a day ahead"));
     await ahead.close();
@@ -142,7 +142,7 @@ describe("how old an entry is", () => {
     expect(texts(now, 0, noonMs - 3 * hourMs)).toHaveLength(2);
   });
 
-  it("goes by the wall clock for what was written before the last boot", async () => {
+  it("follows the wall clock for entries from before the last boot", async () => {
     const before = open({ bootId: "boot-0", bootMs: () => 500 * hourMs, wallMs: () => noonMs - 2 * hourMs });
     before.write(note("two hours ago"));
     await before.close();
@@ -151,14 +151,14 @@ describe("how old an entry is", () => {
   });
 });
 
-describe("the files of the journal", () => {
+describe("the event log's files", () => {
   const event = (id: number): KeptEvent => ({
     ...{ id, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X" },
     ...{ text: "x".repeat(200), boot: "boot-1", bootMs: 1 },
   });
   const file = () => new EventFile({ path, onProblem: () => {}, fileBytes: 10_000 });
 
-  it("are two and bounded, and hold the newest entries without a hole", async () => {
+  it("rotate between two bounded files that hold the newest entries without gaps", async () => {
     const events = file();
     for (let id = 1; id <= 500; id += 1) {
       events.append(event(id));
@@ -174,7 +174,7 @@ describe("the files of the journal", () => {
     expect(file().end()).toEqual({ lastId: 500, lastLife: 1, isTorn: false });
   });
 
-  it("tell the last number when the newer one is empty or holds nothing whole", async () => {
+  it("yield the last id even if the newer file has no complete entry", async () => {
     const events = file();
     events.append(event(7));
     await events.flush();
@@ -184,7 +184,7 @@ describe("the files of the journal", () => {
     expect(file().end()).toEqual({ lastId: 7, lastLife: 1, isTorn: true });
   });
 
-  it("hold what is written once a full disk has room again, whatever of a line came on it before", async () => {
+  it("accept entries again after a failed write that left a partial line", async () => {
     const away = join(directory, "away");
     const problems: number[] = [];
     const file = new EventFile({ path: join(away, "e"), onProblem: (_error, dropped) => void problems.push(dropped) });
@@ -192,7 +192,7 @@ describe("the files of the journal", () => {
     file.append(event(1));
     await file.flush();
     expect(problems).toEqual([1]);
-    // As much as the disk took of it.
+    // Simulate the partial line that a full disk accepted.
     mkdirSync(away);
     writeFileSync(join(away, "e"), '0badcafe {"half');
     file.append(event(2));
@@ -200,7 +200,7 @@ describe("the files of the journal", () => {
     expect(file.read().events.map(({ id }) => id)).toEqual([2]);
   });
 
-  it("are for their owner only, and take what is added while they are written", async () => {
+  it("are readable only by their owner, and include entries appended during a write", async () => {
     const events = file();
     events.append(event(1));
     await Promise.resolve();

@@ -9,7 +9,7 @@ const act = (guest: string): Action => ({ id: 1, guest, kind: "suspend", why: "t
 const feed = { bootId: "b", deadline: { bootMs: 0, monoMs: 0 }, killMs: 1, stopMs: 1, pollMs: 1, guests: [] };
 const nothing: Ready = { persist: [], send: [], act: [], notes: [] };
 
-/** A machine that gives out prepared batches, one for each event, and a log of everything that is done. */
+/** Creates a loop over a fake state machine that returns one prepared batch per event, with a log of all effects. */
 function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDependencies> = {}, renewMs = 1_000) {
   const done: string[] = [];
   const events: HostEvent[] = [];
@@ -59,7 +59,7 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDepend
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 describe("the protocol loop", () => {
-  test("carries a batch out in order: disk, dead-man, messages, acts", async () => {
+  test("executes a batch in order: disk, dead-man, messages, actions", async () => {
     const batch = { persist: [record("a")], feed, send: [{ to: "h2", message: message(1) }], act: [act("a")] };
     const { loop, done, writes } = loopOver([batch]);
     loop.handle({ kind: "wake" });
@@ -70,7 +70,7 @@ describe("the protocol loop", () => {
     await loop.freeze();
   });
 
-  test("holds back a later batch until an earlier one is on the disk, and hands both writes over at once", async () => {
+  test("delays a later batch until the earlier one is durable, but submits both writes immediately", async () => {
     const { loop, done, writes } = loopOver([
       { persist: [record("a")], send: [{ to: "h2", message: message(1) }] },
       { persist: [record("b")], send: [{ to: "h3", message: message(1) }] },
@@ -87,7 +87,7 @@ describe("the protocol loop", () => {
     await loop.freeze();
   });
 
-  test("lets votes overtake gossip, and sends what waits when it is frozen", async () => {
+  test("sends votes ahead of batched gossip, and flushes the gossip when frozen", async () => {
     const push = { kind: "gossip-push", entries: [{ origin: "h1", key: "host" }] } as unknown as Message;
     const { loop, done } = loopOver([
       { send: [{ to: "*", message: push }] },
@@ -100,7 +100,7 @@ describe("the protocol loop", () => {
     expect(done).toEqual(["send h2", "broadcast"]);
   });
 
-  test("wakes the machine at whole multiples of the renewal's time by the time of day, and gossip leaves with the rest", () => {
+  test("wakes the state machine at wall-clock multiples of the renewal interval, and sends gossip with the other messages", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date", "performance"] });
     onTestFinished(() => void vi.useRealTimers());
     vi.setSystemTime(1_000_300);
@@ -127,7 +127,7 @@ describe("the protocol loop", () => {
     expect(events).toHaveLength(4);
   });
 
-  test("ends at a failed write, and nothing of that batch or a later one is sent or done", async () => {
+  test("stops after a failed write, and executes nothing of that batch or later ones", async () => {
     const { loop, done, events, failures, writes } = loopOver([
       { persist: [record("a")], feed, send: [{ to: "h2", message: message(1) }], act: [act("a")] },
       { send: [{ to: "*", message: message(1) }] },
@@ -142,7 +142,7 @@ describe("the protocol loop", () => {
     expect(events).toHaveLength(2);
   });
 
-  test("ends when a clock cannot be used", () => {
+  test("stops if a clock is unusable", () => {
     const unusable = new Error("a clock went backwards");
     const clock = {
       now: () => {
@@ -155,7 +155,7 @@ describe("the protocol loop", () => {
     expect(events).toEqual([]);
   });
 
-  test("delivers what is meant for this host itself in a later turn", async () => {
+  test("delivers a message to this host itself in a later event loop iteration", async () => {
     const { loop, done, events } = loopOver([
       {
         send: [
@@ -171,7 +171,7 @@ describe("the protocol loop", () => {
     await loop.freeze();
   });
 
-  test("frozen, takes nothing more and waits for the write under way", async () => {
+  test("when frozen, accepts no more events and waits for the write in progress", async () => {
     const { loop, done, events, writes } = loopOver([
       { persist: [record("a")], send: [{ to: "h2", message: message(1) }] },
     ]);

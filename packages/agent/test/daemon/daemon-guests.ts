@@ -1,12 +1,12 @@
 import type { GuestLine } from "../dead-man/fleet-policy.ts";
 
-/** A guest that every host can build from its promise. */
+/** A guest that every host can define from its promise. */
 export function builtGuest(name: string, extra: Partial<GuestLine> = {}): GuestLine {
   const resources = { env_cpus: "1", env_memory: "65536" };
   return { name, type: "kvm", state: "create", resources, ...extra };
 }
 
-/** A guest of which policy says nothing but that it runs: its definition stands on hosts. */
+/** A guest that policy only promises to run; its definition must already exist on a host. */
 export function standingGuest(name: string, extra: Partial<GuestLine> = {}): GuestLine {
   return { name, type: "kvm", state: "running", ...extra };
 }

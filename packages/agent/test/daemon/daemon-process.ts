@@ -1,4 +1,7 @@
-/** An agent as a process of its own, in a fleet of one host whose state and run folder are given: what `berth agent` runs. */
+/**
+ * Runs what `berth agent` runs, as a separate process: the agent of a single-host fleet in the directory given as the
+ * argument.
+ */
 import { writeSync } from "node:fs";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
@@ -9,10 +12,10 @@ const directory = process.argv[2] ?? "";
 const policyPath = join(directory, "promises.cf");
 const begun = runDaemon({
   config: { ...defaultConfig, stateDir: directory, policyPath, embedded: true, allowExecresult: true },
-  // A pass loads the policy too. After the first one there is none, so that a test sees who else does.
+  // A convergence run also loads the policy. Only the first one happens here, so that a test can observe other reloads.
   agent: { ...defaultAgentConfig(join(directory, "run")), httpListen: "", passPeriodSeconds: 86_400 },
   withDeadMan: false,
 });
-// In one write, so that the test that waits for it knows that the signals are taken from here on.
+// A synchronous write, so that the waiting test knows that the signal handlers are installed.
 writeSync(1, "begins\n");
 await begun;

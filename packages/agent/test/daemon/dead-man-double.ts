@@ -5,8 +5,8 @@ import { deadManPaths } from "../../src/dead-man/file-link.ts";
 import { replaceTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 
 /**
- * A dead-man's heartbeat without the dead-man: guests of the embedded hypervisor have no process that could be killed. It
- * can be silenced, which is what these tests are about.
+ * Writes a dead-man's heartbeat without running a dead-man, since guests of the embedded hypervisor have no process to
+ * kill. Tests stop it to simulate a failed dead-man.
  */
 export class DeadManDouble {
   readonly #path: string;

@@ -17,7 +17,7 @@ import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
-/** The disk of one host: while it `fails`, no write of the agent's store reaches it for certain. */
+/** Gives one host a store whose writes fail with an unknown outcome while `disk.fails` is set. */
 function failingDisk(of: string) {
   const disk = { fails: false };
   const openStore = async (path: string) => {
@@ -32,8 +32,8 @@ function failingDisk(of: string) {
   return { disk, start: (host: string): Partial<AgentInit> => (host === of ? { openStore } : {}) };
 }
 
-describe("a write that did not reach the disk for certain", () => {
-  test("ends the agent with that reason, and the other hosts take over", async () => {
+describe("a store write with an unknown outcome", () => {
+  test("stops the agent with that error, and the guest fails over", async () => {
     const { disk, start } = failingDisk("h1");
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1|h2" })], start });
     await fleet.agreedOwner("web1");
@@ -47,8 +47,8 @@ describe("a write that did not reach the disk for certain", () => {
   });
 });
 
-describe("a write that fails while the agent starts", () => {
-  test("is why it did not start, and nothing of it is left", async () => {
+describe("a store write that fails during agent startup", () => {
+  test("fails the startup with that error, and leaves nothing that blocks the next start", async () => {
     const { disk, start } = failingDisk("h1");
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1" })], start });
     await fleet.settled(["web1"]);
@@ -61,8 +61,8 @@ describe("a write that fails while the agent starts", () => {
   });
 });
 
-describe("an agent that starts again", () => {
-  test("tells what its earlier lives did, and where each began and ended", async () => {
+describe("a restarted agent", () => {
+  test("reports the events of earlier agent runs, including where each began and ended", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1" })] });
     await fleet.settled(["web1"]);
     await fleet.stopAgent("h1");
@@ -74,8 +74,8 @@ describe("an agent that starts again", () => {
   });
 });
 
-describe("a hypervisor that does not answer", () => {
-  test("takes no guest from the host that runs it, although others could have it", async () => {
+describe("an unresponsive hypervisor", () => {
+  test("does not make its host give up a running guest, although other hosts could take it", async () => {
     const away = new Set<string>();
     const start = (host: string): Partial<AgentInit> => ({
       openHypervisor: async (_uri, { stateDir }) => {
@@ -94,7 +94,7 @@ describe("a hypervisor that does not answer", () => {
     away.add(owner);
     await fleet.until(() => fleet.snapshot(owner).hypervisorProblem, "libvirtd is being restarted");
     const { upMs } = fleet.snapshot(owner);
-    // Two leases long: an owner that wants to leave begins at its next look at the guest.
+    // Wait for two lease periods: an owner that wanted to release the guest would begin at its next evaluation.
     await fleet.until(() => fleet.snapshot(owner).upMs > upMs + 2 * profiles.lan.fenceMs, true);
     expect(phase()).toBe("running");
     away.delete(owner);
@@ -109,7 +109,7 @@ describe("a hypervisor that does not answer", () => {
 });
 
 describe("two hosts and a witness", () => {
-  test("fail over, and the witness runs no guest", async () => {
+  test("fail over to the other host and never to the witness", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], witnesses: ["h3"] });
     const owner = await fleet.agreedOwner("web1");
     await fleet.until(() => fleet.snapshot("h3").claims.voter?.active, true);
@@ -119,8 +119,8 @@ describe("two hosts and a witness", () => {
   });
 });
 
-describe("a silent dead-man", () => {
-  test("is told as degraded, and no guest is started until it is heard again", async () => {
+describe("an unresponsive dead-man", () => {
+  test("is reported as degraded, and no guest starts until it responds again", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1" })] });
     await fleet.settled(["web1"]);
     const { deadMan } = fleet.host("h1");
@@ -142,13 +142,13 @@ describe("a silent dead-man", () => {
   });
 });
 
-describe("a dead-man that the agent keeps running", () => {
+describe("a dead-man that the agent supervises", () => {
   const pids: number[] = [];
   afterEach(() => {
     for (const pid of pids) if (processAt(pid) !== undefined) process.kill(pid, "SIGKILL");
   });
 
-  test("is started once, started again when it was killed, and lives on when the agent ends", async () => {
+  test("is started once, is restarted after being killed, and outlives the agent", async () => {
     const directory = mkdtempSync(join(tmpdir(), "berth-dead-man-child-"));
     const child = new DeadManChild({
       ...defaultDeadManSettings,

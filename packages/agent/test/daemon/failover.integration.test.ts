@@ -5,7 +5,10 @@ import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest, standingGuest } from "./daemon-guests.ts";
 
-/** Promises a guest that runs on `host`. That host goes first: another one with a definition could claim the guest before it. */
+/**
+ * Promises a guest that runs on `host`. That host gets the policy first, because another host with a definition could
+ * otherwise claim the guest.
+ */
 async function adopt(fleet: DaemonFleet, host: string, guest: string): Promise<void> {
   const policy = fleetPolicy([standingGuest(guest)]);
   fleet.writePolicy(policy, host);
@@ -15,7 +18,7 @@ async function adopt(fleet: DaemonFleet, host: string, guest: string): Promise<v
 }
 
 describe("three agents with embedded hypervisors", () => {
-  test("each guest runs on exactly one host, and on another one when that host loses power", async () => {
+  test("run each guest on exactly one host, and fail it over when that host loses power", async () => {
     const names = ["web1", "web2", "web3"];
     await using fleet = await DaemonFleet.start({ guests: names.map((name) => builtGuest(name)) });
     for (const name of names) await fleet.agreedOwner(name);
@@ -26,7 +29,7 @@ describe("three agents with embedded hypervisors", () => {
     expect([...after.values()]).not.toContain(victim);
   });
 
-  test("a guest whose definition stands on its owner only is taken over with that definition", async () => {
+  test("fail over a guest that is defined only on its owner, using the replicated definition", async () => {
     const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
     await using fleet = await DaemonFleet.start({ guests: [], policy: fleetPolicy([]) });
     await fleet.define("h1", "db1", uuid, { memoryMib: 48 });
@@ -39,7 +42,7 @@ describe("three agents with embedded hypervisors", () => {
     expect(domains).toMatchObject([{ name: "db1", uuid, memoryKib: { maximum: 48 * 1024 } }]);
   });
 
-  test("a definition that its owner changed is the one that the next owner starts", async () => {
+  test("start a failed-over guest with the definition that its last owner changed", async () => {
     const uuid = "6ba7b811-9dad-41d1-80b4-00c04fd430c8";
     const agent = () => ({ passPeriodSeconds: 1 });
     await using fleet = await DaemonFleet.start({ guests: [], policy: fleetPolicy([]), agent });
@@ -57,7 +60,7 @@ describe("three agents with embedded hypervisors", () => {
 });
 
 describe("a drained host", () => {
-  test("hands its guests over and takes none until it is undrained", async () => {
+  test("hands over its guests and stays drained across an agent restart until it is undrained", async () => {
     const names = ["web1", "web2", "web3", "web4"];
     await using fleet = await DaemonFleet.start({ guests: names.map((name) => builtGuest(name)) });
     for (const name of names) await fleet.agreedOwner(name);
@@ -74,11 +77,11 @@ describe("a drained host", () => {
   });
 });
 
-describe("a drain that is taken back", () => {
-  test("leaves a guest where it is that did not react, also when the time for it would be over", async () => {
+describe("a canceled drain", () => {
+  test("leaves a guest running that ignored the shutdown request, even after the shutdown timeout", async () => {
     const deaf = "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>";
     const xml = `<domain type='kvm'><name>web1</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>${deaf}</domain>`;
-    // It has no other host to go to live, so it is asked to shut down.
+    // The guest has no host to migrate to, so it is asked to shut down.
     const guests = [builtGuest("web1", { resources: { env_spec: xml }, host: "h1" })];
     await using fleet = await DaemonFleet.start({ guests, config: () => ({ shutdownTimeoutMs: 4_000 }) });
     const owner = await fleet.agreedOwner("web1");
@@ -98,8 +101,8 @@ describe("a drain that is taken back", () => {
   });
 });
 
-describe("a start by hand", () => {
-  test("on a host that does not own the guest is suspended and taken down, and the owner's copy runs on", async () => {
+describe("a manual start", () => {
+  test("on a host that does not own the guest is suspended and destroyed, while the owner's copy keeps running", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     const owner = await fleet.agreedOwner("web1");
     const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
@@ -111,7 +114,7 @@ describe("a start by hand", () => {
     expect(await fleet.runningOn("web1")).toEqual([owner]);
   });
 
-  test("is refused beforehand where libvirt asks, with a sentence that names the owner", async () => {
+  test("is refused by libvirt's hook on another host, with a message that names the owner", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     const owner = await fleet.agreedOwner("web1");
     const other = fleet.hosts.find(({ host }) => host !== owner)?.host ?? "";
@@ -123,7 +126,7 @@ describe("a start by hand", () => {
 });
 
 describe("a restart of the agent", () => {
-  test("freezes its claims: the guest runs on untouched, under the same claim", async () => {
+  test("keeps the guest running without a pause, under the same claim", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     const owner = await fleet.agreedOwner("web1");
     const claimOf = () => fleet.snapshot(owner).claims.guests.find(({ guest }) => guest === "web1")?.claim;
@@ -141,10 +144,10 @@ describe("a restart of the agent", () => {
   });
 });
 
-describe("a bad policy", () => {
+describe("a policy with errors", () => {
   const bad = "bundle agent broken { this is no policy";
 
-  test("leaves the last good one in force, and a good one replaces it", async () => {
+  test("leaves the last valid policy in force until a valid one replaces it", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     const owner = await fleet.agreedOwner("web1");
     const { digest } = fleet.snapshot(owner).policy;
@@ -158,7 +161,7 @@ describe("a bad policy", () => {
     expect(fleet.snapshot(owner).policy.bad).toBe(false);
   });
 
-  test("at the start promises nothing, and what the host owns runs on as it is", async () => {
+  test("at agent startup promises nothing, and the host's guests keep running", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     const owner = await fleet.agreedOwner("web1");
     const pauses = await fleet.watch(owner, "web1");
@@ -168,7 +171,7 @@ describe("a bad policy", () => {
     await fleet.until(() => fleet.snapshot(owner).claims.leaseRemainingMs > 0, true);
     await fleet.until(() => fleet.snapshot(owner).observation !== undefined, true);
     expect(fleet.snapshot(owner).policy).toMatchObject({ generation: 0, bad: true, promises: [] });
-    // Longer than a lease: what was not renewed or not protected would have gone by now.
+    // Wait longer than a lease, so that a guest without renewal or protection would have stopped.
     await fleet.until(() => fleet.snapshot(owner).upMs > 2 * profiles.lan.fenceMs, true);
     expect(await fleet.runningOn("web1")).toEqual([owner]);
     expect(pauses()).toEqual([]);

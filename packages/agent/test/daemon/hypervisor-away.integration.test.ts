@@ -9,7 +9,7 @@ import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
-/** A hypervisor daemon that can be away: guests live on, calls fail, connections are lost. */
+/** A hypervisor daemon that can be down: its guests keep running, but calls fail and connections are lost. */
 class Daemon {
   away = false;
 
@@ -44,7 +44,7 @@ class Daemon {
   };
 }
 
-test("a guest is unknown on every host, but neither stopped nor moved, while the hypervisor's daemon is away", async () => {
+test("a guest is shown as unknown on every host, but neither stopped nor moved, while the hypervisor daemon is down", async () => {
   const daemons = new Map(["h1", "h2", "h3"].map((host) => [host, new Daemon()]));
   const start = (host: string) => ({ openHypervisor: daemons.get(host)?.open ?? expect.fail(`no ${host}`) });
   await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], start });
@@ -54,7 +54,8 @@ test("a guest is unknown on every host, but neither stopped nor moved, while the
   const daemon = daemons.get(owner) ?? expect.fail(`no ${owner}`);
   daemon.away = true;
   await fleet.until(() => fleet.snapshot(owner).hypervisorProblem !== undefined, true);
-  // Others are heard to be candidates: the moment in which an owner that thinks itself unfit would let go.
+  // Wait until other hosts are known as candidates, which is when an owner that considered itself ineligible would
+  // release the guest.
   const seen = new Set<string | undefined>();
   const since = fleet.snapshot(owner).upMs;
   await fleet.until(() => seen.add(phase()) && fleet.snapshot(owner).upMs - since > 3_000, true);

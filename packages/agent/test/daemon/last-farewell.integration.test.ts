@@ -5,7 +5,7 @@ import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
 describe("a host that leaves its fleet with its guests running", () => {
-  test("is the last one: its guest is never paused, and the dead-man has none to pause any more", async () => {
+  test("may do so as the last host: its guest is never paused, and the dead-man's guest list is emptied", async () => {
     await using fleet = await DaemonFleet.start({ hosts: 1, guests: [builtGuest("web1")] });
     await fleet.settled(["web1"]);
     await fleet.until(() => fleet.snapshot("h1").acts.length, 0);
@@ -19,7 +19,7 @@ describe("a host that leaves its fleet with its guests running", () => {
     expect([await fleet.runningOn("web1"), seen()]).toEqual([["h1"], []]);
   });
 
-  test("is refused while another host could start them too", async () => {
+  test("is refused while another host could start its guests", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")] });
     await fleet.settled(["web1"]);
     expect(() => fleet.agent("h1").leave("anna")).toThrow(/h2, h3 are also members of the fleet/);

@@ -1,4 +1,4 @@
-/** A voter whose store was put back has forgotten promises, and must not vote with it. */
+/** A voter whose store was rolled back has lost votes, and must not vote with that store. */
 import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -6,7 +6,7 @@ import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
-test("a store that is put back is refused: in the same boot, after a reboot, and with its whole machine", async () => {
+test("refuses a rolled-back store in the same boot, after a reboot, and after a restore of the whole machine", async () => {
   await using fleet = await DaemonFleet.start({ guests: [builtGuest("web0")], witnesses: ["h3"] });
   const { config, agentConfig } = fleet.host("h3");
   const store = join(config.stateDir, "store");
@@ -23,10 +23,10 @@ test("a store that is put back is refused: in the same boot, after a reboot, and
   const refused = (text: string) => ({ code: "STORE_SET_BACK", message: expect.stringContaining(text) });
   await fleet.stopAgent("h3");
   cpSync(store, backup, { recursive: true });
-  // Only moved, with its agent stopped: it opens.
+  // A store that was only copied while its agent was stopped is accepted.
   putBack();
   await fleet.startAgent("h3");
-  // From here on the backup is as one that was made while the agent ran.
+  // From here on, the backup looks like one that was made while the agent was running.
   cpSync(join(store, "born"), join(backup, "born"));
   const guests = ["web0"];
   while (guests.length < 8) {
@@ -35,7 +35,7 @@ test("a store that is put back is refused: in the same boot, after a reboot, and
     await Promise.all(["h1", "h2"].map((host) => fleet.agent(host).reload()));
     await fleet.settled(guests);
   }
-  // A host says where its store stands as soon as it is up.
+  // A host publishes its store's commit index as soon as it is up.
   await fleet.stopAgent("h3");
   await fleet.startAgent("h3");
   await fleet.until(hears, true);
@@ -46,7 +46,7 @@ test("a store that is put back is refused: in the same boot, after a reboot, and
   putBack();
   reboot();
   await expect(fleet.startAgent("h3")).rejects.toMatchObject(refused("is a copy"));
-  // A snapshot of the machine brings the very same files back.
+  // Simulate a machine snapshot, which restores the very same files.
   rmSync(join(store, "born"));
   await expect(fleet.startAgent("h3").then(({ ended }) => ended)).rejects.toMatchObject(refused("has seen it at"));
   await fleet.stopAgent("h3");

@@ -1,4 +1,4 @@
-/** What an operator on one host asks of another, over real links between real agents. */
+/** Tests of remote commands between real agents over real connections. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ function audit(fleet: DaemonFleet, host: string): object[] {
 }
 
 describe("an operator on another host", () => {
-  test("moves a guest, drains its owner and lets it take guests again; both hosts have written down who asked", async () => {
+  test("can release a guest and drain, undrain and cordon a host, and both hosts audit the operator", async () => {
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1", { host: "h1|h2" })] });
     const owner = await fleet.agreedOwner("web1");
     const other = owner === "h1" ? "h2" : "h1";
@@ -52,7 +52,7 @@ describe("an operator on another host", () => {
     );
   });
 
-  test("is refused by a host whose configuration takes no orders, and by a witness", async () => {
+  test("is refused by a host with remote commands disabled, and by a witness", async () => {
     const agent = (host: string) => ({ remoteOrders: host !== "h2" });
     await using fleet = await DaemonFleet.start({ guests: [builtGuest("web1")], witnesses: ["h3"], agent });
     await fleet.until(() => fleet.snapshot("h1").peers.every(({ state }) => state === "up"), true);

@@ -13,7 +13,10 @@ import { builtGuest } from "./daemon-guests.ts";
 
 const main = fileURLToPath(new URL("daemon-process.ts", import.meta.url));
 
-/** Starts the agent whose state is in `directory`; it takes signals when this resolves, and is started once `hasStarted` says so. */
+/**
+ * Spawns the agent whose state is in `directory`. It handles signals once this resolves; `hasStarted` reports when
+ * startup is complete.
+ */
 async function startDaemon(directory: string) {
   const child = spawn(process.execPath, [main, directory], { stdio: ["ignore", "pipe", "pipe"] });
   onTestFinished(() => void child.kill("SIGKILL"));
@@ -32,25 +35,25 @@ let directory: string;
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), "berth-daemon-"));
   await foundFleet(directory, { host: "h1", listen: ["/ip4/127.0.0.1/tcp/0"], advertise: [] });
-  // The agent may be writing there until its kill has reached it.
+  // Retry, because the agent may still be writing there until SIGKILL reaches it.
   return () => rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 });
 
-/** Writes a policy with one guest, whose comment is what a command answers. */
+/** Writes a policy with one guest, whose comment is the output of `command`. */
 function promiseGuest(command: string): void {
   const line = fleetPolicy([{ ...builtGuest("web1", { state: "down" }), extra: { comment: "$(answer)" } }]);
   const answer = `vars: "answer" string => execresult("${command}", "noshell");`;
   writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${answer}\n$&`));
 }
 
-/** The comment of the guest's promise that is in force. */
+/** Returns the comment of the guest's promise in the policy in force. */
 async function comment(): Promise<string | undefined> {
   const { socketPath } = defaultAgentConfig(join(directory, "run"));
   return (await agentClient({ socketPath }).snapshot()).policy.promises[0]?.comment;
 }
 
-describe("a request to load the policy anew, SIGHUP,", () => {
-  test("that comes while the agent starts does not end it", async () => {
+describe("SIGHUP", () => {
+  test("does not end an agent that is still starting", async () => {
     const { child, ended, hasStarted } = await startDaemon(directory);
     child.kill("SIGHUP");
     await expect.poll(hasStarted).toBe(true);
@@ -58,7 +61,7 @@ describe("a request to load the policy anew, SIGHUP,", () => {
     expect(await ended).toEqual([0, null]);
   });
 
-  test("brings into force what no look at the policy's files shows, such as another answer of a command", async () => {
+  test("applies changes that polling the policy files cannot detect, such as new command output", async () => {
     writeFileSync(join(directory, "answer"), "before");
     promiseGuest(`/bin/cat ${directory}/answer`);
     const { child, hasStarted } = await startDaemon(directory);
@@ -70,7 +73,7 @@ describe("a request to load the policy anew, SIGHUP,", () => {
   });
 });
 
-test("a policy that comes out differently each time does not keep the agent from everything else", async () => {
+test("a policy that evaluates differently each time does not starve the agent", async () => {
   promiseGuest("/bin/date +%N");
   const { child, ended, hasStarted } = await startDaemon(directory);
   await expect.poll(hasStarted).toBe(true);
@@ -79,7 +82,7 @@ test("a policy that comes out differently each time does not keep the agent from
   expect(await ended).toEqual([0, null]);
 });
 
-test("the last host of a fleet puts the fleet's files away as its agent's last act, when it is told to leave", async () => {
+test("the last host of a fleet archives the fleet's files on exit when told to leave", async () => {
   promiseGuest("/bin/echo here");
   const { ended, hasStarted } = await startDaemon(directory);
   await expect.poll(hasStarted).toBe(true);

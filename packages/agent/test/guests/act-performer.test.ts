@@ -12,7 +12,7 @@ function act(kind: Exclude<Action["kind"], "resume" | "fence-disk" | "move">, gu
   return { id: lastId, guest, kind, why: "test" };
 }
 
-/** Acts on a hypervisor whose steps end when the test says so. */
+/** Creates an executor on a fake hypervisor whose steps end when the test resolves them. */
 function performer(change: Partial<ActDependencies> = {}) {
   const begun: string[] = [];
   const ends = new Map<string, PromiseWithResolvers<void>>();
@@ -40,15 +40,15 @@ function performer(change: Partial<ActDependencies> = {}) {
   return { acts, begun, ends, hypervisor };
 }
 
-describe("acts", () => {
-  test("a suspend begins although every start hangs", async () => {
+describe("ActionExecutor", () => {
+  test("begins a suspend even while every start hangs", async () => {
     const { acts, begun } = performer();
     for (let guest = 0; guest < 20; guest += 1) void acts.perform(act("start-paused", `g${guest}`));
     void acts.perform(act("suspend", "web1"));
     await expect.poll(() => begun).toContain("suspend-domain web1");
   });
 
-  test("starts in masses wait for a calm loop; a few do not, and a suspend never does", async () => {
+  test("delays a start under load until the event loop is responsive, but never a lone start or a suspend", async () => {
     const calm = Promise.withResolvers<void>();
     const { acts, begun } = performer({ loop: { whenResponsive: () => calm.promise } });
     void acts.perform(act("start-paused", "alone"));
@@ -65,7 +65,7 @@ describe("acts", () => {
   test.each([
     { profile: "lan", leaseMs: 4_000 },
     { profile: "fast", leaseMs: 2_000 },
-  ])("resumes go on within leases of $profile although the loop is never calm", async ({ leaseMs }) => {
+  ])("completes resumes within the leases of $profile even if the event loop is never responsive", async ({ leaseMs }) => {
     let nowMs = 0;
     const now = () => ({ bootMs: nowMs, monoMs: nowMs });
     const resumed = new Set<string>();
@@ -81,7 +81,7 @@ describe("acts", () => {
     };
     const { acts } = performer({ clock: { now }, hypervisorOf: async () => hypervisor, loop: { whenResponsive } });
     const guests = Array.from({ length: 40 }, (_, guest) => `g${guest}`);
-    // What failed is ordered again a moment later, as the protocol does it.
+    // Retry failed resumes shortly afterwards, as the protocol does.
     for (let round = 0; round < 10; round += 1) {
       const paused = guests.filter((guest) => !resumed.has(guest));
       const notAfter = { bootMs: nowMs + leaseMs, monoMs: nowMs + leaseMs };
@@ -93,14 +93,14 @@ describe("acts", () => {
     expect(nowMs).toBeLessThan(60_000);
   });
 
-  test("a guest that answers no suspend takes no place from the others, however often it is repeated", async () => {
+  test("repeated suspends of an unresponsive guest do not block other guests", async () => {
     const { acts, begun } = performer();
     for (let time = 0; time < 20; time += 1) void acts.perform(act("suspend", "frozen"));
     void acts.perform(act("suspend", "web1"));
     await expect.poll(() => begun).toEqual(["suspend-domain frozen", "suspend-domain web1"]);
   });
 
-  test("an order that was given again meanwhile ends with the first one, and says so", async () => {
+  test("a repeated action completes with the original and is marked as a repeat", async () => {
     const { acts, begun, ends } = performer();
     const orders = [act("suspend", "web1"), act("suspend", "web1"), act("destroy", "web1")];
     const told = Promise.all(orders.map((order) => acts.perform(order)));
@@ -113,7 +113,7 @@ describe("acts", () => {
     expect(await next).toEqual({ outcome: "done" });
   });
 
-  test("a guest that does not shut down is never destroyed by who asked it: the drain may have been taken back", async () => {
+  test("never destroys a guest that does not shut down, because the drain may have been canceled", async () => {
     const steps: Step[] = [];
     const hypervisor = {
       perform: async (step: Step) => {
@@ -129,7 +129,7 @@ describe("acts", () => {
     expect(steps).toMatchObject([{ kind: "shutdown-domain", timeoutMs: 10_000, askOnly: true }]);
   });
 
-  test("a destroy overtakes the shutdown of its guest", async () => {
+  test("a destroy does not wait for the guest's pending shutdown", async () => {
     const { acts, begun, ends } = performer();
     const shutdown = acts.perform(act("shutdown", "web1"));
     await expect.poll(() => begun).toEqual(["shutdown-domain web1"]);
@@ -141,7 +141,7 @@ describe("acts", () => {
     expect(await shutdown).toEqual({ outcome: "done" });
   });
 
-  test("a resume is not begun once its lease has ended on either clock", async () => {
+  test("does not begin a resume after the lease has expired on either clock", async () => {
     for (const notAfter of [
       { bootMs: 100, monoMs: 10_000 },
       { bootMs: 10_000, monoMs: 100 },
@@ -153,7 +153,7 @@ describe("acts", () => {
     }
   });
 
-  test("a resume that waited for its place until the lease ended is not begun", async () => {
+  test("does not begin a resume whose lease expired while it was queued", async () => {
     let now = { bootMs: 100, monoMs: 100 };
     const { acts, begun, ends } = performer({ clock: { now: () => now } });
     void acts.perform({ id: 1, guest: "first", kind: "resume", why: "test", notAfter: later });
@@ -165,7 +165,7 @@ describe("acts", () => {
     expect(begun).toEqual(["resume-domain first"]);
   });
 
-  test("a resume that was told as failed is not begun when its connection comes at last, lease or no lease", async () => {
+  test("does not begin a resume that was reported as failed when its connection arrives late, even with a lease", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
     try {
       const connection = Promise.withResolvers<Hypervisor>();
@@ -181,7 +181,7 @@ describe("acts", () => {
     }
   });
 
-  test("a start that was told as failed is not begun when its preparation ends at last", async () => {
+  test("does not begin a start that was reported as failed when its preparation finishes late", async () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
     try {
       const prepared = Promise.withResolvers<void>();
@@ -200,7 +200,7 @@ describe("acts", () => {
   test.each([
     'process exited: -device virtio-blk: Failed to get "write" lock\nIs another process using the image [/srv/web1.img]?',
     "resource busy: Lockspace resource '/srv/web1.img' is held",
-  ])("a start that fails for another host's lock is told as one that waits for a disk: %s", async (message) => {
+  ])("reports a start that fails on another host's lock as waiting for a disk: %s", async (message) => {
     const { acts, begun, ends } = performer();
     const end = acts.perform(act("start-paused", "web1"));
     await expect.poll(() => begun).toEqual(["start-domain web1"]);
@@ -208,7 +208,7 @@ describe("acts", () => {
     expect(await end).toMatchObject({ outcome: "failed", awaits: "disk" });
   });
 
-  test("saved memory is dropped by a start, unless the protocol says that it is as new as the disks", async () => {
+  test("a start discards saved memory unless the protocol asks to restore it", async () => {
     const steps: unknown[] = [];
     const domains = [{ name: "web1", managedSave: true }];
     const hypervisor = { observe: async () => ({ domains }), perform: async (step: unknown) => void steps.push(step) };
@@ -218,14 +218,14 @@ describe("acts", () => {
     expect(steps).toMatchObject([{ discardSave: true }, { discardSave: false }]);
   });
 
-  test("a guest whose memory an operator saved to a file of his own is not booted beside it", async () => {
+  test("does not boot a guest whose memory an operator saved to a separate file", async () => {
     const hypervisor = { observe: async () => ({ domains: [{ name: "web1", managedSave: false }] }) };
     const { acts } = performer({ hypervisorOf: async () => hypervisor as unknown as Hypervisor });
     const end = await acts.perform({ id: 1, guest: "web1", kind: "start-paused", restores: true, why: "test" });
     expect(end).toMatchObject({ outcome: "failed", awaits: "memory" });
   });
 
-  test("nothing is started when what the guest needs cannot be had, and the reason is told", async () => {
+  test("does not start a guest whose preparation fails, and reports the reason", async () => {
     const prepare = async () => {
       throw new AgentError("OPERATION_FAILED", "there is no definition of it");
     };
@@ -237,7 +237,7 @@ describe("acts", () => {
     expect(begun).toEqual([]);
   });
 
-  test("what is left of a crashed guest goes before it is started", async () => {
+  test("destroys a crashed guest before starting it", async () => {
     const { acts, begun, ends } = performer({ stateOf: () => "crashed" });
     void acts.perform(act("start-paused", "web1"));
     await expect.poll(() => begun).toEqual(["destroy-domain web1"]);
@@ -245,7 +245,7 @@ describe("acts", () => {
     await expect.poll(() => begun).toEqual(["destroy-domain web1", "start-domain web1"]);
   });
 
-  test("a sleeping guest is woken, not resumed", async () => {
+  test("wakes a pm-suspended guest instead of resuming it", async () => {
     const { acts, begun } = performer({ stateOf: () => "pm-suspended" });
     void acts.perform({ id: 1, guest: "web1", kind: "resume", why: "test", notAfter: later });
     await expect.poll(() => begun).toEqual(["wake-domain web1"]);

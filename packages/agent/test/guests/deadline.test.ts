@@ -8,11 +8,11 @@ afterEach(() => {
 });
 
 test.each([
-  ["a process that listens", 250, 5_000, 5_000],
-  ["one whose turns take a second", 1_000, 5_000, 20_000],
-  ["one that hardly runs", 10_000, 5_000, 30_000],
-  ["a start, however long the turns take", 5_000, 55_000, 55_000],
-])("how long a silent hypervisor is waited for by %s", async (_who, turnMs, deadlineMs, expectedMs) => {
+  ["a responsive process", 250, 5_000, 5_000],
+  ["a process whose event loop iterations take a second", 1_000, 5_000, 20_000],
+  ["a process that hardly runs", 10_000, 5_000, 30_000],
+  ["a guest start, however slow the event loop is", 5_000, 55_000, 55_000],
+])("withDeadline extends the hypervisor timeout within bounds for %s", async (_who, turnMs, deadlineMs, expectedMs) => {
   let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
   const ended = withDeadline(new Promise(() => {}), deadlineMs, "no answer").catch(({ code }) => code);

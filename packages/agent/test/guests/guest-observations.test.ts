@@ -10,12 +10,12 @@ const domain = (differences: Partial<ObservedDomain>): ObservedDomain => ({
 const seen = (differences: Partial<ObservedDomain>) =>
   guestObservations([domain(differences)], () => ({ startedAtMs: 1 })).map(({ state }) => state);
 
-test("a guest that crashed is off once its process is gone, and not while libvirt keeps it (on_crash=preserve)", () => {
+test("a crashed guest counts as off once its process is gone, but as paused while libvirt preserves it (on_crash=preserve)", () => {
   expect(seen({ state: "crashed", run: 7 })).toEqual(["paused"]);
   expect(seen({ state: "crashed" })).toEqual([]);
 });
 
-test("a guest that shuts down or whose state is unknown may execute", () => {
+test("a guest that is shutting down or in an unknown state counts as running", () => {
   const unknown = domain({ state: "unknown", unknownReason: "no answer.", cause: "crashed" });
   const [observation] = guestObservations([unknown], () => ({ startedAtMs: 1 }));
   expect(observation).toMatchObject({ state: "running", unknownReason: "no answer" });
@@ -23,7 +23,7 @@ test("a guest that shuts down or whose state is unknown may execute", () => {
   expect(seen({ state: "shutting-down", run: 7 })).toEqual(["running"]);
 });
 
-test("why a guest is paused or off is told, also of one that is off and would else not be listed", () => {
+test("reports why a guest is paused or off, and lists a stopped guest only if it has such a cause", () => {
   const told = (differences: Partial<ObservedDomain>) =>
     guestObservations([domain(differences)], () => ({ startedAtMs: 1 })).map(({ state, cause }) => ({ state, cause }));
   expect(told({ state: "paused", cause: "io-error", run: 7 })).toEqual([{ state: "paused", cause: "io-error" }]);

@@ -18,7 +18,7 @@ afterEach(() => rmSync(stateDir, { recursive: true }));
 const open = (differences = {}) =>
   new HostHypervisors({ ...hostContext(), config: { ...defaultConfig, stateDir, ...differences } });
 
-test("a hypervisor that was ever used is looked at from the start of the next life on", () => {
+test("a hypervisor that was used once is polled from the start of every later agent run", () => {
   const first = open();
   expect(first.uris).toEqual(["qemu:///system"]);
   first.use(["kvm", "xen"]);
@@ -31,7 +31,7 @@ test.each([
   ["k", ["qemu:///system"], "kvm\n", /truncated after "k"/],
   ["", ["qemu:///system"], "", /is empty/],
   ["kvm\r\nxen", ["qemu:///system", "xen:///system"], "kvm\r\nxen", undefined],
-])("a list of hypervisors that was cut off, %j, still says what it said", (text, uris, mended, told) => {
+])("recovers the hypervisor types from the truncated list %j", (text, uris, mended, told) => {
   writeFileSync(knownTypesPath(stateDir), text);
   expect(open().uris).toEqual(uris);
   const said = mendKnownTypes(stateDir);
@@ -41,19 +41,19 @@ test.each([
   expect(readFileSync(knownTypesPath(stateDir), "utf8")).toBe(mended);
 });
 
-test("a list of hypervisors with a line that can mean none of them is refused: its guests would count as off", () => {
+test("rejects a hypervisor list with an unknown type, whose guests would otherwise count as off", () => {
   writeFileSync(knownTypesPath(stateDir), "kvm\nqemu\n");
   expect(() => open()).toThrow("unknown guest type");
 });
 
-test("hypervisors that the dead-man does not watch are named", () => {
+test("lists the hypervisors that the dead-man does not watch", () => {
   const both = open();
   both.use(["kvm", "xen"]);
   expect(both.unwatched).toEqual(["xen:///system"]);
   expect(open({ embedded: true }).unwatched).toEqual([]);
 });
 
-test("events that could not be subscribed to are subscribed to at the next occasion", async () => {
+test("retries a failed event subscription on the next use of the connection", async () => {
   let asked = 0;
   const listeners: ((event: LifecycleEvent) => void)[] = [];
   const hypervisor = {

@@ -9,7 +9,7 @@ test.each([
   expect(memoryForGuestsKib(1, total * 2 ** 20)).toBe(forGuests * 2 ** 20);
 });
 
-test("a slight change of much free memory is told within a minute, the same change of little memory at once", () => {
+test("reports a small change of ample free memory within a minute, and the same change of scarce memory immediately", () => {
   const memory = new SteadyMemory();
   const told = (gib: number, second: number) => memory.steadied(gib * 2 ** 20, second * 1000) / 2 ** 20;
   expect([told(100, 0), told(98, 1), told(98, 60), told(10, 61), told(8, 62)]).toEqual([100, 100, 98, 10, 8]);

@@ -4,7 +4,7 @@ import { Observer } from "../../src/guests/observer.ts";
 
 const look: HostLook = { observation: { domains: [], networks: [] }, byUri: new Map() };
 
-/** An observer whose looks are answered by the test, and a log of what it told. */
+/** Creates an observer whose polls the test resolves, and a log of its callbacks. */
 function observer(idleMs = 60_000) {
   const told: string[] = [];
   const asked: PromiseWithResolvers<HostLook>[] = [];
@@ -23,7 +23,7 @@ function observer(idleMs = 60_000) {
 }
 
 describe("the observer", () => {
-  test("hands over a list before the end of an act that came while the list was being made, and asks again", async () => {
+  test("delivers a poll result before an action that ended during the poll, and then polls again", async () => {
     const { observing, told, asked } = observer();
     observing.request();
     await expect.poll(() => asked.length).toBe(1);
@@ -34,7 +34,7 @@ describe("the observer", () => {
     observing.stop();
   });
 
-  test("tells the end of an act at once when no list is being made, and asks for one", async () => {
+  test("reports the end of an action immediately if no poll is in progress, and starts a poll", async () => {
     const { observing, told } = observer();
     observing.actEnded(() => told.push("act ended"));
     expect(told).toEqual(["act ended"]);
@@ -42,7 +42,7 @@ describe("the observer", () => {
     observing.stop();
   });
 
-  test("makes one list at a time, however often it is asked", async () => {
+  test("runs one poll at a time, however many are requested", async () => {
     const { observing, told, asked } = observer();
     for (let time = 0; time < 5; time += 1) observing.request();
     await expect.poll(() => asked.length).toBe(1);
@@ -52,7 +52,7 @@ describe("the observer", () => {
     observing.stop();
   });
 
-  test("does not hold back the ends of acts when the hypervisor does not answer, and tries again", async () => {
+  test("reports the ends of actions even if the poll fails, and retries the poll", async () => {
     const { observing, told, asked } = observer();
     observing.request();
     await expect.poll(() => asked.length).toBe(1);
@@ -62,7 +62,7 @@ describe("the observer", () => {
     observing.stop();
   });
 
-  test("looks from time to time when nothing happens", async () => {
+  test("polls periodically while idle", async () => {
     const { observing, told, asked } = observer(10);
     observing.request();
     await expect.poll(() => asked.length).toBe(1);

@@ -13,7 +13,7 @@ afterEach(() => rmSync(runDir, { recursive: true }));
 const lines = () => readFileSync(ownStartsPath(runDir), "utf8").split("\n").slice(0, -1);
 const pid = String(process.pid);
 
-test("a guest is on the list while it is being started, and not after, whatever became of it", async () => {
+test("lists a guest only while it is being started, whether the start succeeds or fails", async () => {
   const starts = new OwnStarts({ runDir });
   expect(lines()).toEqual([pid]);
   await starts.during("web1", async () => {
@@ -27,12 +27,12 @@ test("a guest is on the list while it is being started, and not after, whatever 
   expect(lines()).toEqual([pid]);
 });
 
-test("a name with a line break makes no second guest of it", async () => {
+test("a guest name with a line break does not add another guest to the list", async () => {
   const starts = new OwnStarts({ runDir });
   await starts.during("a\nweb1", async () => expect(lines()).toEqual([pid]));
 });
 
-test("a start that could not be written down is no start: a later one by hand must not pass as the agent's own", async () => {
+test("a start that cannot be recorded does not begin, so that a later manual start cannot pass as the agent's own", async () => {
   const starts = new OwnStarts({ runDir });
   const draft = `${ownStartsPath(runDir)}.new`;
   mkdirSync(draft);
@@ -42,7 +42,7 @@ test("a start that could not be written down is no start: a later one by hand mu
   await starts.during("web2", async () => expect(lines()).toEqual([pid, "web2"]));
 });
 
-test("a start that ended is none any more, although the list could not be written then", async () => {
+test("a finished start is forgotten even if the list cannot be rewritten", async () => {
   const starts = new OwnStarts({ runDir });
   const draft = `${ownStartsPath(runDir)}.new`;
   const done = starts.during("web1", async () => {

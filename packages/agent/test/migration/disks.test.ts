@@ -24,26 +24,26 @@ it.each<[string, Partial<OfferedDisk>, Image[], string]>([
   ["that both hosts have", {}, [top], "^there"],
   ["that the source exports", {}, [{ ...top, name: "nfs", local: false }], "^there"],
   ["that the destination lacks", { below: [base] }, [], "^copy"],
-  ["of which a cloned host has a twin", {}, [{ ...top, name: "twin" }], "not the guest's disk"],
+  ["whose path holds a look-alike on a cloned host", {}, [{ ...top, name: "twin" }], "not the guest's disk"],
   [
-    "without a name on either host",
+    "without an identity on either host",
     { top: { ...top, name: undefined } },
     [{ ...top, name: undefined }],
     "not the guest's disk",
   ],
-  ["on storage that is not mounted there", { top: { ...top, local: false } }, [], "is missing$"],
-  ["that is shared, over a missing image", { below: [base] }, [top], "base is missing"],
-  ["that is only read, with a copy there", { access: "read" }, [{ ...top, name: "twin" }], "^there"],
-  ["that is only read, with another file there", { access: "read" }, [{ ...top, bytes: 8 }], "a different size"],
+  ["on storage that the destination has not mounted", { top: { ...top, local: false } }, [], "is missing$"],
+  ["that is shared but whose backing image is missing", { below: [base] }, [top], "base is missing"],
+  ["that is read-only, with a copy on the destination", { access: "read" }, [{ ...top, name: "twin" }], "^there"],
+  ["that is read-only, with a different file on the destination", { access: "read" }, [{ ...top, bytes: 8 }], "a different size"],
   ["that is a device", { top: { ...top, isFile: false } }, [], "a device"],
-  ["of several guests", { access: "shared" }, [], "several guests"],
+  ["that several guests share", { access: "shared" }, [], "several guests"],
   ["that is encrypted", { encrypted: true }, [], "encrypted"],
-])("a disk %s", (_title, change, there, verdict) => {
+])("diskTransfer classifies a disk %s", (_title, change, there, verdict) => {
   const way = diskWay({ ...disk, ...change }, (path) => there.find((image) => image.path === path));
   expect(typeof way === "string" ? way : way.why).toMatch(new RegExp(verdict));
 });
 
-it("a disk needs its folder, and room for what its copy takes", async () => {
+it("a copied disk needs its directory and enough free space on the destination", async () => {
   const huge = { ...disk, path: join(tmpdir(), "a"), capacityBytes: 2 ** 52 };
   expect((await roomObstacle([huge]))?.why).toMatch(/needs \d+ MiB more/);
   expect(await roomObstacle([{ ...huge, format: "qcow2" }])).toBeUndefined();
@@ -68,7 +68,7 @@ describe("the ledger of copied disks", () => {
     return { folder: directory, entry };
   }
 
-  it("finishes after a crash what the first rename has decided", async () => {
+  it("completes after a crash a handover that the first rename committed", async () => {
     const { folder: directory, entry } = await noted();
     expect(await isDecided(entry)).toBe(false);
     renameSync(join(directory, "a"), asidePath(entry, join(directory, "a")));
@@ -77,7 +77,7 @@ describe("the ledger of copied disks", () => {
     expect(entry.paths.filter(existsSync)).toEqual([]);
   });
 
-  it("decides and renames nothing while the storage cannot say whether a disk was renamed", async () => {
+  it("decides and renames nothing while it cannot determine whether a disk was renamed", async () => {
     const { folder: directory, entry } = await noted();
     const aside = asidePath(entry, join(directory, "a"));
     symlinkSync(aside, aside);
@@ -86,14 +86,14 @@ describe("the ledger of copied disks", () => {
     expect(entry.paths.filter(existsSync)).toEqual(entry.paths);
   });
 
-  it("is refused when it is damaged: read as empty, a guest could boot from half a disk", async () => {
+  it("rejects a damaged entry, since ignoring it could boot a guest from an incomplete disk", async () => {
     const { folder: directory, entry } = await noted();
     writeFileSync(new DiskLedger(directory).fileOf(entry.id), "{");
     expect(() => new DiskLedger(directory)).toThrow("c0ffee.json cannot be read");
   });
 });
 
-it("tells a file from a link to it, and a missing image from one that cannot be inspected", async () => {
+it("imageAt distinguishes a file from a link to it, and a missing image from one that cannot be inspected", async () => {
   const directory = mkdtempSync(join(tmpdir(), "berth-images-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const at = (name: string) => join(directory, name);

@@ -5,7 +5,7 @@ import { type CallHandlers, MigrationRpc } from "../../src/migration/migration-r
 
 const calls = ["prepare", "forgetCheckpoints", "defineCheckpoint"] as const;
 
-test.each(calls)("an unanswered `%s` ends when its peer goes down, not at its timeout", async (name) => {
+test.each(calls)("an unanswered `%s` call fails when its peer goes down, without waiting for the timeout", async (name) => {
   const listeners = new Set<(event: PeerDown) => void>();
   const exchange = new MigrationRpc(
     {

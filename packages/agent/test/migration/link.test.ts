@@ -10,7 +10,7 @@ import { LinkEnds } from "../../src/migration/link/link-ends.ts";
 const pair = () => generateKeyPairSync("ed25519");
 const [source, destination, other] = [pair(), pair(), pair()];
 
-/** A destination that has admitted the move `one`, with an echo in QEMU's place. */
+/** Creates a destination that has admitted the migration `one`, with an echo server in place of QEMU. */
 async function admitted() {
   const directory = mkdtempSync(join(tmpdir(), "berth-link-"));
   const [near, far, addresses] = [join(directory, "near"), join(directory, "far"), ["127.0.0.1"]];
@@ -34,8 +34,8 @@ async function admitted() {
   return { there, near, dial };
 }
 
-describe("the link of a move", () => {
-  it("carries every byte both ways, also after one side has said all", async () => {
+describe("a migration link", () => {
+  it("carries every byte in both directions, even after one side has half-closed", async () => {
     const { near, dial } = await admitted();
     await dial();
     const bytes = randomBytes(4 << 20);
@@ -43,14 +43,14 @@ describe("the link of a move", () => {
     expect(Buffer.concat(back).equals(bytes)).toBe(true);
   });
 
-  it("is for the two hosts and the move that were agreed", async () => {
+  it("accepts only the agreed hosts and migration id", async () => {
     const { dial } = await admitted();
     await expect(dial({ own: other })).rejects.toThrow(/refused the connection|ECONNRESET/);
     await expect(dial({ id: "two" })).rejects.toThrow(/refused the connection|ECONNRESET/);
     await expect(dial({ expected: other })).rejects.toThrow("does not match the member list");
   });
 
-  it("ends its connections and closes its port with the move", async () => {
+  it("closes its connections and its port when the migration is closed", async () => {
     const { there, near, dial } = await admitted();
     await dial();
     const socket = connect(near);

@@ -4,14 +4,14 @@ import { Pace } from "../../src/migration/source/pace.ts";
 const none = { total: 0, left: 0, sent: 0 };
 const having = (sent: number) => ({ memory: { total: 1_000, left: 500, sent }, disks: none, throttlePercent: 0 });
 
-it("a move's speed is that of its last seconds", () => {
+it("a migration's speed is averaged over its last seconds", () => {
   const pace = new Pace();
   pace.read(having(0), 0);
   pace.read(having(9_000), 10_000);
   expect(pace.read(having(9_200), 12_000)).toMatchObject({ item: { bytes_per_second: 100 }, hopeless: undefined });
 });
 
-it("a move is given up when nothing flows, or when it never catches up", () => {
+it("a migration is abandoned if it transfers nothing or never converges", () => {
   const pace = new Pace();
   expect([100_000, 159_000].map((atMs) => pace.read(having(5), atMs).hopeless)).toEqual([undefined, undefined]);
   expect(pace.read(having(5), 160_000).hopeless).toContain("no data was transferred");

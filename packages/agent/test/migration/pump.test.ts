@@ -30,7 +30,7 @@ async function sockets() {
 }
 
 describe("pump", () => {
-  it("keeps the order of bytes that arrived before and after it began", async () => {
+  it("preserves the order of bytes that arrived before and after pumping began", async () => {
     const { writer, from, to, reader } = await sockets();
     const bytes = randomBytes(3 << 20);
     writer.end(bytes);
@@ -39,7 +39,7 @@ describe("pump", () => {
     expect(Buffer.concat(await reader.toArray()).equals(bytes)).toBe(true);
   });
 
-  it.each(["", "last words"])("passes on an end that came before it began, after %j", async (text) => {
+  it.each(["", "last words"])("forwards an end of stream that arrived before pumping began, after %j", async (text) => {
     const { writer, from, to, reader } = await sockets();
     writer.end(text);
     await vi.waitUntil(() => (text === "" ? from.readableEnded : from.readableLength > 0), patience);
@@ -47,7 +47,7 @@ describe("pump", () => {
     expect((await reader.toArray()).join("")).toBe(text);
   });
 
-  it("stops reading while nothing is taken, and loses nothing", async () => {
+  it("pauses reading under backpressure and loses no data", async () => {
     const { writer, from, to, reader } = await sockets();
     const bytes = randomBytes(16 << 20);
     pump(from, to);
@@ -63,7 +63,7 @@ describe("pump", () => {
     expect(Buffer.concat(chunks).equals(bytes)).toBe(true);
   });
 
-  it("reads without a buffer per chunk on this version of Node", async () => {
+  it("reads without allocating a buffer per chunk on this version of Node", async () => {
     const { writer, from, to, reader } = await sockets();
     const onData = vi.fn();
     pump(from.on("data", onData), to);

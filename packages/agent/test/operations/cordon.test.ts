@@ -13,7 +13,7 @@ const cordoned = { draining: true, matches: ["~cordoned", "any"] };
 const fleet = (advert: Moment["advert"] = {}, silent = {}) =>
   buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, advert, silent });
 
-it("tells a cordon from a drain, and shows both together", () => {
+it("distinguishes a cordon from a drain, and shows both together", () => {
   const both = { draining: true, matches: ["~cordoned", "~draining", "any"] };
   const states = hostItems(fleet({ h2: cordoned, h3: both })).map(({ draining, cordoned }) => [draining, cordoned]);
   expect(states).toEqual([
@@ -23,7 +23,7 @@ it("tells a cordon from a drain, and shows both together", () => {
   ]);
 });
 
-it("refuses to cordon a guest's only failover host, unless that is accepted", () => {
+it("refuses to cordon a guest's only failover host unless allow_stranded is set", () => {
   const check = (command: Command, snapshot = fleet({ h2: cordoned })) =>
     checkRequest({ command, host: "h3", strict: true }, snapshot);
   expect(check({ kind: "cordon" }, fleet()).guests).toEqual([]);
@@ -31,7 +31,7 @@ it("refuses to cordon a guest's only failover host, unless that is accepted", ()
   expect(check({ kind: "cordon", allow_stranded: true }).guests).toEqual(["web1"]);
 });
 
-it("does not count a host without the memory as another failover host", () => {
+it("does not count a host with too little memory as a failover host", () => {
   const check = (memoryFreeKib: number) => {
     const snapshot = fleet({ h2: { memoryFreeKib } });
     const promises = [guestPromise("web1", { resources: { memoryKib: 2 ** 20 } })];
@@ -42,13 +42,13 @@ it("does not count a host without the memory as another failover host", () => {
   expect(() => check(2 ** 19)).toThrow("h3 is the only failover host of web1");
 });
 
-it("notes a cordon in the status", () => {
+it("reports a cordon as a note in the status", () => {
   expect(statusItem(fleet({ h2: cordoned }), []).findings).toMatchObject([
     { code: "CORDONED", level: "note", headline: "h2 is cordoned" },
   ]);
 });
 
-it("counts a guest as without failover when the other hosts are cordoned", () => {
+it("counts a guest as having no failover when the other hosts are cordoned", () => {
   const snapshot = fleet({ h2: cordoned, h3: cordoned });
   const failovers = [...knownGuests(snapshot).values()].map((known) => [
     known.guest,
@@ -69,7 +69,7 @@ it.each<Command>([
 it.each<Command>([
   { kind: "plan-move", guest: "web3" },
   { kind: "cancel-move", guest: "web3", operator: "ann" },
-])("names an unreachable owner: %j", (command) => {
+])("reports that the guest's owner is unreachable: %j", (command) => {
   expect(() => checkRequest({ command, strict: true, dry_run: true }, fleet({}, { h3: 60 }))).toThrow(
     expect.objectContaining({ code: "AGENT_UNREACHABLE", message: "h3 cannot be reached from h1: last seen 60 s ago" }),
   );

@@ -48,7 +48,7 @@ it.each(["web3", "removed"])("lifts the stop of %s without its owner or a promis
   expect(steps).toMatchObject([{ kind: "stop", guest, forMs: 0 }]);
 });
 
-it("refuses only a further stop at the limit", () => {
+it("refuses another stop at the limit of stopped guests, but allows a start", () => {
   const guests = ["web3", ...Array.from({ length: 232 }, (_, at) => `idle${1_000 + at}`)];
   const full = withClaims({ stops: guests.map((guest) => ({ guest, serial: 1, by: "bob", isConfirmed: true })) });
   const check = (command: Command) => checkRequest({ command, strict: true }, full).steps;

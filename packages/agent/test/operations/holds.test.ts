@@ -1,4 +1,4 @@
-/** Holds that are refused or warned of, at moments that real agents take long to reach. */
+/** Tests of hold refusals and warnings, in states that real agents take long to reach. */
 import { type HoldOrder, holdsMax } from "@berth/claims";
 import { expect, it } from "vitest";
 import { checkRequest } from "../../src/operations/check-request.ts";
@@ -19,17 +19,17 @@ const checkHold = (snapshot: AgentSnapshot, request: HoldRequest) =>
 const findings = (minutes: number, more?: Partial<Moment>) =>
   statusItem(heldFleet([{ subject: "host/h3", serial: 1, remainingMs: minutes * 60_000 }], more), []).findings;
 
-it("tells of a hold, and calls the fleet well", () => {
+it("reports a hold as a finding that needs no attention", () => {
   expect(findings(5)).toMatchObject([{ code: "HELD", needs_look: false }]);
 });
 
-it("promises no takeover from a silent host that is held, and warns in the last ten minutes", () => {
+it("announces no failover from an unreachable held host, and warns in the hold's last ten minutes", () => {
   const codes = (minutes: number) => findings(minutes, { silent: { h3: 3 } }).map(({ code }) => code);
   expect(codes(11)).toEqual(["HELD_HOST_AWAY", "NO_SPARE_VOTER", "HOST_SILENT", "HELD"]);
   expect(codes(9)).toContain("HOLD_ENDS_UNHEARD");
 });
 
-it("refuses one hold more than travel in a message, for that would push another one out", () => {
+it("refuses a hold beyond the number that fits into one message", () => {
   const orders = Array.from(
     { length: holdsMax },
     (_, serial): HoldOrder => ({ subject: `guest/web${serial}`, serial, remainingMs: 1_000 }),
@@ -39,7 +39,7 @@ it("refuses one hold more than travel in a message, for that would push another 
   expect(checkHold(snapshot, { subject: "guest/web1", seconds: 60, operator: "ops" }).hosts).toHaveLength(3);
 });
 
-it("holds no guest without its owner", () => {
+it("refuses to hold a guest if its owner is left out", () => {
   const snapshot = heldFleet([], { silent: { h3: 3 } });
   expect(() => checkHold(snapshot, { subject: "guest/web3", seconds: 60, without: ["h3"], operator: "ops" })).toThrow(
     "h3 must take part",

@@ -8,7 +8,7 @@ const operator = "ann";
 const fleet = (silent = {}) => buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, silent });
 const fromH2 = { remoteOrders: true };
 
-/** h2 and h3 do not answer h1, which has lost its lease. */
+/** Returns a snapshot in which h1 reaches neither h2 nor h3 and has lost its lease. */
 function isolated(h3: Partial<AgentSnapshot["peers"][number]> = {}): AgentSnapshot {
   const snapshot = fleet({ h2: 60, h3: 60 });
   const peers = snapshot.peers.map((peer) => (peer.member.hostId === "h3" ? { ...peer, ...h3 } : peer));
@@ -55,7 +55,7 @@ it.each<[Command, string]>([
   [{ kind: "release", guest: "web1", to: "h2" }, "h2 would not take web1"],
   [{ kind: "retry", guest: "web9" }, "knows of no guest"],
   [{ kind: "switching-off" }, "nothing is held"],
-])("accepts %j as released, and refuses it when strict", (command, why) => {
+])("accepts %j by default, as earlier releases do, and refuses it when strict", (command, why) => {
   expect(checkRequest({ command }, isolated()).steps).toEqual([command]);
   expect(() => checkRequest({ command, strict: true }, isolated())).toThrow(why);
 });
@@ -69,7 +69,7 @@ it.each<[Command, string]>([
   expect(() => checkRequest({ command }, fleet({ h3: 60 }), fromH2)).toThrow(why);
 });
 
-it("authorises before it validates", () => {
+it("authorizes a request before validating it", () => {
   const snapshot = fleet();
   const invalid: OperationRequest = { command: { kind: "release", guest: "web9" } };
   expect(() => checkRequest(invalid, snapshot, { remoteOrders: false })).toThrow("remote_orders: false");
@@ -80,6 +80,6 @@ it("authorises before it validates", () => {
   );
 });
 
-it("does not pretend to execute a command that is only a check", () => {
+it("refuses a check-only command without dry_run", () => {
   expect(() => checkRequest({ command: { kind: "plan-balance" } }, fleet())).toThrow("only a check");
 });

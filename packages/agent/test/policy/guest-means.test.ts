@@ -16,8 +16,8 @@ const context = (differences: Partial<MeansContext> = {}): MeansContext => ({
 });
 const standing = () => guestPromise("db1", { state: "running" });
 
-describe("what a host has for a guest", () => {
-  test("whose definition policy leaves open: nothing, until one is there or has travelled here", () => {
+describe("startResources", () => {
+  test("a guest without a definition in policy is definable only with a local or replicated definition", () => {
     expect(startResources(standing(), context()).definable).toBe(false);
     expect(startResources(standing(), context({ domains: new Map([["db1", domain("db1", true)]]) }))).toEqual({
       ...{ reachable: true, definable: true, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", memoryKib: 2048, disks: [] },
@@ -28,7 +28,7 @@ describe("what a host has for a guest", () => {
     });
   });
 
-  test("while its hypervisor is away, is enough where it runs, and not where it is off", () => {
+  test("while the hypervisor is down, an active guest counts as reachable and a stopped one does not", () => {
     const away = (state: ObservedDomain["state"]) =>
       context({ hypervisorUp: false, domains: new Map([["db1", { ...domain("db1", true), state }]]) });
     expect(startResources(standing(), away("running")).reachable).toBe(true);
@@ -37,16 +37,16 @@ describe("what a host has for a guest", () => {
     expect(startResources(standing(), context({ hypervisorUp: false, looked: false })).reachable).toBe(true);
   });
 
-  test("is not held against it before the hypervisors were looked at: an owner must not begin to leave", () => {
+  test("a guest counts as definable before the first observation, so that its owner does not release it", () => {
     expect(startResources(standing(), context({ looked: false })).definable).toBe(true);
   });
 
-  test("that is there for a moment only is no definition", () => {
+  test("a transient domain does not count as a definition", () => {
     const transient = new Map([["db1", domain("db1", false)]]);
     expect(startResources(standing(), context({ domains: transient })).definable).toBe(false);
   });
 
-  test("that can be built is always to be had, under the same UUID everywhere", () => {
+  test("a guest that policy fully describes is always definable, with a stable UUID", () => {
     const built = () => guestPromise("web1", { resources: { memoryKib: 512 } });
     const means = startResources(built(), context());
     expect(means).toMatchObject({ definable: true, memoryKib: 512 });
@@ -54,7 +54,7 @@ describe("what a host has for a guest", () => {
   });
 });
 
-test("a guest's own disks have the same names wherever they come from, and what others may write on has none", () => {
+test("exclusive disks get the same identities from policy and from a replicated definition, and shareable disks get none", () => {
   const xml = `<domain><devices>
     <disk type='network'><source protocol='rbd' name='vm/db1'/></disk>
     <disk type='network'><source protocol='rbd' name='vm/common'/><shareable/></disk></devices></domain>`;

@@ -1,4 +1,4 @@
-/** What policy means for this host is told in full, also when the disk refuses a part of it for a while. */
+/** Tests that a policy is eventually applied in full, even if some of its state files cannot be written for a while. */
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -45,7 +45,7 @@ function service() {
   return { parts, told, problems, changed };
 }
 
-test("names that the disk refused are written at the next pass, although policy is still the same", async () => {
+test("retries a failed write of the promised guest names at the next reload, although the policy is unchanged", async () => {
   const { parts, told, problems } = service();
   mkdirSync(`${promisedGuestsPath(directory)}.new`);
   await parts.reload();
@@ -58,7 +58,7 @@ test("names that the disk refused are written at the next pass, although policy 
   expect(told).toEqual([["web1"]]);
 });
 
-test("what is promised is told at the next pass where a hypervisor could not be written down before", async () => {
+test("submits the promised guests at the next reload if the hypervisor type could not be persisted before", async () => {
   const { parts, told } = service();
   mkdirSync(`${knownTypesPath(directory)}.new`);
   await parts.reload();
@@ -69,7 +69,7 @@ test("what is promised is told at the next pass where a hypervisor could not be 
   expect(readFileSync(knownTypesPath(directory), "utf8")).toBe("test\n");
 });
 
-test("names that an earlier life left are replaced, also where nothing is promised any more", async () => {
+test("replaces the guest names of an earlier agent run, even if nothing is promised any more", async () => {
   writePromisedGuests(directory, ["old1"]);
   writeFileSync(
     join(directory, "promises.cf"),
@@ -79,7 +79,7 @@ test("names that an earlier life left are replaced, also where nothing is promis
   expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: [] });
 });
 
-test("a policy that runs commands is another one only where it comes to other promises", async () => {
+test("a policy that runs commands gets a new generation only if its promises change", async () => {
   const answer = join(directory, "answer");
   writeFileSync(answer, "running");
   const line = fleetPolicy([{ name: "web1", type: "test", state: "$(answer)" }]);
@@ -93,7 +93,7 @@ test("a policy that runs commands is another one only where it comes to other pr
   expect(changed).toHaveBeenCalledTimes(2);
 });
 
-test("a policy that is asked for twice at a time comes into force once", async () => {
+test("two concurrent reloads put the policy in force once", async () => {
   const { parts, problems, changed } = service();
   await Promise.all([parts.reload(), parts.reload()]);
   expect(problems.filter((code) => code === "POLICY_IN_FORCE")).toHaveLength(1);

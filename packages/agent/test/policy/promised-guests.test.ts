@@ -17,18 +17,18 @@ function only(promise: GuestPromise, rules: Partial<RuleSources> = {}, differenc
   return mapped(promise, rules, differences).guests[0];
 }
 
-describe("what is promised, in the protocol's words", () => {
+describe("promisedGuests", () => {
   test.each([
     ["create", "running"],
     ["running", "running"],
     ["suspended", "suspended"],
     ["down", "down"],
     ["delete", "down"],
-  ] as const)("a guest in state %s is wanted %s", (state, wanted) => {
+  ] as const)("maps the promised state %s to the wanted state %s", (state, wanted) => {
     expect(only(guestPromise("web1", { state, action: fix }))?.wanted).toBe(wanted);
   });
 
-  test("a host is eligible only where the class holds, a definition can be had and the guest can be reached", () => {
+  test("a host is eligible only if the class holds, a definition is available and the guest is reachable", () => {
     const here = guestPromise("web1", { action: fix });
     expect(only(here)).toMatchObject({ classMatch: true, eligible: true, uuid: "u", memoryKib: 1024 });
     expect(only({ ...here, hostHolds: false })).toMatchObject({ classMatch: false, eligible: false });
@@ -36,11 +36,11 @@ describe("what is promised, in the protocol's words", () => {
     expect(only(here, {}, { definable: false })).toMatchObject({ classMatch: true, eligible: false });
   });
 
-  test("hosts compare where a guest may run by the text of its class", () => {
+  test("uses the text of the host class as the placement key", () => {
     expect(only(guestPromise("web1", { hostClass: "rack_a|rack_b", action: fix }))?.placementKey).toBe("rack_a|rack_b");
   });
 
-  test("the text of fifty hosts' full names is told shortened, and is another key than that of forty-nine", () => {
+  test("shortens the placement key of a class with fifty host names, and keeps it distinct from that of forty-nine", () => {
     const hosts = Array.from({ length: 50 }, (_, index) => `kvm_${index}_dc1_example_com`);
     const keyOf = (names: readonly string[]) =>
       only(guestPromise("web1", { hostClass: names.join("|"), action: fix }))?.placementKey ?? "";
@@ -49,11 +49,11 @@ describe("what is promised, in the protocol's words", () => {
     expect(new Set(keys).size).toBe(2);
   });
 
-  test("a guest has as long to shut down as the configuration says", () => {
+  test("takes the shutdown timeout from the configuration", () => {
     expect(only(guestPromise("web1", { action: fix }))?.shutdownMs).toBe(300_000);
   });
 
-  test("a guest that is promised on other hosts only is known, and never this host's to start", () => {
+  test("a guest that is promised on other hosts only is included, but this host is not eligible for it", () => {
     const there = guestPromise("web1", { action: fix, state: "running" });
     const rules = { ...defaultAgentConfig(), shutdownTimeoutMs: 1 };
     const guarded = [
@@ -69,12 +69,12 @@ describe("what is promised, in the protocol's words", () => {
     ]);
   });
 
-  test("a promise that is only to warn, or to do nothing, is not handed over", () => {
+  test("omits a promise whose action_policy is warn or nop", () => {
     for (const policy of ["warn", "nop"] as const)
       expect(mapped(guestPromise("web1", { action: { ...fix, policy } })).guests).toEqual([]);
   });
 
-  test("protection comes from the fleet's defaults, then from the exceptions by name, then from the promise", () => {
+  test("per-guest rules override the fleet's protection defaults, and the promise's meta tags override both", () => {
     const rules: Partial<RuleSources> = {
       guestDefaults: { mode: "quorum", onIsolated: { kind: "down" }, keep: "longest_running" },
       guestRules: { web1: { keep: "newest_epoch", onIsolated: { kind: "pause" } } },
@@ -98,7 +98,7 @@ describe("what is promised, in the protocol's words", () => {
     ["on_isolated=pause_then_down", "on_isolated must be pause, hold, down"],
     ["on_shutdown=off", "on_shutdown must be restart or stop"],
     ["on_isolated=run", "on_isolated=run needs mode=gossip"],
-  ])("meta %s is a finding with its place, and leaves the guest its protection", (entry, message) => {
+  ])("reports the invalid meta tag %s with its position, and keeps the guest's default protection", (entry, message) => {
     const position = { file: "fleet.cf", line: 7, column: 3 };
     const { guests, diagnostics } = mapped(guestPromise("web1", { action: fix, meta: [entry], position }));
     expect(guests).toMatchObject([{ mode: "quorum", onIsolated: { kind: "pause" }, keep: "longest_running" }]);
@@ -106,7 +106,7 @@ describe("what is promised, in the protocol's words", () => {
     expect(diagnostics[0]?.message).toContain(message);
   });
 
-  test("a guest in gossip mode may run on in isolation", () => {
+  test("accepts on_isolated=run for a guest in gossip mode", () => {
     const { guests, diagnostics } = mapped(
       guestPromise("web1", { action: fix, meta: ["on_isolated=run", "mode=gossip"] }),
     );

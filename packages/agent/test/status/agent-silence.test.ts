@@ -12,7 +12,10 @@ const excuses: Excuses = {
 };
 const ping = (result: PingResult, second: number) => ({ ping: { result, askedMs: second * 1_000 } });
 
-/** The second of the restart, if the timeout is 30 s and the agent answers until second 9. `change` returns null for a missed judgement. */
+/**
+ * Returns the second at which the guest is restarted, given a 30 s timeout and a guest agent that responds until second
+ * 9. `change` returns null to skip an evaluation.
+ */
 function restartAt(change: (second: number) => Partial<Moment> | null | false = () => false): number | undefined {
   let silence = noSilence(0);
   for (let second = 1; second < 500; second += 1) {
@@ -30,37 +33,37 @@ function restartAt(change: (second: number) => Partial<Moment> | null | false = 
   return undefined;
 }
 
-test("a guest is restarted once its agent has been silent for the whole timeout", () => {
+test("restarts a guest once its guest agent has been unresponsive for the whole timeout", () => {
   expect(restartAt()).toBe(40);
 });
 
-test("an agent that has never answered causes no restart", () => {
+test("never restarts a guest whose guest agent has never responded", () => {
   expect(restartAt((second) => ping("silent", second - 1))).toBeUndefined();
 });
 
-test("one answer starts the count again", () => {
+test("one response resets the timeout", () => {
   expect(restartAt((second) => second === 39 && ping("answered", 38))).toBe(70);
 });
 
-test.each(Object.keys(excuses))("time does not count while %s", (excuse) => {
+test.each(Object.keys(excuses))("the timeout does not run while %s", (excuse) => {
   expect(restartAt((second) => second >= 20 && second < 100 && { excuses: { ...excuses, [excuse]: true } })).toBe(130);
 });
 
-test("time does not count while Berth's agent is stalled", () => {
+test("the timeout does not run while Berth's agent is stalled", () => {
   expect(restartAt((second) => (second >= 20 && second < 100 ? null : false))).toBe(131);
 });
 
-test("any other error of libvirt is not silence", () => {
+test("other libvirt errors do not count as a missing response", () => {
   expect(restartAt((second) => second >= 20 && ping("unknown", second - 1))).toBeUndefined();
   expect(restartAt((second) => second === 39 && ping("unknown", 38))).toBe(70);
 });
 
-test("time does not count while libvirtd sits on a ping", () => {
+test("the timeout does not run while libvirtd delays a ping", () => {
   const late = (second: number) => (second < 100 ? { ping: undefined } : second === 100 && ping("silent", 19));
   expect(restartAt((second) => second >= 20 && late(second))).toBe(131);
 });
 
-test("a ping that spanned a pause proves nothing", () => {
+test("ignores a ping that overlapped a pause", () => {
   const paused = { excuses: { ...excuses, isPaused: true } };
   expect(restartAt((second) => (second === 20 ? paused : second === 21 && ping("silent", 17)))).toBe(52);
 });

@@ -1,4 +1,4 @@
-/** A disk that fills up under Berth's own state is told before it hurts, and room is kept on it while there is some. */
+/** Tests that low space on the state disk is reported early, and that a reserve is kept while there is space. */
 import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number
   freeFiles,
 });
 
-describe("the room under Berth's state", () => {
+describe("free space on the state disk", () => {
   it.each([
     ["enough", room(5_000)],
     ["enough", room(8, 12)],
@@ -34,7 +34,7 @@ describe("the room under Berth's state", () => {
     expect(verdictOf(left)).toBe(verdict);
   });
 
-  it("is told once each time that it changes, with what is left and what to do, and fills no reserve on a full disk", async () => {
+  it("is logged once per change with the amount and a remedy, and the reserve is not filled on a full disk", async () => {
     const notes: LogEvent[] = [];
     let left = room(5_000);
     let fills = 0;
@@ -62,10 +62,10 @@ describe("the room under Berth's state", () => {
   });
 });
 
-describe("the reserve", () => {
+describe("the space reserve", () => {
   const full = Object.assign(new Error("write"), { code: "ENOSPC" });
 
-  it("gives up a piece for each write that finds no room, and the write is done", async () => {
+  it("releases a piece for each write that fails with ENOSPC, so that the write succeeds", async () => {
     await fillReserve(directory);
     expect(statSync(reservePath(directory)).size).toBe(reserveBytes);
     const path = join(directory, "small");
@@ -80,7 +80,7 @@ describe("the reserve", () => {
     expect(statSync(reservePath(directory)).size).toBe(reserveBytes);
   });
 
-  it("passes on that there is no room once it is used up, and every other failure at once", async () => {
+  it("rethrows ENOSPC once it is used up, and any other error immediately", async () => {
     truncateSync(reservePath(directory), 10_000);
     const refuse = (error: Error) => () =>
       withReserve(join(directory, "small"), () => {

@@ -1,4 +1,4 @@
-/** What happens on one host is known on the others, also when that host is gone. */
+/** Tests that one host's events reach the others and remain known when that host is gone. */
 
 import type { AgentNotice } from "@berth/p2p/agent-notice";
 import { noticeSchema } from "@berth/p2p/schemas/notice-schema";
@@ -28,8 +28,8 @@ function exchange(clockMs = atMs) {
   return { told, journals: new EventFeed({ channel, wallMs: () => clockMs }) };
 }
 
-describe("journals", () => {
-  it("are told once a second as far as they are about guests or hosts, in words that fit the wire", () => {
+describe("EventFeed", () => {
+  it("publishes each event about a guest or host once, truncated to fit the wire format", () => {
     const { told, journals } = exchange();
     const { guest: _, ...general } = event(2, { code: "PASS_DONE" });
     for (const one of [event(1, { text: "x".repeat(5_000) }), general]) journals.add(one);
@@ -40,7 +40,7 @@ describe("journals", () => {
     expect(told.map(featureOfNotice)).toEqual(["journals"]);
   });
 
-  it("are heard once each, at the time of the hearing host's clock", () => {
+  it("stores each received event once, with its time converted to the receiver's clock", () => {
     const [teller, hearer] = [exchange(), exchange(atMs + 3_600_000)];
     teller.journals.add(event(1));
     teller.journals.publish();
@@ -51,7 +51,7 @@ describe("journals", () => {
     expect(hearer.journals.received.size).toBe(0);
   });
 
-  it("are told by their end where more happens than anybody reads", () => {
+  it("sends only the newest events of a large burst", () => {
     const { told, journals } = exchange();
     for (let id = 1; id <= 10_000; id += 1) journals.add(event(id));
     for (let second = 0; second < 20; second += 1) journals.publish();

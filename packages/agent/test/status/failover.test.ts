@@ -1,4 +1,4 @@
-/** Every view and operator check uses the hosts' readiness results. */
+/** Tests that the status views and operator checks use the hosts' readiness results. */
 import type { StartObstacle } from "@berth/claims";
 import { expect, it } from "vitest";
 import { readinessResults } from "../../src/doctor/readiness-check.ts";
@@ -12,7 +12,7 @@ import { buildSnapshot, type Moment } from "../api/snapshot-builder.ts";
 const why = "its disk /db.img is missing; the data is on h3";
 type Report = Partial<StartObstacle> | "ready" | "older";
 
-/** db runs on h3, as seen from h1. */
+/** A snapshot of h1 in which db runs on h3. */
 function fleet(h1: Report, h2: Report, moment: Partial<Moment> = {}) {
   const reports = Object.entries<Report>({ h1, h2, h3: "ready" }).flatMap(([host, report]) =>
     report === "older"
@@ -42,19 +42,19 @@ it.each<[Report, Report, string]>([
   expect(failover && failoverText(failover)).toBe(text);
 });
 
-it("has a finding only where policy allows another host and none is ready", () => {
+it("reports NO_FAILOVER only if policy allows another host and none is ready", () => {
   expect(finding({}, {})?.lines).toEqual([`db cannot leave h3; on h1, h2: ${why}`]);
   for (const other of ["ready", "older", { kind: "unchecked" }] as const) expect(finding({}, other)).toBeUndefined();
   expect(finding({}, {}, { advert: { h1: { matches: [] }, h2: { matches: [] } } })).toBeUndefined();
 });
 
-it("names the host with the data when the guest stays off, and promises no failover", () => {
+it("names the host that has the data when the guest stays off, and does not announce a failover", () => {
   const { findings } = statusItem(fleet({}, {}, { silent: { h3: 3 } }), []);
   expect(findings.find(({ code }) => code === "GUEST_UNSEEN")?.level).toBe("now");
   expect(findings.find(({ code }) => code === "NO_FAILOVER")?.lines).toEqual([`db cannot start; on h1, h2: ${why}`]);
 });
 
-it("is part of explain and doctor", () => {
+it("shows readiness results in explain and doctor", () => {
   const snapshot = fleet({}, "older");
   expect(explainGuest(snapshot, "db", "h1")).toMatchObject({ decided_by: "ready" });
   expect(explainGuest(snapshot, "db", "h2")?.steps).toContainEqual(
@@ -71,7 +71,7 @@ it("is part of explain and doctor", () => {
   expect(readinessResults(guestItems(snapshot), "h3")).toMatchObject([{ health: "ok" }]);
 });
 
-it("refuses a restart without the data, but not a drain that can copy it", () => {
+it("refuses a release to a host without the guest's data, but allows a drain that can copy it", () => {
   const local = fleet({ kind: "local-data" }, { kind: "local-data" });
   const drain = { command: { kind: "drain" }, host: "h3", strict: true } as const;
   expect(() => checkRequest({ command: { kind: "release", guest: "db", to: "h2" }, strict: true }, local)).toThrow(why);

@@ -1,4 +1,4 @@
-/** What is worth a person's attention, judged once for all views. */
+/** Tests of the finding rules that all views share. */
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
 import { fleetKeyTrouble } from "../../src/membership/key-copies.ts";
@@ -19,18 +19,18 @@ function told(moment: Partial<Moment> = {}): string[] {
   return findings(moment).map(({ code, level }) => `${code} ${level}`);
 }
 
-describe("health", () => {
-  it("is silent about a fleet that is well, of three hosts and of one", () => {
+describe("findings", () => {
+  it("reports nothing for a healthy fleet of three hosts or of one", () => {
     expect(findings()).toEqual([]);
     expect(findings({ hosts: ["h1"], guests: { web1: "h1" } })).toEqual([]);
   });
 
-  it("asks a new fleet for a policy, and speaks of none before it", () => {
+  it("reports only the missing policy for a new fleet", () => {
     const policy = { ...buildSnapshot(three).policy, generation: 0, bad: true, promises: [] };
     expect(told({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
   });
 
-  it("names a promised guest that runs nowhere, and what to type", () => {
+  it("names a promised guest that runs nowhere and suggests a command", () => {
     const [first] = findings({ guests: { ...three.guests, db1: null } });
     expect(first).toMatchObject({
       ...{ code: "GUEST_NOWHERE", level: "now", guests: ["db1"], headline: "db1 runs on no host" },
@@ -38,7 +38,7 @@ describe("health", () => {
     });
   });
 
-  it("shows a guest whose state its hypervisor cannot tell as unknown, with the reason, on this host or another", () => {
+  it("shows a guest whose state its hypervisor cannot determine as unknown, with the reason, on any host", () => {
     const unknownGuests = new Map([
       ["h1", { guests: [{ guest: "web1", why: "no state" }] }],
       ["h2", { guests: [{ guest: "web2", why: "no answer" }] }],
@@ -54,19 +54,19 @@ describe("health", () => {
     });
   });
 
-  it("leaves the guests of a host that has just fallen silent to the fleet, and asks for help once that has not worked", () => {
+  it("treats the guests of a newly unreachable host as recovering, and as urgent once failover is overdue", () => {
     expect(told({ silent: { h3: 3 } })).toContain("GUEST_UNSEEN itself");
     expect(told({ silent: { h3: 300 } })).toContain("GUEST_UNSEEN now");
   });
 
-  it("says that one more failure would stop the fleet, while a majority is just there", () => {
+  it("warns when one more voter failure would lose quorum", () => {
     const spare = findings({ silent: { h3: 300 } }).find(({ code }) => code === "NO_SPARE_VOTER");
     expect(spare?.lines).toEqual(["h3 is unreachable: 2 of 3 voters are left, and 2 are needed"]);
     const five = ["h1", "h2", "h3", "h4", "h5"];
     expect(told({ hosts: five, voters: five, silent: { h5: 300 } })).not.toContain("NO_SPARE_VOTER today");
   });
 
-  it("tells two hosts alone which of them the other needs, and still calls them well", () => {
+  it("notes the single voter of a two-host fleet, which still counts as healthy", () => {
     const [only, ...rest] = findings({ hosts: ["h1", "h2"], voters: ["h1"], guests: { web1: "h1" } });
     expect(rest).toEqual([]);
     expect(only).toMatchObject({
@@ -76,7 +76,7 @@ describe("health", () => {
     });
   });
 
-  it("names a guest that runs where its class does not hold, as long as no other host could take it", () => {
+  it("reports a guest outside its host class while no other host could take it", () => {
     const stray = guestWord("h2", "batch1", { classMatch: false });
     const promises = [guestPromise("batch1", { hostClass: "batch_host", hostHolds: false })];
     const { policy } = buildSnapshot(three);
@@ -89,7 +89,7 @@ describe("health", () => {
     );
   });
 
-  it("says which guests a drain leaves on this host, and why", () => {
+  it("lists the guests that a drain leaves on this host, with the reason", () => {
     const { claims } = buildSnapshot(three);
     const guests = claims.guests.map((guest) => ({ ...guest, drainWaits: "no other host can take it" }));
     const found = findings({ change: { draining: true, claims: { ...claims, guests } } });
@@ -98,7 +98,7 @@ describe("health", () => {
     expect(told({ change: { draining: true } })).toEqual(["DRAINING itself"]);
   });
 
-  it("names a disk on another host that policy no longer describes, and not as a change that waits", () => {
+  it("reports a drifted disk on another host as drift and not as a pending change", () => {
     const pending = [{ name: "web2", what: "vda is on /b, not on /a", why: "update env_spec", tag: driftTag }];
     const snapshot = { ...buildSnapshot(three), troubles: new Map([["h2", { host: [], guests: [], pending }]]) };
     expect(statusItem(snapshot, []).findings).toMatchObject([
@@ -107,7 +107,7 @@ describe("health", () => {
     expect(changesElsewhere(snapshot).size).toBe(0);
   });
 
-  it("tells a guest that runs twice from two guests that have one UUID", () => {
+  it("distinguishes split brain from two guests with the same UUID", () => {
     const twice = findings({ gossip: [guestWord("h2", "web1", { epoch: 0 })] });
     expect(twice[0]).toMatchObject({ code: "GUEST_TWICE", on: "h2", command: "virsh suspend web1" });
     expect(twice[0]?.headline).toBe("web1 runs on more than one host: on h1 and h2");
@@ -115,25 +115,25 @@ describe("health", () => {
     expect(copied[0]).toMatchObject({ code: "UUID_TWICE", lines: ["uuid-web1: web1 on h1 and web9 on h2"] });
   });
 
-  it("tells a cut link from a dead host", () => {
+  it("distinguishes a broken link from a dead host", () => {
     const cut = { silent: { h3: 40 }, heardBy: { h3: ["h2"] } };
     expect(told(cut)).toContain("LINK_CUT today");
     expect(told(cut)).not.toContain("HOST_SILENT today");
     expect(told({ ...cut, silent: { h3: 5 } })).toContain("HOST_SILENT today");
   });
 
-  it("says that guests are paused where there is no majority", () => {
+  it("reports that guests are paused when there is no quorum", () => {
     const [first] = findings({ silent: { h2: 30, h3: 30 } });
     expect(first).toMatchObject({ code: "NO_LEASE", level: "now", headline: "h1 has no lease; its guests are paused" });
   });
 
-  it("leads to the recovery procedure without quorum, and promises no failover", () => {
+  it("points to the recovery procedure without quorum, and does not announce a failover", () => {
     const silent = { h2: 3, h3: 3 };
     expect(findings({ silent })[0]?.what_to_do).toContain("docs/failures.md#quorum-is-lost");
     expect(told({ silent })).toContain("GUEST_UNSEEN now");
   });
 
-  it("asks for patience while this host's vote is in quarantine, as after a reset of the quorum", () => {
+  it("advises waiting while this host's voter is in quarantine, as after a quorum reset", () => {
     const alone = { voters: ["h1"], silent: { h2: 300, h3: 300 } };
     const voter = { active: true, liveHosts: 0, quarantineMs: 6_200, sealed: false };
     const claims = { ...buildSnapshot({ ...three, ...alone }).claims, leaseRemainingMs: 0, voter };
@@ -141,7 +141,7 @@ describe("health", () => {
     expect(first).toMatchObject({ code: "NO_LEASE", what_to_do: expect.stringMatching(/^Wait 7 s/) });
   });
 
-  it("says that the fleet key is on one disk only, and on which", () => {
+  it("reports that the fleet key is on one disk only, and names the host", () => {
     const isHere = {
       members: { members: buildSnapshot(three).members.members, fleetKey: "k" },
       isHere: true,
@@ -157,7 +157,7 @@ describe("health", () => {
     });
   });
 
-  it("offers no command that could lose anything", () => {
+  it("never suggests a destructive command", () => {
     const all = JSON.stringify(findings({ silent: { h2: 300, h3: 300 }, guests: { ...three.guests, db1: null } }));
     expect(all).not.toMatch(/confirm-dead|reset-quorum|--force|takeover|destroy/);
   });

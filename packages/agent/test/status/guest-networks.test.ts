@@ -7,7 +7,7 @@ import { expect, test } from "vitest";
 import { GuestNetworks } from "../../src/status/health/guest-networks.ts";
 import { hostContext } from "../core/host-context.ts";
 
-/** Running guests with a DHCP lease, whose agents hang unless they are in `answering`. */
+/** A host with running guests that have a DHCP lease. Their guest agents hang unless they are in `answering`. */
 function host(count: number, answering: readonly string[] = []) {
   const context = hostContext();
   const names = Array.from({ length: count }, (_, index) => `g${index}`);
@@ -57,7 +57,7 @@ test("addresses are published soon after a start and a resume, and withdrawn at 
   expect(h.last()).toMatchObject({ guests: [] });
 });
 
-test("hung agents hold three calls and hide no lease, and idle guests are read four times an hour", async () => {
+test("hung guest agents occupy at most three calls and do not hide DHCP addresses, and idle guests are read four times an hour", async () => {
   const h = host(100);
   await h.pass(1_800);
   expect(h.last()).toHaveProperty("guests.length", 100);
@@ -66,7 +66,7 @@ test("hung agents hold three calls and hide no lease, and idle guests are read f
   expect([h.calls.agent, h.calls.lease - before.lease, h.sent.length]).toEqual([3, 400, before.sent]);
 });
 
-test("hung agents do not hide what another guest's agent reports", async () => {
+test("hung guest agents do not hide what another guest's agent reports", async () => {
   const h = host(6, ["g5"]);
   await h.pass(15);
   expect(h.last()).toHaveProperty("guests.5", { guest: "g5", addresses: ["192.0.2.99", "192.0.2.7"] });

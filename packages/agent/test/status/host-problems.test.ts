@@ -24,7 +24,7 @@ it("a lease that was granted before the first check is logged once", () => {
   expect(context.logged).toMatchObject([{ code: "LEASE_HELD" }]);
 });
 
-it("two machines with one key raise one alarm with their addresses and a remedy, and another when they are back", () => {
+it("two machines with one key raise one alarm with their addresses and a remedy, and a new alarm if they reappear", () => {
   const { context, monitor } = monitored(0);
   const cloned = peer("h2", { twins: ["192.0.2.2", "192.0.2.3"] });
   const alarms = [cloned, cloned, peer("h2"), cloned].map((status) => {
@@ -39,7 +39,7 @@ it("two machines with one key raise one alarm with their addresses and a remedy,
   );
 });
 
-it("a host that was renamed says what to type, where a guest asks for its old name", () => {
+it("a renamed host reports a remedy if a guest requires the class of its old name", () => {
   const problem = (hostClass: string, name: string) => {
     const promises = [{ ...guestPromise("db1"), hostClass, hostHolds: false }];
     return lostNameProblem("kvm-2", { ...oneHost().policy, classes: new Set([name]), promises });

@@ -5,7 +5,7 @@ import { ClockSkew } from "../../src/status/peer-status/clock-skew.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
 import { buildSnapshot } from "../api/snapshot-builder.ts";
 
-/** What h1 finds, given this status of h2. */
+/** Returns h1's findings for the given peer status of h2. */
 function findings(h2: Partial<MemberStatus>, change: Partial<AgentSnapshot> = {}) {
   const snapshot = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1" }, change });
   const peers = snapshot.peers.map((peer) => (peer.member.hostId === "h2" ? { ...peer, ...h2 } : peer));
@@ -30,7 +30,7 @@ it("names a lost address, where to test it, and whether a spare network is left"
   expect(findings({ paths: paths("h2", "up", "down") })).toEqual([]);
 });
 
-it("reports a flapping link, unless a black hole explains it", () => {
+it("reports a flapping link, unless an MTU black hole explains it", () => {
   const flapping = [{ address: "10.0.0.2", count: 5, withinMs: 600_000 }];
   expect(findings({ flapping })).toMatchObject([
     { code: "LINK_FLAPPING", lines: ["the connection to h2 at 10.0.0.2 broke 5 times in the last 10 minutes"] },
@@ -40,18 +40,21 @@ it("reports a flapping link, unless a black hole explains it", () => {
   ]);
 });
 
-/** Notices of h2: the second at which each arrived, and by how many seconds its clock seemed to be ahead. */
+/**
+ * Returns the clock skew findings for notices from h2. Each notice is its arrival time and the apparent clock offset,
+ * in seconds.
+ */
 function skewLines(...notices: readonly (readonly [number, number])[]) {
   const skew = new ClockSkew();
   for (const [at, offset] of notices) skew.add("h2", { bootMs: at * 1_000, offsetMs: offset * 1_000 });
   return findings({}, { clockSkew: skew.confirmed() }).flatMap(({ lines }) => lines);
 }
 
-it("reports a clock that three notices show to be wrong, until one shows it right", () => {
+it("reports clock skew after three skewed notices, until an accurate one arrives", () => {
   expect(skewLines([0, -90], [10, -90], [20, -90])).toEqual(["h2 is 90 s behind h1"]);
   expect(skewLines([0, -90], [10, -90], [20, -90], [21, 0])).toEqual([]);
 });
 
-it("does not take notices that waited during a stall for a wrong clock", () => {
+it("does not mistake notices that were delayed by a stall for clock skew", () => {
   expect(skewLines([0, 0], [48, -38], [48, -28], [48, -18], [48, -8])).toEqual([]);
 });

@@ -30,7 +30,7 @@ function host(fleetSize = 2) {
   const typed = sources as unknown as StatusSources;
   const handled: HostEvent[] = [];
   const status = new PeerStatus(context, new OwnStatus(typed), typed.membership, { handle: (e) => handled.push(e) });
-  /** The seconds at which a kind of notice is broadcast. */
+  /** Ticks for `seconds`, and returns the seconds at which a notice of `kind` was broadcast. */
   const run = (seconds: number, kind: AgentNotice["kind"], each = (_second: number) => {}) =>
     Array.from({ length: seconds }, (_, second) => second).filter((second) => {
       context.time.ms = second * 1000;
@@ -46,15 +46,15 @@ function host(fleetSize = 2) {
 describe("a host's status", () => {
   type Host = ReturnType<typeof host>;
   it.each([
-    ["nothing but ages", () => {}, [0, 10, 20], [0, 90, 180]],
+    ["only newer ages", () => {}, [0, 10, 20], [0, 90, 180]],
     ["a lost peer", (h: Host) => h.peers.fill(peer("h1", { state: "down" })), [0, 3, 13], [0, 9, 99]],
-    ["another policy", (h: Host) => Object.assign(h.policy.inForce, { digest: "b" }), [0, 3, 13], [0, 3, 99]],
-  ])("is published at these seconds in fleets of 2 and 30, when second 3 brings %s", (_what, change, small, large) => {
+    ["a new policy", (h: Host) => Object.assign(h.policy.inForce, { digest: "b" }), [0, 3, 13], [0, 3, 99]],
+  ])("is published at the expected intervals in fleets of 2 and 30 hosts, when second 3 brings %s", (_what, change, small, large) => {
     const published = [host(2), host(30)].map((h) => h.run(200, "facts", (second) => second === 3 && change(h)));
     expect(published.map((seconds) => seconds.slice(0, 3))).toEqual([small, large]);
   });
 
-  it("carries a problem when it begins and ends, and a new commit index at most every ten seconds", () => {
+  it("publishes a problem when it begins and ends, and a new commit index at most every ten seconds", () => {
     const h = host();
     const published = h.run(60, "troubles", (second) => {
       h.rollbacks.problems = second >= 2 && second < 5 ? ["a problem"] : [];
@@ -63,7 +63,7 @@ describe("a host's status", () => {
     expect(published).toEqual([0, 2, 5, 15, 25]);
   });
 
-  it("names guests of unknown state while there are any, in a notice that older releases are not sent", () => {
+  it("lists guests in an unknown state while there are any, in a notice that is not sent to older releases", () => {
     const h = host();
     const failure = { code: "STATE_UNKNOWN", message: "its host is disconnected" };
     const published = h.run(4, "unknown-guests", (second) => {
@@ -76,7 +76,7 @@ describe("a host's status", () => {
     expect(published).toEqual([1, 2]);
   });
 
-  it("fits the wire however many and long the problems are, and uses a feature that older releases lack for failed promises", () => {
+  it("fits into notices however many and long the problems are, and sends failed promises under their own feature", () => {
     const h = host();
     const long = "x".repeat(3_000);
     const names = Array.from({ length: 2_000 }, (_, index) => `web${index}`);
@@ -97,7 +97,7 @@ describe("a host's status", () => {
     }
   });
 
-  it("is forgotten when its host reconnects or leaves, and a host that reconnects gets ours", () => {
+  it("is dropped when its host reconnects or leaves, and a reconnecting host receives the local status", () => {
     const { status, sent } = host();
     for (const from of ["h1", "h2"]) deliver(status.failedPromises, from, { kind: "failed-promises", promises: [] });
     status.failedPromises.onPeerUp("h1");

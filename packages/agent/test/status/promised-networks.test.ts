@@ -6,7 +6,9 @@ import { promiseItems } from "../../src/status/views/promise-items.ts";
 import { oneHost } from "../api/fake-agent.ts";
 import { guestPromise } from "../drivers/guest-promise.ts";
 
-/** What `get promises` shows of a network whose goal in the last pass was "active". */
+/**
+ * Returns the state that `berth get promises` shows for a network whose goal in the last convergence run was "active".
+ */
 function shownState(type: NetworkPromise["type"], outcome: Outcome, change: Partial<AgentSnapshot>) {
   const promise = { ...guestPromise("default"), kind: "network", type } as NetworkPromise;
   const report = { name: "default", kind: "network", here: "active", outcome, reason: "", pending: [] };
@@ -22,14 +24,14 @@ function observed(...actives: boolean[]): Partial<AgentSnapshot> {
   return { observation: { ageMs: 0, what: { domains: [], networks } } };
 }
 
-it("shows the state that a promised network is in, not the one that it should be in", () => {
+it("shows a promised network's observed state, not its goal state", () => {
   expect(shownState("kvm_net", "kept", observed(true))).toBe("active");
   expect(shownState("kvm_net", "failed", observed(false))).toBe("inactive");
   expect(shownState("kvm_net", "kept", observed(false))).toBe("inactive");
   expect(shownState("kvm_net", "failed", observed())).toBe("absent");
 });
 
-it("shows a vSphere network as active only after a pass that succeeded", () => {
+it("shows a vSphere network as active only after a successful convergence run", () => {
   expect(shownState("esx_net", "kept", observed())).toBe("active");
   expect(shownState("esx_net", "failed", observed())).toBe("unknown");
 });

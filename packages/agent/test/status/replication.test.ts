@@ -10,7 +10,7 @@ import { statusItem } from "../../src/status/views/status-item.ts";
 import { fakeAgent } from "../api/fake-agent.ts";
 import { buildSnapshot } from "../api/snapshot-builder.ts";
 
-/** db runs on h2 and is mirrored to h3, as seen from h1. */
+/** A snapshot of h1 in which db runs on h2 and is mirrored to h3. */
 function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {
   const replication = new Map(
     Object.entries(reports).map(([host, report]) => {
@@ -27,7 +27,7 @@ function fleet(reports: Readonly<Record<string, Partial<ReplicaReport>>>) {
 const findingsOf = (...given: Parameters<typeof fleet>) =>
   statusItem(fleet(...given), []).findings.filter(({ code }) => code.includes("REPLICA"));
 
-it("adds nothing to a fleet without mirrored disks", () => {
+it("omits the replication status in a fleet without mirrored disks", () => {
   expect(statusItem(fleet({}), [])).not.toHaveProperty("replication");
 });
 
@@ -36,7 +36,7 @@ it("has no finding while both replicas are current", () => {
   expect(findingsOf({ h2: {}, h3: {} })).toEqual([]);
 });
 
-it("believes the host that has noticed a failure", () => {
+it("reports a resource as degraded if either host reports it out of sync", () => {
   expect(findingsOf({ h2: { isInSync: false, summary: "Connecting" }, h3: {} })).toMatchObject([
     { code: "ONE_REPLICA", lines: ["db: r0 is degraded (h2 primary: Connecting; h3 secondary: ok)"] },
   ]);
@@ -55,20 +55,20 @@ it("shows the progress of a resync on a third host", async () => {
   expect(page).toContain('<td>r0<td>resyncing, 40% <meter min="0" max="100" value="40">');
 });
 
-it("does not take an unreadable state or a silent host's last report for redundancy", () => {
+it("does not count an unreadable state or an unreachable host's last report as redundancy", () => {
   const reports = { h2: { role: "unknown", isInSync: false, summary: "drbdsetup failed" }, gone: {} } as const;
   expect(findingsOf(reports)).toMatchObject([
     { lines: ["db: r0 is unknown (gone: unreachable; h2: drbdsetup failed)"] },
   ]);
 });
 
-it("says why a resource is not driven", () => {
+it("reports why Berth does not manage a resource", () => {
   expect(findingsOf({ h2: {}, h3: { unmanaged: "it uses protocol A" } })).toMatchObject([
     { code: "REPLICA_UNMANAGED", lines: ["db: on h3, it uses protocol A"] },
   ]);
 });
 
-it("doctor names guests that share a resource, but not the disks of one guest", () => {
+it("doctor warns about guests that share a resource, but not about one guest's disks", () => {
   const use = (name: string, store: string) => {
     const backend = { replication: () => {}, store: () => store };
     return { name, disk: { backend, location: {} } as unknown as ClassifiedDisk };

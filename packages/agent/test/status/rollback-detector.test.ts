@@ -13,7 +13,7 @@ function detector() {
 }
 
 describe("a peer whose commit index goes down", () => {
-  it("raises one alarm, is notified, and stays a problem after it has caught up", () => {
+  it("raises one alarm, is notified, and is still reported after it has caught up", () => {
     const { rollbacks, report, logged, sent } = detector();
     report("h2", "a", 10, 10, 90);
     expect(logged).toEqual([]);
@@ -23,7 +23,7 @@ describe("a peer whose commit index goes down", () => {
     expect(rollbacks.problems).toEqual([expect.stringMatching(/^h2 was rolled back/)]);
   });
 
-  it("is no problem if a clone reported the lower index", () => {
+  it("is not reported if a clone sent the lower index", () => {
     const { rollbacks, report, peers } = detector();
     report("h2", "a", 9, 3);
     peers.push(peer("h2", { twins: ["192.0.2.2", "192.0.2.3"] }));
@@ -31,7 +31,7 @@ describe("a peer whose commit index goes down", () => {
     expect(rollbacks.problems).toEqual([]);
   });
 
-  it("is no problem once it has a new store or has left the fleet", () => {
+  it("is no longer reported once it has a new store or has left the fleet", () => {
     const { rollbacks, report } = detector();
     for (const host of ["h2", "h3"]) report(host, "a", 9, 3);
     report("h2", "b", 1);

@@ -1,4 +1,7 @@
-/** A guest that can start nowhere: every host says why, of itself and of the others, and nothing calls its promise kept. */
+/**
+ * Tests for a guest that can start nowhere: the obstacle on each host is reported, and its promise is not shown as
+ * kept.
+ */
 import type { HostAdvert } from "@berth/claims";
 import type { GuestPromise, Outcome } from "@berth/model";
 import type { HostHealth } from "@berth/p2p/agent-notice";
@@ -72,7 +75,7 @@ function passOf(outcomes: Readonly<Record<string, Outcome>>): PassReport {
   } as unknown as PassReport;
 }
 
-/** As h1 sees it: web1 runs here, h2 and h3 are heard unless `silent`. */
+/** A snapshot of h1, which runs web1. h2 and h3 are reachable unless listed in `unreachable`. */
 function fleet(silent: readonly string[] = []): AgentSnapshot {
   const base = oneHost();
   const troubles = new Map<string, HostHealth>([
@@ -88,7 +91,7 @@ function fleet(silent: readonly string[] = []): AgentSnapshot {
 }
 
 describe("a guest that can start nowhere", () => {
-  it("is explained for each host: what failed there, what is too little, which class does not hold", () => {
+  it("is explained per host: a failed start, too little memory, or a class that does not hold", () => {
     const whyNot = (guest: string, host?: string) => explainGuest(fleet(), guest, host);
     expect(whyNot("db1")?.conclusion).toBe(`db1 does not run on h1: its last start on h1 failed: ${noImage}.`);
     expect(whyNot("db1", "h2")?.decided_by).toBe("start");
@@ -106,7 +109,7 @@ describe("a guest that can start nowhere", () => {
     expect(whyNot("web1")?.nowhere).toBeUndefined();
   });
 
-  it("makes its promise one that is not kept, and no other", () => {
+  it("has its promise shown as failed, while other promises stay kept", () => {
     const items = promiseItems(fleet());
     expect(items.map(({ name, outcome }) => `${name} ${outcome}`)).toEqual([
       "web1 kept",
@@ -118,14 +121,14 @@ describe("a guest that can start nowhere", () => {
     expect(items[1]?.reason).toContain(noImage);
   });
 
-  it("is not said to run nowhere while a host that could have it is silent", () => {
+  it("is not reported as running nowhere while an eligible host is unreachable", () => {
     const silent = fleet(["h3"]);
     expect(promiseItems(silent).find(({ name }) => name === "db1")?.outcome).toBe("kept");
     expect(explainGuest(silent, "db1")?.nowhere).toBeUndefined();
     expect(statusItem(silent, []).guests.not_running.map(({ name }) => name)).toEqual(["db1", "far1", "huge1"]);
   });
 
-  it("has a series of its own for an alert, and the reason in status", async () => {
+  it("has its own metric series for alerts, and its reason in the status", async () => {
     const status = statusItem(fleet(), []);
     expect(status.guests.not_running.find(({ name }) => name === "db1")?.reason).toContain(noImage);
     expect(status.troubles).toEqual([{ host: "h2", text: "the disk is full" }]);

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Uplinks } from "../../src/status/health/uplinks.ts";
 
-/** Each device is its state, followed by further entries of its directory. */
+/** Builds a fake sysfs. Each device's value is its operstate, followed by further entries of its directory. */
 function sysfs(devices: Record<string, string>) {
   const root = mkdtempSync(join(tmpdir(), "uplinks-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
@@ -26,10 +26,10 @@ test.each<[string, Record<string, string>, string | undefined]>([
     { top: "up brif/eth0 brif/vnet0 brif/tap3", eth0: "down", vnet0: "up", tap3: "unknown tun_flags" },
     "bridge top has no uplink: eth0 is down",
   ],
-  ["one of two uplinks", { top: "up brif/eth0 brif/eth1", eth0: "down", eth1: "up" }, undefined],
-  ["half a bond", { ...bond, eth1: "up" }, undefined],
+  ["one of two uplinks down", { top: "up brif/eth0 brif/eth1", eth0: "down", eth1: "up" }, undefined],
+  ["a bond with one NIC down", { ...bond, eth1: "up" }, undefined],
   [
-    "a whole bond",
+    "a bond with all NICs down",
     { ...bond, eth1: "down" },
     "bridge top has no uplink: eth0 is down (under bond0), eth1 is down (under bond0)",
   ],
@@ -43,7 +43,7 @@ test.each<[string, Record<string, string>, string | undefined]>([
   ["a NIC that cannot be read", { top: "up brif/eth0", eth0: "unreadable" }, undefined],
   ["a NIC that reports no state", { top: "up brif/eth0", eth0: "unknown" }, undefined],
   ["a device that is not listed", {}, undefined],
-])("uplinks: %s", (_title, devices, problem) => {
+])("Uplinks.problem handles %s", (_title, devices, problem) => {
   expect(sysfs(devices).uplinks.problem("top")).toBe(problem);
 });
 

@@ -1,6 +1,7 @@
 /**
- * The answer to libvirt's hook: the agent's verdict or, if the agent does not respond, one based on its files. Current
- * ownership is then unknown, so guests that this host owned or that policy promised are refused, and all others pass.
+ * Produces the verdict for libvirt's hook: the agent's or, if the agent does not respond, one based on its state files.
+ * Current ownership is then unknown, so guests that this host owned or that policy promised are refused, and all others
+ * are allowed.
  */
 
 import { doctorDomains, hookProof } from "@berth/model";
@@ -17,21 +18,26 @@ export interface HookRequest {
   readonly operation: string;
   /** `begin`, `end` or `-`. */
   readonly subOperation: string;
-  /** libvirt's definition of what is about to start; absent where it gave none. */
+  /** The definition of the domain that is about to start. Absent if libvirt passed none. */
   readonly xml?: string;
   readonly agent: AgentConfig;
   readonly stateDir: string;
 }
 
-/** libvirt waits for the hook, and a person for libvirt. @default 3 s: a busy agent answers within one */
+/**
+ * Timeout for the agent's verdict, during which libvirt and the operator wait. Even a busy agent responds within 1 s.
+ */
 const answerDeadlineMs = 3_000;
-/** A guest that no list names is most likely libvirt's alone: it starts within a second, whatever the agent does. */
+/**
+ * Timeout for a guest that is neither owned nor promised. Such a guest is probably not managed by Berth, and starts
+ * within a second even if the agent hangs.
+ */
 const unnamedDeadlineMs = 600;
 
-/** Operations after which the guest would execute here (libvirt.org/hooks.html); the others decide nothing. */
+/** Operations after which the guest would run on this host (libvirt.org/hooks.html). All others are allowed. */
 const asked: ReadonlySet<string> = new Set(["prepare", "start", "restore", "migrate"]);
 
-/** The verdict. Never rejects: a hook that fails for a reason of its own must still decide. */
+/** Returns the verdict. Never rejects, because the hook must decide even after an internal failure. */
 export async function hookAnswer({
   guest,
   operation,
@@ -47,7 +53,7 @@ export async function hookAnswer({
   const client = agentClient({ socketPath: agent.socketPath, deadlineMs });
   try {
     return await client.hook(guest, operation, xml).catch((error: unknown) => {
-      // An agent of an older release takes no definition.
+      // An agent of an older release rejects the `xml` field, so retry without it.
       if (xml === undefined || !(error instanceof AgentError) || error.code !== "OPERATION_INVALID") throw error;
       return client.hook(guest, operation);
     });

@@ -10,23 +10,23 @@ import { classifyDisk, type DiskHost } from "@berth/storage";
 
 export interface StartIdentity {
   readonly uuid: string | undefined;
-  /** Names of the disks that it would write on alone. */
+  /** Identities of the disks to which the guest needs exclusive write access. */
   readonly disks: readonly string[];
 }
 
-/** Where the answer comes from: this agent's memory alone. */
+/** The input of the identity check. All of it comes from the agent's memory. */
 export interface IdentityQuestion extends StartIdentity {
   readonly guest: GuestId;
   readonly self: HostId;
   /** Guests that policy names, wherever they may run. */
   readonly promised: readonly PromisedGuest[];
-  /** The owner of a guest that policy names; undefined where it has none. */
+  /** Returns the owner of a guest that policy names, or undefined if the guest has no owner. */
   readonly ownerOf: (guest: GuestId) => HostId | undefined;
-  /** The guests that all hosts report. */
+  /** The gossip entries of all hosts, which include their guest adverts. */
   readonly gossip: readonly GossipEntry[];
 }
 
-/** Reads libvirt's XML of the start; nothing where it is none. */
+/** Extracts the UUID and disks from the domain XML. Both are empty if the XML cannot be parsed. */
 export function startIdentity(xml: string, host: DiskHost): StartIdentity {
   const parse = parseXml(xml);
   if (!parse.ok) return { uuid: undefined, disks: [] };
@@ -38,7 +38,7 @@ export function startIdentity(xml: string, host: DiskHost): StartIdentity {
   };
 }
 
-/** Why the start would be a second copy of what another host owns, in one sentence; undefined where it would not. */
+/** Returns a one-sentence reason if the start would duplicate a guest that another host owns, otherwise undefined. */
 export function identityConflict(question: IdentityQuestion): string | undefined {
   return conflictByPolicy(question) ?? conflictByGossip(question);
 }
@@ -54,7 +54,10 @@ function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: Ident
   return undefined;
 }
 
-/** The newest claim of each guest counts: a partitioned host may report an older one. */
+/**
+ * Checks against advertised claims. Only each guest's newest claim counts, because a partitioned host may advertise an
+ * older one.
+ */
 function conflictByGossip({ guest, self, uuid, gossip }: IdentityQuestion): string | undefined {
   const newest = new Map<GuestId, Extract<GossipEntry["body"], { readonly kind: "guest" }>>();
   for (const { body } of gossip) {

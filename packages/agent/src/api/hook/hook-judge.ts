@@ -18,14 +18,17 @@ interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership
   readonly replicas: Pick<ReplicaController, "guard">;
   readonly ownStarts: Pick<OwnStarts, "has">;
   readonly moves: Pick<MigrationService, "arrivals" | "doubtsDisks">;
-  /** By the policy of the agent's previous run. */
+  /** The guests that policy promised in the previous agent run. */
   readonly promisedBefore: ReadonlySet<GuestId>;
 }
 
-/** The hook waits 3 s for the whole answer. */
+/** Time allowed for acquiring disks. The hook waits 3 s for the whole response. */
 const acquireMs = 2_000;
 
-/** libvirt asks twice about a guest that migrates here: at `migrate` its owner is asked, and that answer stands for the start of its process. */
+/**
+ * Decides a request of libvirt's hook. libvirt calls the hook twice for an incoming migration. At `migrate` the guest's
+ * owner is consulted, and its consent also covers the following `prepare`.
+ */
 export async function judgeHook(
   knowledge: HookKnowledge,
   guest: GuestId,
@@ -89,7 +92,10 @@ async function judgeData(
   }
 }
 
-/** First the guest's name decides, then its UUID and disks: another name may stand for a guest that another host owns. */
+/**
+ * Checks a start by the guest's name, then by its UUID and disks: a domain with a different name may still be a guest
+ * that another host owns.
+ */
 function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): HookVerdict {
   const { home, policy, ownership, ownStarts, moves, promisedBefore } = knowledge;
   const isOwnStart = ownStarts.has(guest);

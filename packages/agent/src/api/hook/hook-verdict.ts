@@ -1,6 +1,6 @@
 /**
- * Decides whether a guest may start here; libvirt asks before every start, including Berth's own. A protected guest
- * may be started by hand only on its owner, while the lease runs. Anywhere else it could be a second copy, so the
+ * Decides whether a guest may start here; libvirt asks before every start, including Berth's own. A protected guest may
+ * be started manually only on its owner, while the lease is valid. Anywhere else it could be a second copy, so the
  * start is refused with the owner's name and a remedy.
  */
 
@@ -13,16 +13,16 @@ import type { HookVerdict } from "../running-agent.ts";
 export interface HookQuestion {
   readonly guest: GuestId;
   readonly self: HostId;
-  /** Absent where policy in force does not promise it. */
+  /** Absent if the policy in force does not promise the guest. */
   readonly promise: GuestPromise | undefined;
-  /** Policy in force promises it on other hosts only. */
+  /** Whether the policy in force promises the guest on other hosts only. */
   readonly isGuarded: boolean;
   readonly view: GuestView | undefined;
-  /** This agent is starting it, paused. */
+  /** Whether this agent itself is starting the guest, which it does in the paused state. */
   readonly isOwnStart: boolean;
-  /** The lease runs, or the guest needs none: gossip mode. */
+  /** Whether the lease is valid, or the guest is in gossip mode and needs no lease. */
   readonly leased: boolean;
-  /** False until this run has loaded a valid policy; until then the promises of earlier runs count. */
+  /** False until this agent run has loaded a valid policy. Until then, the promises of earlier runs apply. */
   readonly policyKnown: boolean;
   readonly promisedBefore: boolean;
 }

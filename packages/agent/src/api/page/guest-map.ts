@@ -1,6 +1,6 @@
 /**
- * Each host is a quay and each guest a boat moored at it: one at two quays, at none, or at a quay that is out of sight stands out. A host keeps its
- * place whatever happens, so that a wall is learnt by heart.
+ * The guest map of the status page: one row per host, listing its guests. A guest on two hosts, on none, or on an
+ * unreachable host stands out. Hosts are always in the same order, so that the layout stays familiar on a wall display.
  */
 
 import { isStarting } from "../../status/findings/guest-findings.ts";
@@ -8,12 +8,15 @@ import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
 import { counted, html, type Markup, span } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
-/** Up to so many guests have large names, and up to so many small ones; of more only those that do not run keep theirs. */
+/**
+ * Guest counts up to which names are shown in large or small type. Above `small`, only guests that are not running are
+ * named.
+ */
 const sizes = { large: 60, small: 400 };
-/** Up to so many guests, the reasons of all are in the page. */
+/** With up to this many guests, the page embeds the explanation of every guest. */
 export const explainedMax = 20;
 
-/** Word and class of one copy. One that runs needs no word: it is the rule. */
+/** Returns the CSS class and label of a guest's copy. A running copy has no label, because that is the normal state. */
 function shown(copy: GuestItem): readonly [kind: string, word: string] {
   if (copy.duplicate) return ["twice", "split brain"];
   if (copy.condition !== undefined && copy.state !== "unknown")
@@ -27,10 +30,10 @@ function shown(copy: GuestItem): readonly [kind: string, word: string] {
 }
 
 const { compare } = new Intl.Collator("en", { numeric: true });
-/** `h2` before `h10`. */
+/** Natural order: `h2` sorts before `h10`. */
 const byName = (a: { readonly name: string }, b: { readonly name: string }): number => compare(a.name, b.name);
 
-/** The map, with its key and a field to find a guest. */
+/** Renders the map, its legend and the guest search field. */
 export function guestMap(facts: PageFacts): Markup {
   const { status, copies, names } = facts;
   const size = names.size > sizes.small ? "l" : names.size > sizes.large ? "m" : "s";
@@ -58,7 +61,7 @@ function boat(copy: GuestItem, { names }: PageFacts, areMarks: boolean): Markup 
   const [kind, word] = shown(copy);
   const note = word || (names.size <= sizes.large && copy.addresses?.[0]) || "";
   const text = html`${copy.name}${note !== "" && html` <small>${note}</small>`}`;
-  // One letter more for each of thousands is what a slow line feels.
+  // Running guests get minimal markup: with thousands of guests, every byte counts on a slow connection.
   if (areMarks && kind === "runs") return html`<li>${text}`;
   const target = names.size <= explainedMax ? `#why-${copy.name}` : `?guest=${encodeURIComponent(copy.name)}`;
   return html`<li${kind !== "runs" && html` class="${kind}"`}><a href="${target}">${text}</a>`;
@@ -74,7 +77,7 @@ function key(copies: readonly GuestItem[]): Markup {
   })}</ul>`;
 }
 
-/** A lease is renewed each second; only one that is not renewed is counted down. */
+/** Renders a host's state. Leases are renewed every second, so a countdown is shown only for an unreachable host. */
 function standing(host: HostItem, { status }: PageFacts, count: number): Markup {
   if (host.state !== "up") return silence(host, status);
   const notes = [
@@ -93,7 +96,7 @@ function silence(host: HostItem, status: PageFacts["status"]): Markup {
   if (host.held_until !== undefined) return html`<em>unreachable ${span(age)}</em> held`;
   const { paused_after_seconds: pausedS = 0, free_after_seconds: freeS = 0, held } = status.lease;
   const stage = age < pausedS ? `lease expires in ${Math.ceil(pausedS - age)} s` : age < freeS ? "lease expired" : "";
-  // On the side that is cut off, nothing is known of the others' leases.
+  // A host on the minority side of a partition knows nothing about the other hosts' leases.
   const isCounted = stage !== "" && (held || !status.hypervisor_host);
   return html`<em>unreachable ${span(age)}</em>${isCounted && html` <meter min="0" max="${freeS}" value="${age}">${age} of ${freeS} s</meter> ${stage}`}`;
 }

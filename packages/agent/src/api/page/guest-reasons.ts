@@ -1,4 +1,6 @@
-/** Why one guest is where it is: shown beside the map while the address names it, so that it needs no script. */
+/**
+ * Explanations of guest placement. Each appears beside the map while the URL names its guest, which needs no script.
+ */
 
 import { shellWord } from "@berth/model";
 import { explainedMax } from "./guest-map.ts";
@@ -6,11 +8,11 @@ import { html, type Markup } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 import { act } from "./verdict.ts";
 
-/** Guests of findings whose reasons are in the page beforehand. */
+/** Maximum number of guests named in findings whose explanations are embedded in advance. */
 const troubledMax = 6;
 const signs = { yes: "✓", no: "✕", unknown: "?" } as const;
 
-/** The texts of the guests that are asked for, or that may well be. */
+/** Renders the explanation of the requested guest and, in a small fleet, of all others. */
 export function guestReasons(facts: PageFacts): Markup {
   const { asked, names, found } = facts;
   const troubled = found.flatMap(({ guests }) => guests).slice(0, troubledMax);

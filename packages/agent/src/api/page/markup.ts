@@ -1,11 +1,11 @@
 /**
- * HTML as text, in which everything that is put in is text unless it was made here: names and messages come from policy, guests and other hosts, and a
- * browser must never take them for anything else.
+ * HTML templating that escapes every interpolated value except other markup. Names and messages come from policy,
+ * guests and other hosts, and a browser must only ever treat them as text.
  */
 
 import { redact } from "@berth/model";
 
-/** A piece of HTML that was made by {@link html}. */
+/** An HTML fragment produced by {@link html}. */
 export class Markup {
   readonly text: string;
 
@@ -14,7 +14,10 @@ export class Markup {
   }
 }
 
-/** What may be put into a piece: text, which is escaped, pieces, and lists of both. Nothing is shown for `false` and `undefined`. */
+/**
+ * A value that can be interpolated: text (escaped), markup, or a list of them. `false` and `undefined` render as
+ * nothing.
+ */
 export type Part = string | number | false | undefined | Markup | readonly Part[];
 
 const escapes: Readonly<Record<string, string>> = {
@@ -25,7 +28,7 @@ const escapes: Readonly<Record<string, string>> = {
   "'": "&#39;",
 };
 
-/** Text for anywhere in a document, attributes in quotes included. */
+/** Redacts secrets and escapes text for use in element content or a quoted attribute. */
 export function escaped(raw: string): string {
   const text = redact(raw);
   return /[&<>"']/.test(text) ? text.replace(/[&<>"']/g, (sign) => escapes[sign] ?? "") : text;
@@ -38,23 +41,23 @@ function textOf(part: Part): string {
   return escaped(String(part));
 }
 
-/** A piece of HTML from a template. */
+/** Template tag that builds an HTML fragment. */
 export function html(strings: TemplateStringsArray, ...parts: readonly Part[]): Markup {
   return new Markup(strings.reduce((all, string, index) => `${all}${textOf(parts[index - 1])}${string}`));
 }
 
-/** A sentence in which commands stand between backticks. */
+/** Renders a sentence, with backtick-quoted commands as `<code>`. */
 export function prose(sentence: string): Markup {
   const pieces = sentence.split("`");
   return html`${pieces.map((piece, index) => (index % 2 === 1 ? html`<code>${piece}</code>` : piece))}`;
 }
 
-/** One of the shapes that {@link sprite} has. */
+/** Renders an icon from {@link sprite}. */
 export function icon(name: string): Markup {
   return html`<svg class="icon" width="24" height="24" fill="none" stroke="currentColor" aria-hidden="true"><use href="#i-${name}"/></svg>`;
 }
 
-/** A shape for each level, so that colour never stands alone. */
+/** One icon per finding level, so that color is never the only indicator. */
 export const sprite = html`<svg class="sprite" width="0" height="0" aria-hidden="true">
 <symbol id="i-well" viewBox="0 0 24 24"><circle cx="12" cy="12" r="11"/><path d="M6.5 12.5l3.8 3.8 7.2-8"/></symbol>
 <symbol id="i-now" viewBox="0 0 24 24"><path d="M7.4 1h9.2L23 7.4v9.2L16.6 23H7.4L1 16.6V7.4z"/><path d="M12 6v7.5M12 17v.6"/></symbol>
@@ -63,7 +66,7 @@ export const sprite = html`<svg class="sprite" width="0" height="0" aria-hidden=
 <symbol id="i-note" viewBox="0 0 24 24"><circle cx="12" cy="12" r="11"/><path d="M12 11v6M12 6.6v.4"/></symbol>
 </svg>`;
 
-/** `2 min`: one unit, as a wall screen wants it. */
+/** Formats a duration in a single unit, such as `2 min`. */
 export function span(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds));
   if (whole < 60) return `${whole} s`;
@@ -71,7 +74,7 @@ export function span(seconds: number): string {
   return whole < 172_800 ? `${Math.floor(whole / 3600)} h` : `${Math.floor(whole / 86_400)} days`;
 }
 
-/** `1,960 guests`. */
+/** Formats a count with its noun, such as `1,960 guests`. */
 export function counted(count: number, noun: string): string {
   return `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 }

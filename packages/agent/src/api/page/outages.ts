@@ -1,34 +1,32 @@
-/**
- * The journals of all hosts, told as outages: what happened together is one story, with the seconds since its start.
- */
+/** Groups the event logs of all hosts into outages: each is a timeline of related events. */
 
 import { listed, verb } from "../../status/findings/finding.ts";
 import type { EventItem } from "../../status/items/status-items.ts";
 
-/** One entry, with the host whose journal it is from. */
+/** An event. `by` is the host that logged it. */
 export interface StoryEntry extends Pick<EventItem, "level" | "code"> {
   readonly guest?: string | undefined;
   readonly host?: string | undefined;
   readonly by: string;
-  /** Wall clock, ms. */
+  /** Wall-clock time in milliseconds. */
   readonly ms: number;
 }
 
-/** One step of a story. */
+/** One step in the timeline of an outage. */
 export interface Beat {
   readonly text: string;
   readonly level: EventItem["level"];
   readonly ms: number;
 }
 
-/** What happened between two quiet minutes. */
+/** A sequence of events with no gap longer than a minute. */
 export interface Outage {
   readonly startMs: number;
   readonly endMs: number;
   readonly beats: readonly Beat[];
-  /** What it was about. */
+  /** The headline: the first step above the `info` level, or else the first step. */
   readonly main: string;
-  /** Guests that changed their host. */
+  /** Number of guests that changed hosts. */
   readonly moved: number;
 }
 
@@ -45,14 +43,14 @@ interface Group {
 type Told = Readonly<Record<"names" | "who" | "about", readonly string[]>>;
 
 const quietMs = 60_000;
-/** The same thing within this time is one step. */
+/** Events with the same code within this interval are merged into one step. */
 const togetherMs = 5_000;
-/** Hosts that do the same are told one by one up to so many. */
+/** If more hosts than this take the same action, their steps are merged into one. */
 const singlyMax = 3;
 
 const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.length} guests` : listed(names, 6));
 
-/** What each code tells; others are no part of a story. */
+/** The step text for each event code. Events with other codes are left out of timelines. */
 const tellings: Readonly<Record<string, (told: Told) => string>> = {
   LIFE_BEGINS: ({ who }) => `The ${verb(who, "agent", "agents")} of ${listed(who)} started`,
   PEER_DOWN: ({ about }) => `${listed(about)} became unreachable`,
@@ -70,7 +68,7 @@ const tellings: Readonly<Record<string, (told: Told) => string>> = {
     `${names.length === 0 ? "A guest was" : `${guestsText(names)} ${verb(names, "was", "were")}`} seen on two hosts`,
   POLICY_IN_FORCE: () => "A new policy came into force",
 };
-/** Done by one host to its own guests: each host is a step of its own. */
+/** Codes of actions that a host takes on its own guests. These get one step per host. */
 const ownActs: ReadonlySet<string> = new Set([
   "CLAIMED",
   "GUEST_RESUMED",
@@ -79,17 +77,17 @@ const ownActs: ReadonlySet<string> = new Set([
   "RELEASED",
 ]);
 
-/** Codes that are part of a story: hosts tell each other these. */
+/** The event codes that appear in timelines. Hosts share these events with their peers. */
 export const storyCodes: ReadonlySet<string> = new Set(Object.keys(tellings));
 
-/** @returns so many stories at most, the newest first */
+/** Returns at most `limit` outages, newest first. */
 export function outages(entries: readonly StoryEntry[], most = Number.POSITIVE_INFINITY): readonly Outage[] {
   const told = entries.filter(({ code }) => storyCodes.has(code)).sort((a, b) => a.ms - b.ms);
   const stories: StoryEntry[][] = [];
   let isCalm = true;
   for (const entry of told) {
     const story = stories.at(-1) ?? [];
-    // After a quiet minute, and where trouble begins in what was an ordinary start.
+    // A new outage begins after a quiet minute, or at the first warning or error in a sequence of routine events.
     if (entry.ms - (story.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs || (isCalm && entry.level !== "info")) {
       stories.push([entry]);
       isCalm = entry.level === "info";
@@ -106,7 +104,7 @@ function outage(entries: readonly StoryEntry[]): Outage {
   });
   const main = beats.find(({ level }) => level !== "info") ?? beats[0];
   const startMs = entries[0]?.ms ?? 0;
-  // Claims after an ordinary start place guests, which is not a move.
+  // Claims after an ordinary agent start are initial placements and do not count as moves.
   const isStart = main?.level === "info" && groups[0]?.code === "LIFE_BEGINS";
   return {
     startMs,

@@ -1,38 +1,37 @@
-/** What the page is made of, and what several of its parts need, worked out once. */
+/** The input of the status page, and derived values that several of its sections share. */
 import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { JudgedStatus } from "../../status/views/status-item.ts";
 import type { StoryEntry } from "./outages.ts";
 
-/** One agent's answers at one moment. */
+/** Data from one snapshot of one agent. */
 export interface PageInput {
   readonly status: JudgedStatus;
   readonly guests: readonly GuestItem[];
   readonly peers: readonly PeerItem[];
   readonly pending: readonly DeferredChange[];
-  /** Of all journals that are known here. */
+  /** Events from this host's event log and from those that peers shared. */
   readonly entries: readonly StoryEntry[];
-  /** Why a guest is, or is not, where it is. */
+  /** Explains why a guest does or does not run on its host. */
   readonly explain: (guest: string) => ExplanationItem | undefined;
-  /** The guest that the reader asks about. */
+  /** The guest named in the request's query. */
   readonly asked?: string;
 }
 
-/** The same, looked at. */
+/** The page input with the values derived from it. */
 export interface PageFacts extends PageInput {
-  /** Copies that Berth protects, and those that run twice. */
+  /** Copies of protected guests and of guests in split brain. */
   readonly copies: readonly GuestItem[];
   readonly names: ReadonlySet<string>;
   readonly running: ReadonlySet<string>;
-  /** The most pressing first. */
+  /** The findings, most urgent first. */
   readonly found: readonly FindingItem[];
-  /** The one that the verdict tells; undefined where all is well. */
+  /** The finding shown in the banner. Undefined if all is well. */
   readonly first: FindingItem | undefined;
 }
 
 const order: readonly FindingItem["level"][] = ["now", "itself", "today", "note"];
 
-/** @returns what follows from the answers */
 export function pageFacts(input: PageInput): PageFacts {
   const copies = input.guests.filter((copy) => copy.protected || copy.duplicate);
   const found = [...input.status.findings].sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
@@ -41,7 +40,7 @@ export function pageFacts(input: PageInput): PageFacts {
     ...input,
     copies,
     found,
-    // What is always so must not hide what is new, nor keep a wall amber.
+    // Notes describe lasting conditions. They must not hide new problems or keep the banner amber.
     first: first?.level === "note" ? undefined : first,
     names: new Set(copies.map(({ name }) => name)),
     running: new Set(copies.filter(({ state }) => state === "running").map(({ name }) => name)),

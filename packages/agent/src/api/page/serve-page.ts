@@ -1,4 +1,4 @@
-/** The page over HTTP: made from one snapshot at each request, and from nothing else. */
+/** Serves the status page. Each request is rendered from one snapshot. */
 import { hash } from "node:crypto";
 import type { ServerResponse } from "node:http";
 import type { AgentSnapshot } from "../../status/agent-snapshot.ts";
@@ -13,10 +13,12 @@ import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
 
-/** Nothing but the two files from here runs or is loaded, no form goes elsewhere, and no other page shows this one in a frame. */
+/**
+ * Allows only the page's own script and style sheet, and forbids forms that post elsewhere and framing by other pages.
+ */
 const contentPolicy =
   "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
-/** Journals are told this far back: an outage of last night is still there in the morning. */
+/** How far back events are shown, so that an outage during the night is still visible in the morning. */
 const entriesMs = 24 * 3_600_000;
 
 interface Asset {
@@ -34,10 +36,10 @@ function digest(text: string): string {
   return hash("sha256", text, "hex").slice(0, 12);
 }
 
-/** The style sheet and the script, named by their content. */
+/** File names of the style sheet and the script. They contain a content hash. */
 export const assetNames = [style, script];
 
-/** Sends the asset of that name, or else the page. */
+/** Sends the named asset, or the page if `name` is not an asset. */
 export function sendPage(name: string, query: URLSearchParams, response: ServerResponse, agent: RunningAgent): void {
   const asset = assets.get(name);
   const { type, text } = asset ?? { type: "text/html", text: statusPage(pageInput(agent, query), { style, script }) };
@@ -72,7 +74,7 @@ function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
   };
 }
 
-/** Asked about the host that has the guest, and about this one where none has. */
+/** Explains a guest for the host that has it, or for this host if no host does. */
 function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
   const copies = guestItemsByName(snapshot).get(guest) ?? [];
   const host = (copies.find(({ state }) => state === "running") ?? copies[0])?.host ?? undefined;
@@ -82,7 +84,7 @@ function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
 function storyEntries(agent: RunningAgent, { self, wallClockMs, journals }: AgentSnapshot): readonly StoryEntry[] {
   const sinceMs = wallClockMs - entriesMs;
   const entries: StoryEntry[] = [];
-  // Field by field: spreading 15,000 events of many shapes takes longer than all the rest of the page.
+  // Copy the fields explicitly: spreading 15,000 events of many shapes takes longer than the rest of the page.
   const add = ({ level, code, guest, host }: Omit<StoryEntry, "by" | "ms">, by: string, ms: number) => {
     entries.push({ level, code, guest, host, by, ms });
   };

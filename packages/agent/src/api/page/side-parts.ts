@@ -1,4 +1,4 @@
-/** Beside the map: what happened, who hears whom, and which changes wait. */
+/** The sections beside the map: recent incidents, connectivity, replication and pending changes. */
 
 import { listed } from "../../status/findings/finding.ts";
 import type { PeerItem } from "../../status/items/status-items.ts";
@@ -12,7 +12,7 @@ const most = { stories: 3, beats: 12, changes: 20, grid: 12, resources: 20 };
 
 const clock = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
 
-/** The last outages, each as one story. */
+/** Renders the most recent outages, each as a timeline. */
 export function whatHappened({ entries, status }: PageFacts): Markup {
   const nowMs = Date.parse(status.at);
   const told = outages(entries, most.stories);
@@ -30,7 +30,7 @@ function story({ startMs, endMs, beats, main, moved }: Outage, nowMs: number, is
   return html`<details id="story-${startMs}"${isOpen && html` open`}><summary><b>${main}${moved > 0 && `; ${counted(moved, "guest")} moved`}</b> <small>${span((nowMs - startMs) / 1000)} ago, <time datetime="${new Date(startMs).toISOString()}">${clock(startMs)}</time>${took}</small></summary><ol>${steps}</ol></details>`;
 }
 
-/** Each host's own word; of many hosts only the pairs that are broken. */
+/** Renders connectivity as each host reports it. For a large fleet, only the broken pairs are listed. */
 export function whoHearsWhom({ peers }: PageFacts): Markup {
   const misses = new Map<string, string[]>();
   for (const { name, hears } of peers) {
@@ -73,7 +73,10 @@ function cell(row: PeerItem, column: PeerItem): Markup {
   return html`<td class="${kind === "lately" ? "dunno" : kind}"><span aria-hidden="true">${sign}</span><i>${word}</i>`;
 }
 
-/** A word that is older than the other's silence says nothing of now. */
+/**
+ * Whether the row's host reaches the column's host. A report that predates the latter's loss of contact proves only
+ * past reachability.
+ */
 function hearing({ hears, told_age_seconds: toldAge = null }: PeerItem, column: PeerItem): keyof typeof words {
   const told = hears.find(({ host }) => host === column.name);
   if (told === undefined) return "dunno";
@@ -83,7 +86,7 @@ function hearing({ hears, told_age_seconds: toldAge = null }: PeerItem, column: 
   return isOlder ? "lately" : "yes";
 }
 
-/** Those that are not in sync come first. */
+/** Renders the replicated resources, with those out of sync first. */
 export function replication({ status: { replication: items = [] } }: PageFacts): Markup {
   if (items.length === 0) return html`<section id="replication" data-part hidden></section>`;
   const rest = items.length - most.resources;
@@ -99,7 +102,7 @@ export function replication({ status: { replication: items = [] } }: PageFacts):
   return html`<section id="replication" data-part><h2>Replication</h2><table class="plain"><thead><tr><th scope="col">Guest<th scope="col">Resource<th scope="col">State<tbody>${rows}</table>${rest > 0 && html`<p>and ${rest} more</p>`}</section>`;
 }
 
-/** What running guests take at their next start only. */
+/** Renders the changes that running guests pick up only at their next start. */
 export function waitingChanges({ pending }: PageFacts): Markup {
   if (pending.length === 0) return html`<section id="pending" data-part hidden></section>`;
   const rest = pending.length - most.changes;

@@ -1,6 +1,6 @@
 /**
- * One agent's answers as a page. No clock, no network: the agent sends it ready-made, and a browser needs no second copy of this. Whole without
- * scripts; the one that comes with it fetches the same address again and puts in what differs.
+ * Renders the status page on the agent, without reading a clock or the network, so the browser needs no rendering code.
+ * The page is complete without scripts; its script only refetches the URL and replaces the sections that changed.
  */
 import { guestMap } from "./guest-map.ts";
 import { guestReasons } from "./guest-reasons.ts";
@@ -9,16 +9,15 @@ import { type PageInput, pageFacts } from "./page-facts.ts";
 import { replication, waitingChanges, whatHappened, whoHearsWhom } from "./side-parts.ts";
 import { furtherFindings, pageTitle, verdict } from "./verdict.ts";
 
-/** Without scripts the browser loads the page anew this often, in seconds. */
+/** Reload interval for browsers without scripts. */
 const refreshSeconds = 5;
 
-/** Where style and script are; their addresses change with their content. */
+/** URLs of the style sheet and the script. They change with the content. */
 export interface PageParts {
   readonly style: string;
   readonly script: string;
 }
 
-/** @returns the document */
 export function statusPage(input: PageInput, { style, script }: PageParts): string {
   const facts = pageFacts(input);
   const { fleet, host, at, release } = facts.status;

@@ -1,4 +1,4 @@
-/** Does this need me now? The band on top answers that, and the lines below it what else there is. */
+/** The banner that shows whether the operator must act, and the list of further findings below it. */
 import type { FindingItem } from "../../status/items/status-items.ts";
 import { counted, html, icon, type Markup, prose, span } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
@@ -13,19 +13,19 @@ const words: Readonly<Record<FindingItem["level"] | "well", string>> = {
 const marks: Readonly<Record<FindingItem["level"] | "well", string>> = {
   ...{ now: "✕", itself: "◐", today: "▲", note: "✓", well: "✓" },
 };
-/** Findings that are shown at once; more open by a click. */
+/** Number of further findings that are visible without expanding the list. */
 const shownMax = 4;
-/** Lines of one finding; `berth status` has all. */
+/** Lines shown per finding. `berth status` shows all of them. */
 const linesMax = 3;
 
-/** For the tab: what matters, before the browser cuts it off. */
+/** Returns the tab title, with the most important part first because browsers truncate it. */
 export function pageTitle({ first, status: { fleet } }: PageFacts): string {
   return first === undefined
     ? `${marks.well} ${words.well}, ${fleet}`
     : `${marks[first.level]} ${first.headline}, ${fleet}`;
 }
 
-/** The band on top. */
+/** Renders the banner at the top of the page. */
 export function verdict(facts: PageFacts): Markup {
   const { first, names, running } = facts;
   const level = first?.level ?? "well";
@@ -49,14 +49,14 @@ function votersText({ status: { hosts, lease } }: PageFacts): string {
   return `${counted(up, "host")} up.${lease.held ? ` ${voters}` : ""}`;
 }
 
-/** What is told only as a headline needs no second line that says the same. */
+/** Renders a finding's detail lines and remedy. The headline is not repeated. */
 function reasons({ lines, guests, what_to_do: remedy }: FindingItem): Markup {
   const shown = lines.slice(0, linesMax);
   const rest = Math.max(lines.length, guests.length) - shown.length;
   return html`${shown.map((line) => html`<p>${line}</p>`)}${rest > 0 && html`<p>and ${rest} more</p>`}<p>${prose(remedy)}</p>`;
 }
 
-/** Further findings, one line each. */
+/** Renders the findings other than the one in the banner, one row each. */
 export function furtherFindings({ found, first }: PageFacts): Markup {
   const rest = found.filter((one) => one !== first);
   const row = (one: FindingItem) =>
@@ -68,13 +68,13 @@ export function furtherFindings({ found, first }: PageFacts): Markup {
   }</section>`;
 }
 
-/** A command to copy, and where it is to be typed. */
+/** Renders a command with a copy button and the host on which to run it. */
 export function act({ command, on }: Pick<FindingItem, "command" | "on">): Markup | undefined {
   if (command === undefined) return undefined;
   return html`<p class="do">${on !== undefined && html`<span>on ${on}</span> `}<code>${command}</code><button type="button" class="copy" data-copy="${command}">Copy</button></p>`;
 }
 
-/** Since anything went wrong, as far back as the journals go. */
+/** Seconds since the last warning or error, as far back as the event logs reach. */
 function quietSeconds({ entries, status }: PageFacts): number {
   const nowMs = Date.parse(status.at);
   const firstMs = entries.reduce((least, { ms }) => Math.min(least, ms), nowMs - status.up_seconds * 1000);

@@ -5,7 +5,7 @@ import type { CallRequest, OfferedDisk } from "../calls.ts";
 import { imageAt } from "../disks/disk-images.ts";
 import { diskWay } from "../disks/disk-way.ts";
 
-/** A shared device that is acquired here may not exist before that. */
+/** Whether a disk is a shared device that may not exist on this host until it is acquired. */
 export function awaitsAcquire({ access, path, top }: OfferedDisk): boolean {
   if (access !== "write" || top.isFile || top.local) return false;
   return classifyDisk({ type: "block", place: path, servers: [] }, diskHost()).backend.acquire !== undefined;

@@ -11,16 +11,16 @@ import { removeCopies, syncDirectoryOf } from "../disks/disk-ledger.ts";
 import { acquireOffered } from "./acquire-offered.ts";
 import { refusalOf } from "./examine.ts";
 
-/** A resume in post-copy has no answer of its own: after this long the protocol may look. */
+/** In post-copy, a resume has no response of its own. After this delay the protocol may observe the guest's state. */
 const resumeMs = 100;
 
-/** One guest on its way here. Whether the copy ever executes is the protocol's to say. */
+/** One incoming migration. Only the protocol decides whether the received copy ever runs. */
 export class Arrival {
   readonly id: string;
   readonly guest: GuestId;
   readonly from: HostId;
   readonly ticket: string;
-  /** The hypervisor's last word, once the copy is whole. */
+  /** The hypervisor's final migration cookie. Set once the copy is complete. */
   cookie: string | undefined;
   readonly #context: MigrationContext;
   readonly #made: string[] = [];
@@ -31,7 +31,7 @@ export class Arrival {
   #ending: Promise<void> | undefined;
   #isOver = false;
 
-  /** Has the protocol expect the guest. @throws AgentError OPERATION_INVALID where it will not */
+  /** Tells the protocol to expect the guest. @throws AgentError OPERATION_INVALID if the protocol refuses */
   constructor(
     context: MigrationContext,
     { id, guest, from }: Pick<Arrival, "id" | "guest" | "from">,
@@ -53,7 +53,7 @@ export class Arrival {
     return this.#isOver;
   }
 
-  /** Its memory is still at the source, and only {@link land} resumes it. */
+  /** Whether the guest is in post-copy: part of its memory is still at the source, and only {@link land} resumes it. */
   get isPostCopy(): boolean {
     return this.#postCopy !== undefined && this.cookie === undefined && !this.#isOver;
   }
@@ -74,7 +74,7 @@ export class Arrival {
     return { cookie: this.cookie ?? "" };
   }
 
-  /** The protocol's resume, in post-copy. */
+  /** Executes the protocol's resume action for a guest in post-copy. */
   async land(): Promise<void> {
     const postCopy = this.#postCopy;
     if (postCopy === undefined) return;
@@ -84,7 +84,10 @@ export class Arrival {
     await settledWithin(resumeMs, postCopy.landing);
   }
 
-  /** About once a second: the source's last word may be lost, or its agent may have begun anew. */
+  /**
+   * Ends the arrival if it is no longer wanted or the source has finished. Called about once a second, because the
+   * source's last call may be lost or its agent may have restarted.
+   */
   async look(): Promise<void> {
     const { ownership, links, exchange } = this.#context;
     const view = ownership.guest(this.guest);
@@ -94,7 +97,7 @@ export class Arrival {
     if (outcome !== undefined && outcome.guest !== "moving") await this.end(false);
   }
 
-  /** Never rejects. @param failed the source is known to keep the guest */
+  /** Ends the arrival and cleans up. Never rejects. @param failed whether the source is known to keep the guest */
   end(failed: boolean): Promise<void> {
     if (failed) this.#tellOver(true);
     this.#ending ??= this.#end()
@@ -118,7 +121,8 @@ export class Arrival {
     const door = await links.admit(this.id, this.from, await mover.sockets());
     const direct = terms.direct && (await links.direct.reserve(this.id));
     this.#requireOpen();
-    // The memory of its last stay here would make a policy change that the source has long applied look new, and move its disks back.
+    // Forget the definition applied during the guest's last stay here. It would make a policy change that the source
+    // applied long ago look new, and move the disks back.
     const [, uuid] = /<uuid>\s*([^<\s]+)/.exec(offer.definition ?? "") ?? [];
     if (uuid !== undefined) new AppliedDefinitions(config).forget(uuid);
     this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer, direct));
@@ -145,7 +149,7 @@ export class Arrival {
     if (this.#receiving === undefined)
       throw new AgentError("OPERATION_INVALID", "no incoming migration is waiting for the guest");
     const last = await this.#receiving.finish(cookie, run);
-    // An end that has begun removes the disks: the source must not hear that they are whole.
+    // A cleanup that has begun removes the disks, so the source must not be told that they are complete.
     this.#requireOpen();
     this.cookie = last;
   }

@@ -9,18 +9,20 @@ import { Arrival } from "./arrival.ts";
 /** Finished arrivals are dropped, oldest first, beyond this many. */
 const keptMax = 1_000;
 
-/** The guests that come to this host. The last arrival of each is kept, for its source may still ask. */
+/**
+ * The incoming migrations. Each guest's latest arrival is kept after it ends, because its source may still query it.
+ */
 export class Arrivals {
   readonly #context: MigrationContext;
   readonly #last = new Map<GuestId, Arrival>();
-  /** Come by hand, and libvirt has not yet asked whether their process may start. */
+  /** Manual migrations for which libvirt has not yet asked the hook whether the process may start. */
   readonly #unstarted = new WeakSet<Arrival>();
 
   constructor(context: MigrationContext) {
     this.#context = context;
   }
 
-  /** While it is not over. */
+  /** Returns the guest's arrival if it is still in progress. */
   of(guest: GuestId): Arrival | undefined {
     const arrival = this.#last.get(guest);
     return arrival?.isOver === false ? arrival : undefined;
@@ -56,12 +58,15 @@ export class Arrivals {
     });
   }
 
-  /** Of a move, or of a trial of the link. */
+  /** Ends an incoming migration or a link test. */
   drop(from: HostId, id: string): Promise<void> {
     return this.#find(from, id)?.end(true) ?? this.#context.links.close(id);
   }
 
-  /** libvirt asks whether a guest may migrate here that no agent sends. Throws why not. */
+  /**
+   * Admits a manual migration, which libvirt's hook reports and no agent has initiated. Throws the reason for a
+   * refusal.
+   */
   async byHand(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
     const arrival = await this.#expect(randomId(), guest, owner);
     try {
@@ -74,7 +79,7 @@ export class Arrivals {
     }
   }
 
-  /** True once after {@link byHand}. */
+  /** Returns true exactly once after {@link admitManual}, to allow the start of the incoming process. */
   takeStart(guest: GuestId): boolean {
     const arrival = this.of(guest);
     return arrival !== undefined && this.#unstarted.delete(arrival);

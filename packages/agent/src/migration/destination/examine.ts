@@ -1,4 +1,4 @@
-/** The destination's part of the check. It changes nothing. */
+/** The destination's part of the preflight check. It changes nothing. */
 
 import type { HostId } from "@berth/claims";
 import { isSeedPath } from "@berth/domain-xml";
@@ -10,7 +10,10 @@ import { diskWay } from "../disks/disk-way.ts";
 import { directOffer } from "../link/transport.ts";
 import { awaitsAcquire } from "./acquire-offered.ts";
 
-/** Without `xml` only the disks are looked at, and no hypervisor is asked. */
+/**
+ * Checks whether this host can receive the guest. Without `xml`, only the disks are checked and the hypervisor is not
+ * queried.
+ */
 export async function examine(
   context: MigrationContext,
   from: HostId,
@@ -18,7 +21,8 @@ export async function examine(
 ): Promise<CallResponse<"examine">> {
   const refusal = xml === undefined ? undefined : refusalOf(context, guest, from);
   if (refusal !== undefined) return { refusal, copied: [], lacksDisk: false };
-  // The source decides by this whether the guest may boot here, and the result reaches it before this answer.
+  // The source uses the readiness result to decide whether the guest may boot here. The result reaches it before this
+  // response.
   if (xml !== undefined) await context.readiness.refresh(guest);
   const paths = disks.flatMap(({ top, below }) => [top, ...below].map(({ path }) => path));
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
@@ -26,7 +30,7 @@ export async function examine(
     if (!here.get(disk.path) && (awaitsAcquire(disk) || isSeedPath(disk.path))) here.set(disk.path, disk.top);
   const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
   for (const [index, { path }] of disks.entries()) {
-    // A shared file that the guest runs from is complete, even while its mark is still there.
+    // A shared file that the guest runs from is complete, even if its "unfinished" marker still exists.
     if (ways[index] === "there" || !here.get(path) || !(await imageAt(unfinishedMarkPath(path)))) continue;
     const remedy = `remove it and ${unfinishedMarkPath(path)} there`;
     const obstacle = { why: `${path} is an unfinished copy from an earlier migration`, remedy };
@@ -53,7 +57,7 @@ async function incomingOffer(context: MigrationContext, guest: string): Promise<
   return offer && address === "" ? { ...offer, obstacle: "has no moves.address" } : offer;
 }
 
-/** Why this host does not take the guest at this moment. */
+/** Returns the reason, if any, why this host cannot accept the guest now. */
 export function refusalOf(
   { ownership, ledger, self }: MigrationContext,
   guest: string,

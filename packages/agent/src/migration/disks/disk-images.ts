@@ -1,4 +1,4 @@
-/** What this host's file system says of a guest's images. */
+/** Inspects a guest's disk images in this host's file system. */
 import { access, constants, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Obstacle, RunningDisk } from "@berth/drivers/migration-driver";
@@ -6,7 +6,10 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { classifyProbed, diskHost, type PathStatus, type PresentPath, statPaths } from "@berth/storage";
 import type { Image, OfferedDisk } from "../calls.ts";
 
-/** Undefined where nothing is there. @throws AgentError OPERATION_FAILED if that is not known, as on a mount that hangs */
+/**
+ * Describes the image at `path`, or returns undefined if there is none. @throws AgentError OPERATION_FAILED if that
+ * cannot be determined, as on a hung mount
+ */
 export async function imageAt(path: string): Promise<Image | undefined> {
   const entry = await probe(path, false);
   const status = entry && hasType(entry, constants.S_IFLNK) ? await probe(path, true) : entry;
@@ -22,7 +25,7 @@ async function probe(path: string, followLinks: boolean): Promise<PresentPath | 
   return known(path, (await statPaths([path], diskHost(), { followLinks })).get(path));
 }
 
-/** @throws AgentError OPERATION_FAILED if it is not known of all whether they exist */
+/** Returns the paths that exist. @throws AgentError OPERATION_FAILED if that cannot be determined for one of them */
 export async function existing(paths: readonly string[]): Promise<ReadonlySet<string>> {
   const statuses = await statPaths(paths, diskHost());
   return new Set(paths.filter((path) => known(path, statuses.get(path)) !== undefined));
@@ -39,7 +42,7 @@ function hasType({ mode }: PresentPath, type: number): boolean {
   return (mode & constants.S_IFMT) === type;
 }
 
-/** @throws AgentError NOT_FOUND where an image was removed under the guest */
+/** @throws AgentError NOT_FOUND if an image was removed while the guest uses it */
 export function offeredDisks(disks: readonly RunningDisk[]): Promise<OfferedDisk[]> {
   const present = async (path: string) => {
     const image = await imageAt(path);
@@ -55,13 +58,13 @@ export function offeredDisks(disks: readonly RunningDisk[]): Promise<OfferedDisk
   );
 }
 
-/** What the copy of a disk takes: QEMU writes out the zeros of a raw image. */
+/** Space needed for a copy of the disk. A raw image needs its full capacity, because QEMU writes out its zeros. */
 export function copyBytes({ format, capacityBytes, top, below }: OfferedDisk): number {
   const used = [top, ...below].reduce((sum, { usedBytes }) => sum + usedBytes, 0);
   return format === "raw" ? capacityBytes : Math.min(capacityBytes, used);
 }
 
-/** Both agents must be able to rename a disk that is copied. */
+/** Checks that the disks' directories are writable: both agents must be able to rename a copied disk. */
 export async function directoryObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   for (const directory of disks.map(({ path }) => dirname(path))) {
     const code = await access(directory, constants.W_OK).catch((error: NodeJS.ErrnoException) => error.code);
@@ -75,7 +78,7 @@ export async function directoryObstacle(disks: readonly OfferedDisk[]): Promise<
   return undefined;
 }
 
-/** Disks on one file system count together. */
+/** Checks for enough free space. The needs of disks on the same file system are added up. */
 export async function roomObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   const needed = new Map<number, number>();
   for (const disk of disks) {

@@ -1,6 +1,7 @@
 /**
- * While a local disk is copied it lies on two hosts under one name, and only one of them may ever start from it. Both write that down first.
- * One step decides: the source renames its first disk. Until the destination has heard which way that went, it starts nothing from its copy.
+ * While a local disk is being copied it exists on two hosts under the same name, and only one of them may ever start
+ * from it. Both hosts first record that in their ledger. The commit point is the source's rename of its first disk.
+ * Until the destination knows whether that happened, it starts nothing from its copy.
  */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { mkdir, open, rename, rm, writeFile } from "node:fs/promises";
@@ -12,30 +13,39 @@ import { existing } from "./disk-images.ts";
 
 const entrySchema = z.object({
   ...{ id: z.string(), guest: z.string(), peer: z.string(), at: z.iso.datetime() },
-  /** `left`: all disks have their stale names, and the guest's process here has ended. */
+  /** `left` means that all disks have their stale names and the guest's local process has ended. */
   side: z.enum(["leaving", "left", "arriving"]),
-  /** At the destination: the name of the run that the source's release vouches for. */
+  /**
+   * At the destination: the run name that the source's release confirms. A claim whose run id starts with it proves the
+   * handover.
+   */
   ticket: z.string().optional(),
   paths: z.array(z.string()),
 });
 
-/** The copied disks of one move, at one end. */
+/** The ledger entry for the copied disks of one migration, on one of the two hosts. Stored as JSON. */
 export type DiskEntry = z.infer<typeof entrySchema>;
 
-/** A destination that comes back later is told that the guest stayed, and keeps its copy under another name. */
+/**
+ * Retention of `left` entries. A destination that returns later is told that the guest stayed, and keeps its copy under
+ * another name.
+ */
 const keptMs = 90 * 86_400_000;
 
-/** The name of a disk that no definition uses. */
+/** Returns the name to which a stale or unfinished disk is renamed, so that no definition refers to it. */
 export function asidePath({ side, at, id }: DiskEntry, path: string): string {
   return `${path}.${side === "arriving" ? "unfinished" : "stale"}-${at.slice(0, 10)}-${id.slice(0, 6)}`;
 }
 
-/** Whether the destination's copy is the guest's disk. @throws AgentError OPERATION_FAILED while the storage cannot tell */
+/**
+ * Whether the commit point was passed, so that the destination's copy is the guest's disk. @throws AgentError
+ * OPERATION_FAILED if the storage cannot be inspected
+ */
 export async function isDecided(entry: DiskEntry): Promise<boolean> {
   return entry.side === "left" || (await existing(entry.paths.map((path) => asidePath(entry, path)))).size > 0;
 }
 
-/** Renames what is not renamed yet. @returns the new names */
+/** Renames the entry's disks that are not renamed yet. @returns the new paths */
 export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<string[]> {
   const present = await existing(entry.paths.flatMap((path) => [path, asidePath(entry, path)]));
   const paths = entry.paths.filter((path) => present.has(path) || present.has(asidePath(entry, path)));
@@ -48,7 +58,7 @@ export async function setAside(entry: DiskEntry, onRenamed = () => {}): Promise<
   return paths.map((path) => asidePath(entry, path));
 }
 
-/** Only for copies that this life of the agent made, and that never were whole. */
+/** Deletes disk copies. Use only for copies that this agent run created and that were never complete. */
 export async function removeCopies(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     await rm(path, { force: true });
@@ -56,13 +66,13 @@ export async function removeCopies(paths: readonly string[]): Promise<void> {
   }
 }
 
-/** Makes a new or removed name last. */
+/** Syncs the parent directory, so that a creation, rename or removal is durable. */
 export async function syncDirectoryOf(path: string): Promise<void> {
   const directory = await open(dirname(path));
   await directory.sync().finally(() => directory.close());
 }
 
-/** One file for each move, in `moves` of the state folder. */
+/** The ledger of disk copies: one file per migration in the `moves` subdirectory of the state directory. */
 export class DiskLedger {
   readonly #directory: string;
   readonly #entries = new Map<string, DiskEntry>();
@@ -78,7 +88,7 @@ export class DiskLedger {
     }
   }
 
-  /** Those that are not settled. An operator settles one by removing its file. */
+  /** The unresolved entries. An operator can resolve an entry by removing its file. */
   get open(): readonly DiskEntry[] {
     return [...this.#entries.values()].filter(({ side, id }) => side !== "left" && existsSync(this.fileOf(id)));
   }
@@ -91,7 +101,7 @@ export class DiskLedger {
     return join(this.#directory, `${id}.json`);
   }
 
-  /** Not in the agent's own thread: a disk that is being copied to is slow to sync. */
+  /** Writes an entry durably. The I/O is asynchronous, because a disk that is receiving a copy is slow to sync. */
   async put(entry: DiskEntry): Promise<void> {
     const file = this.fileOf(entry.id);
     if (await mkdir(this.#directory, { recursive: true, mode: 0o700 })) await syncDirectoryOf(this.#directory);

@@ -1,4 +1,4 @@
-/** Ends what the ledger has open, after a move as after a crash. */
+/** Resolves open ledger entries, after a migration or after a crash. */
 
 import { AgentError } from "@berth/runtime/agent-error";
 import { unfinishedMarkPath, unmarkUnfinished } from "@berth/storage";
@@ -6,7 +6,7 @@ import { type MigrationContext, withMover } from "../context.ts";
 import { existing } from "./disk-images.ts";
 import { type DiskEntry, isDecided, setAside } from "./disk-ledger.ts";
 
-/** Throws while it cannot be settled. The move itself must be over on this host. */
+/** Resolves one entry, or throws if that is not yet possible. The migration must have ended on this host. */
 export function settleDisks(context: MigrationContext, entry: DiskEntry): Promise<void> {
   return entry.side === "arriving" ? settleCopies(context, entry) : settleOriginals(context, entry);
 }
@@ -26,7 +26,7 @@ async function settleCopies(
   entry: DiskEntry,
 ): Promise<void> {
   const { guest, peer, id, ticket } = entry;
-  // The marks go first: only the ledger's entry brings a crashed agent back to them.
+  // Remove the markers first: after a crash, only the ledger entry leads the agent back to them.
   const close = async () => {
     const marks = await existing(entry.paths.map(unfinishedMarkPath));
     for (const path of entry.paths) if (marks.has(unfinishedMarkPath(path))) await unmarkUnfinished(path);

@@ -1,8 +1,11 @@
-/** How one disk gets to the destination. A file that lies there is never written over: it may be the very disk, under a name that does not tell. */
+/**
+ * Decides how a disk reaches the destination. An existing file there is never overwritten, because it may be the
+ * guest's disk under an identity that is not recognized.
+ */
 import type { Obstacle } from "@berth/drivers/migration-driver";
 import type { Image, OfferedDisk } from "../calls.ts";
 
-/** @param here what the destination has at a path */
+/** @param here returns the destination's image at a path */
 export function diskWay(disk: OfferedDisk, here: (path: string) => Image | undefined): "there" | "copy" | Obstacle {
   const { top, below, path } = disk;
   if (disk.access === "read") return missingAmong([top, ...below], here) ?? "there";
@@ -14,13 +17,16 @@ export function diskWay(disk: OfferedDisk, here: (path: string) => Image | undef
   return { why: `${path} is not the guest's disk`, remedy };
 }
 
-/** The server of an NFS export has as a local file what its clients know by its name. */
+/**
+ * Compares identities, or else inode and size: an NFS server sees as a local file what its clients identify by its
+ * export.
+ */
 function isSameImage(one: Image, other: Image): boolean {
   if (one.name !== undefined && one.name === other.name) return true;
   return one.local !== other.local && one.isFile && one.inode === other.inode && one.bytes === other.bytes;
 }
 
-/** Of what is only read, each host may have its own copy. */
+/** Finds a missing read-only image. Each host may have its own copy of those, so only the size is compared. */
 function missingAmong(images: readonly Image[], here: (path: string) => Image | undefined): Obstacle | undefined {
   const missing = images.find(({ path, bytes }) => here(path)?.bytes !== bytes);
   if (missing === undefined) return undefined;

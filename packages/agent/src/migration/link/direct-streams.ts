@@ -1,6 +1,6 @@
 /**
- * The direct transport: one hypervisor streams memory to the other over plain TCP. No agent is in that path, so a stream that hangs is ended
- * by having the kernel destroy its connections.
+ * The direct transport: one hypervisor streams memory to the other over plain TCP. No agent is in that path, so a hung
+ * stream is ended by having the kernel destroy its connections.
  */
 import { once } from "node:events";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -15,7 +15,7 @@ const connectMs = 4_000;
 
 export class DirectStreams {
   readonly #settings: MoveSettings;
-  /** Has a file for each outgoing stream, which would otherwise outlive a killed agent. */
+  /** Holds a file per outgoing stream, so that the next agent can end the streams of a killed one. */
   readonly #directory: string;
   readonly #incoming = new Map<string, MigrationEndpoint>();
   readonly #outgoing = new Map<string, string>();
@@ -28,28 +28,28 @@ export class DirectStreams {
     this.#directory = join(runDir, "direct-streams");
   }
 
-  /** Why this host could not end a stream that hangs. */
+  /** Returns the reason, if any, why this host could not end a hung stream. */
   async obstacle(): Promise<string | undefined> {
     const why = this.#canCut ? undefined : await probeConnectionDestroy();
     this.#canCut = why === undefined;
     return why && `cannot end TCP connections (${why})`;
   }
 
-  /** At the destination: a port for the hypervisor, until `close`. @throws AgentError */
+  /** At the destination: reserves a port for the hypervisor until `close`. @throws AgentError */
   async reserve(id: string): Promise<MigrationEndpoint> {
     const door = await this.admitTrial(id);
     await this.#endTrial(id);
     return door;
   }
 
-  /** The same, with a listener that accepts connections and reads nothing. */
+  /** Like `reserve`, but keeps a test listener on the port, which accepts connections and reads nothing. */
   async admitTrial(id: string): Promise<MigrationEndpoint> {
     const { direct, address } = this.#settings;
     if (!direct || address === "") throw new AgentError("OPERATION_INVALID", "it does not accept direct migrations");
     const ports = directPorts(this.#settings);
     let failure = "all are in use";
     for (const _attempt of ports) {
-      // In rotation, so that a late connection of a cancelled migration does not reach the next guest.
+      // Ports are used in rotation, so that a late connection of a canceled migration does not reach the next guest.
       const door = { address, port: ports[this.#turn++ % ports.length] ?? 0 };
       if ([...this.#incoming.values()].some(({ port }) => port === door.port)) continue;
       const server = createServer((socket) => socket.on("error", () => {}).destroy());
@@ -66,14 +66,14 @@ export class DirectStreams {
     throw new AgentError("OPERATION_FAILED", `no port from ${ports[0]} to ${ports.at(-1)} is available: ${failure}`);
   }
 
-  /** At the source. @throws Error where the port of a trial is unreachable */
+  /** At the source: connects to the destination's test listener. @throws Error if the port is unreachable */
   async probe({ address, port }: MigrationEndpoint): Promise<void> {
     const socket = connect({ host: address, port, timeout: connectMs });
     socket.on("error", () => {}).on("timeout", () => socket.destroy(new AgentError("OPERATION_FAILED", "no response")));
     await once(socket, "connect").finally(() => socket.destroy());
   }
 
-  /** At the source, before its hypervisor connects. */
+  /** At the source: records an outgoing stream before the hypervisor connects. */
   track(id: string, door: MigrationEndpoint): void {
     const endpoint = endpointOf(door);
     // The destination has reused the port, so closing the earlier migration must not cut this one.
@@ -83,14 +83,14 @@ export class DirectStreams {
     this.#outgoing.set(id, endpoint);
   }
 
-  /** Ends the connections that exist now. Never rejects. */
+  /** Destroys the migration's current connections. Never rejects. */
   async cut(id: string): Promise<void> {
     const [here, there] = [this.#incoming.get(id), this.#outgoing.get(id)];
     if (here !== undefined) await destroyConnectionsAt("local", endpointOf(here));
     if (there !== undefined) await destroyConnectionsAt("remote", there);
   }
 
-  /** Never rejects. */
+  /** Ends the migration's connections and releases its port. Never rejects. */
   async close(id: string): Promise<void> {
     await (this.#trials.has(id) ? this.#endTrial(id) : this.cut(id));
     const endpoint = this.#outgoing.get(id);
@@ -103,7 +103,7 @@ export class DirectStreams {
     await Promise.all([...this.#incoming.keys(), ...this.#outgoing.keys()].map((id) => this.close(id)));
   }
 
-  /** Ends the streams of an earlier agent. Never rejects. */
+  /** Ends the streams left by an earlier agent run. Never rejects. */
   async cutLeftovers(): Promise<void> {
     for (const endpoint of this.#recorded()) {
       if ([...this.#outgoing.values()].includes(endpoint)) continue;
@@ -124,7 +124,7 @@ export class DirectStreams {
     try {
       rmSync(join(this.#directory, endpoint));
     } catch {
-      // The next agent then looks for connections that no longer exist.
+      // A leftover file is harmless: the next agent finds no matching connections.
     }
   }
 

@@ -14,7 +14,6 @@ import { DirectStreams } from "./direct-streams.ts";
 import type { Passage } from "./link-ends.ts";
 import { MoveLink } from "./move-link.ts";
 
-/** What links are made of. */
 export interface FleetLinksInit {
   readonly network: Pick<PeerNetwork, "members">;
   readonly key: KeyObject;
@@ -24,10 +23,10 @@ export interface FleetLinksInit {
   readonly runDir: string;
 }
 
-/** So long a trial keeps the port open at most, and so long its result stands for the other guests of a drain. */
+/** How long a link test keeps the port open, and how long its result is reused for the other guests of a drain. */
 const trialMs = 10_000;
 
-/** Links by the names of hosts: keys and addresses are those of the member list. */
+/** Migration links addressed by host name. Keys and addresses come from the member list. */
 export class FleetLinks {
   readonly direct: DirectStreams;
   readonly #init: FleetLinksInit;
@@ -60,7 +59,7 @@ export class FleetLinks {
     return this.#link.dial({ id, key: this.#keyOf(to), sockets }, { addresses, port });
   }
 
-  /** For a handshake that leads to no socket. */
+  /** Admits a link test: a handshake that is not connected to any socket. */
   admitTrial(id: string, from: HostId): Promise<MigrationEndpoint> {
     setTimeout(() => void this.close(id), trialMs).unref();
     return this.admit(id, from, {});
@@ -71,17 +70,20 @@ export class FleetLinks {
     return this.direct.admitTrial(id);
   }
 
-  /** Finds a firewall before any guest is touched. */
+  /** Tests the link to a host, to detect a firewall before any guest is affected. */
   tryOut(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
     return remembered(this.#trials, to, () => this.#try(to, exchange));
   }
 
-  /** The same for the direct transport. @returns why it cannot be used */
+  /** Tests the direct transport to a host. @returns the reason, if any, why it cannot be used */
   tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
     return remembered(this.#directTrials, to, () => this.#tryDirect(to, exchange));
   }
 
-  /** Ends a migration's streams. It can be repeated, as the hypervisor may open a direct one afterwards. Never rejects. */
+  /**
+   * Ends a migration's streams. May be called repeatedly, because the hypervisor may open a direct stream afterwards.
+   * Never rejects.
+   */
   async cut(id: string): Promise<void> {
     await Promise.all([this.#link.close(id), this.direct.cut(id)]);
   }
@@ -111,7 +113,8 @@ export class FleetLinks {
     const door = await exchange.ask(to, "knock", { id });
     const failure = await this.dial(id, to, door, {}).then(() => undefined, reasonOf);
     await this.close(id);
-    // Throws where the whole host is away: that is no reason to boot a guest.
+    // This call throws if the whole host is unreachable, so that an outage is not taken for a firewall and does not
+    // restart the guest.
     await exchange.ask(to, "drop", { id });
     if (failure === undefined) return undefined;
     return {

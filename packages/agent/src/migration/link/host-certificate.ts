@@ -1,16 +1,19 @@
-/** TLS shows a key only inside a certificate, and Node makes none. This is the least that RFC 5280 allows: nothing in it counts but the key. */
+/**
+ * TLS presents a key only inside a certificate, and Node cannot create one. This builds the minimal certificate that
+ * RFC 5280 allows; only its key is ever checked.
+ */
 import { createPublicKey, type KeyObject, sign } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 
 const tags = { integer: 0x02, bits: 0x03, id: 0x06, text: 0x0c, time: 0x18, sequence: 0x30, set: 0x31 };
 
-/** One value in DER, of less than 256 bytes. */
+/** Encodes one DER value of less than 256 bytes. */
 function der(tag: keyof typeof tags, ...parts: readonly Buffer[]): Buffer {
   const body = Buffer.concat(parts);
   return Buffer.concat([Buffer.from([tags[tag], ...(body.length < 0x80 ? [] : [0x81]), body.length]), body]);
 }
 
-/** An Ed25519 key and its self-signed certificate, as PEM. */
+/** Returns an Ed25519 key and its self-signed certificate, as PEM. */
 export function hostCertificate(key: KeyObject): { readonly key: string; readonly cert: string } {
   const ed25519 = der("sequence", der("id", Buffer.from("2b6570", "hex")));
   const commonName = der("sequence", der("id", Buffer.from("550403", "hex")), der("text", Buffer.from("berth")));
@@ -33,7 +36,7 @@ export function hostCertificate(key: KeyObject): { readonly key: string; readonl
   };
 }
 
-/** Whether the other end has proved in the handshake that it holds this key. */
+/** Whether the peer proved in the handshake that it holds this key. */
 export function holdsKey(socket: TLSSocket, key: KeyObject): boolean {
   const shown = socket.getPeerX509Certificate()?.publicKey;
   return shown?.asymmetricKeyType === "ed25519" && shown.equals(key);

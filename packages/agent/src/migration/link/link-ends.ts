@@ -1,6 +1,7 @@
 /**
- * Joins unix sockets of two hosts, each pair by one TLS 1.3 connection. The port is open only while a move is admitted. A connection names its
- * move and socket in the handshake (ALPN), and both ends must hold the key that the member list has for them.
+ * Tunnels Unix sockets between two hosts, with one TLS 1.3 connection per socket pair. The port is open only while a
+ * migration is admitted. A connection names its migration and socket in the handshake (ALPN), and both ends must hold
+ * the key that the member list has for them.
  */
 import type { KeyObject } from "node:crypto";
 import { once } from "node:events";
@@ -11,27 +12,27 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { holdsKey, hostCertificate } from "./host-certificate.ts";
 import { pump } from "./pump.ts";
 
-/** One move at one end. */
+/** One end of a migration's tunnel. */
 export interface Passage {
   readonly id: string;
-  /** Of the other host. */
+  /** The public key of the other host. */
   readonly key: KeyObject;
-  /** Paths by name; none where the link is only tried. */
+  /** Unix socket paths by name. Empty for a link test. */
   readonly sockets: Readonly<Record<string, string>>;
 }
 
-/** Where a host listens or is reached. */
+/** The addresses and port on which a host listens or is reached. */
 export interface LinkPlace {
   readonly addresses: readonly string[];
   readonly port: number;
 }
 
-/** A firewall that drops says nothing: after this long the port counts as closed. */
+/** A firewall that drops packets sends no error, so a port counts as closed after this timeout. */
 const handshakeMs = 4_000;
 const probe = "probe";
 const flow = { allowHalfOpen: true, noDelay: true, highWaterMark: 256 * 1024 };
 
-/** All links of one host. Calls come one after the other, but for `dial`. */
+/** All migration links of one host. Calls other than `dial` must not overlap. */
 export class LinkEnds {
   readonly #tls: tls.SecureContextOptions & tls.CommonConnectionOptions;
   readonly #admitted = new Map<string, Passage>();
@@ -39,12 +40,15 @@ export class LinkEnds {
   #servers: Server[] = [];
 
   constructor(key: KeyObject) {
-    // No authority vouches for a host: `holdsKey` stands in for the check of the chain.
+    // There is no certificate authority: `holdsKey` replaces chain validation.
     const trust = { requestCert: true, rejectUnauthorized: false };
     this.#tls = { ...hostCertificate(key), ...trust, minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" };
   }
 
-  /** At the destination. @returns the port: any free one where the wanted one is taken, as with several agents on one machine */
+  /**
+   * At the destination: accepts connections for a migration. @returns the listening port; any free port if the
+   * requested one is in use, as with several agents on one machine
+   */
   async admit(passage: Passage, { addresses, port }: LinkPlace): Promise<number> {
     this.#admitted.set(passage.id, passage);
     this.#closers.set(passage.id, []);
@@ -56,7 +60,10 @@ export class LinkEnds {
     return this.#port ?? port;
   }
 
-  /** At the source. @throws AgentError OPERATION_FAILED where no address leads to that host */
+  /**
+   * At the source: verifies the link and listens on the local sockets. @throws AgentError OPERATION_FAILED if the host
+   * is unreachable at all its addresses
+   */
   async dial(passage: Passage, { addresses, port }: LinkPlace): Promise<void> {
     this.#closers.set(passage.id, []);
     const host = await Promise.any(addresses.map((each) => this.#probe(passage, each, port))).catch(
@@ -74,13 +81,13 @@ export class LinkEnds {
       });
       rmSync(path, { force: true });
       await once(server.listen(path), "listening");
-      // The folder says who may come.
+      // The permissions of the socket's directory control access.
       chmodSync(path, 0o666);
       this.#onClose(passage, () => server.close());
     }
   }
 
-  /** Cuts all that belongs to this move. */
+  /** Closes all connections and listeners of a migration. */
   close(id: string): void {
     for (const close of this.#closers.get(id) ?? []) close();
     this.#closers.delete(id);
@@ -115,7 +122,10 @@ export class LinkEnds {
     else join(this.#keep(passage, connect({ ...flow, path })), far);
   }
 
-  /** In TLS 1.3 a client is through before the server has looked at its key, so the server says a word. */
+  /**
+   * Tests one address. In TLS 1.3 the client's handshake completes before the server has checked its key, so the server
+   * confirms with one byte.
+   */
   async #probe(passage: Passage, host: string, port: number): Promise<string> {
     const far = await this.#connect(passage, probe, host, port);
     far.setTimeout(handshakeMs);
@@ -141,7 +151,7 @@ export class LinkEnds {
   }
 
   #keep<Kept extends Socket>(passage: Passage, socket: Kept): Kept {
-    // The hypervisor sees its socket end, and fails the migration.
+    // Errors need no handling: the hypervisor sees its socket close and fails the migration.
     socket.on("error", () => {});
     this.#onClose(passage, () => socket.destroy(new AgentError("ABORTED", "the link was closed")));
     return socket;
@@ -159,7 +169,10 @@ function join(near: Socket, far: Socket): void {
   pump(far, near);
 }
 
-/** QEMU's socket belongs to QEMU's user, and the agent's unit may change owners but not pass over them. */
+/**
+ * Takes ownership of QEMU's socket, which belongs to QEMU's user. The agent's systemd unit may change file owners but
+ * not bypass permissions.
+ */
 export function takeSocket(path: string): boolean {
   try {
     if (!lstatSync(path).isSocket()) return false;

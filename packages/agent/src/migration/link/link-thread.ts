@@ -1,16 +1,16 @@
-/** The thread that carries memory and disks. */
+/** The worker thread that relays the memory and disks of migrating guests. */
 import type { KeyObject } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import { LinkEnds, type LinkPlace, type Passage } from "./link-ends.ts";
 
-/** A method of {@link LinkEnds}, as a message. */
+/** A call of a {@link LinkEnds} method, as a message to the thread. */
 export type LinkOrder =
   | { readonly kind: "admit" | "dial"; readonly passage: Passage; readonly place: LinkPlace }
   | { readonly kind: "close"; readonly id: string };
 
-/** To the order with this number. */
+/** The thread's reply to the command with the same `number`. */
 export interface LinkReply {
   readonly number: number;
   readonly port?: number;

@@ -4,10 +4,10 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { LinkPlace, Passage } from "./link-ends.ts";
 import type { LinkOrder, LinkReply } from "./link-thread.ts";
 
-/** The thread outlives its last move by this much: a drain has the next one ready. */
+/** How long the thread stays alive after its last migration, so that the next migration of a drain can reuse it. */
 const lingerMs = 10_000;
 
-/** `LinkEnds` in a thread that exists while guests move: gigabytes must not stand between a lease and its renewal. */
+/** Runs `LinkEnds` in a worker thread while guests migrate, so that relaying gigabytes cannot delay lease renewal. */
 export class MoveLink {
   readonly #key: KeyObject;
   readonly #open = new Set<string>();
@@ -20,13 +20,13 @@ export class MoveLink {
     this.#key = key;
   }
 
-  /** @returns the port. To be closed also where it fails. */
+  /** Call `close` afterwards, even on failure. @returns the listening port */
   admit(passage: Passage, place: LinkPlace): Promise<number> {
     this.#open.add(passage.id);
     return this.#order({ kind: "admit", passage, place });
   }
 
-  /** To be closed also where it fails. */
+  /** Call `close` afterwards, even on failure. */
   async dial(passage: Passage, place: LinkPlace): Promise<void> {
     this.#open.add(passage.id);
     await this.#order({ kind: "dial", passage, place });
@@ -40,7 +40,7 @@ export class MoveLink {
     await closed.catch(() => {});
   }
 
-  /** Cuts every link. */
+  /** Terminates the thread, which closes every link. */
   stop(failure = "the link was closed"): void {
     void this.#thread?.terminate();
     this.#thread = undefined;
@@ -60,7 +60,7 @@ export class MoveLink {
   }
 
   #start(): Worker {
-    // The bundle has the thread's file beside its own, and so have the sources.
+    // The thread's file is next to this one, both in the bundle and in the source tree.
     const file = import.meta.url.endsWith(".ts") ? "./link-thread.ts" : "./link-thread.mjs";
     return new Worker(new URL(file, import.meta.url), { workerData: this.#key })
       .on("message", (reply: LinkReply) => this.#waiting.get(reply.number)?.(reply))

@@ -1,6 +1,6 @@
 /**
- * `pipe` for gigabytes. Node allocates a buffer for each read, and collecting those costs several times as much CPU as encrypting them.
- * Here all buffers are reused.
+ * A replacement for `pipe` that reuses its buffers. Node allocates a buffer for each read, and for gigabytes, garbage
+ * collection costs several times as much CPU as encryption.
  */
 import type { Socket } from "node:net";
 
@@ -26,7 +26,7 @@ export function pump(from: Socket, to: Socket): void {
   const flushSoon = (): void => {
     if (isBusy) return;
     isBusy = true;
-    // After the other reads of this turn: TLS delivers one 16 KiB record at a time.
+    // Flush after the other reads of this event loop iteration, because TLS delivers one 16 KiB record at a time.
     setImmediate(flush);
   };
 
@@ -50,8 +50,8 @@ interface SocketInternals extends Record<symbol, unknown> {
 }
 
 /**
- * Node's `onread` option, which it offers for outgoing connections only, set through the private members behind it. A Node without
- * them gets ordinary `data` events. The listener must copy what it keeps.
+ * Emulates Node's `onread` option, which exists only for outgoing connections, by setting the private members behind
+ * it. Falls back to `data` events on a Node version without them. The listener must copy any bytes that it keeps.
  */
 function onRead(socket: Socket, listener: (bytes: Buffer) => void): void {
   const internals = socket as unknown as SocketInternals;
@@ -60,7 +60,7 @@ function onRead(socket: Socket, listener: (bytes: Buffer) => void): void {
   );
   socket.on("data", listener);
   if (bufferKey === undefined || callbackKey === undefined || internals._handle?.useUserBuffer === undefined) return;
-  // What the stream has buffered goes first, as `data` events.
+  // First drain what the stream has already buffered, as `data` events.
   while (socket.read() !== null);
   const buffer = Buffer.allocUnsafeSlow(batchBytes);
   internals[bufferKey] = buffer;

@@ -8,14 +8,14 @@ import type { DirectOffer } from "../calls.ts";
 import type { MigrationContext } from "../context.ts";
 
 export type Transport =
-  /** `why`: both hosts have opted in to the direct transport, but it cannot be used. */
+  /** `why` is set if both hosts have opted in to the direct transport but it cannot be used. */
   | { readonly kind: "relay"; readonly why?: string }
   | { readonly kind: "direct"; readonly here: DirectOffer; readonly there: DirectOffer };
 
-/** A channel is a thread at each end. */
+/** Each channel needs a thread on both hosts. */
 const channelsMax = 4;
 
-/** Undefined unless this host has opted in, and its hypervisor has the transport. */
+/** Returns undefined unless this host has opted in to the direct transport and its hypervisor supports it. */
 export async function directOffer(
   { agent, links }: MigrationContext,
   mover: MigrationDriver,
@@ -38,8 +38,8 @@ export async function chooseTransport(
 }
 
 /**
- * More than one means QEMU's multifd. That excludes post-copy before QEMU 10.1, has failed between different QEMU versions, and gains
- * nothing under a bandwidth limit.
+ * Returns the number of parallel channels. More than one means QEMU's multifd, which excludes post-copy before QEMU
+ * 10.1, has failed between different QEMU versions, and gains nothing under a bandwidth limit.
  */
 export function channelCount(
   { here, there }: Readonly<Record<"here" | "there", DirectOffer>>,

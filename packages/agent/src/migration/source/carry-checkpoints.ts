@@ -4,10 +4,12 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import type { Departure } from "./departure.ts";
 
 /**
- * Reads the checkpoints while the migration keeps them from changing. Neither this nor the returned function rejects.
+ * Reads the checkpoints while the migration keeps them from changing. Neither this function nor the returned one
+ * rejects.
  *
- * @param validate whether the destination can check the bitmaps at once: those of a shared disk are loaded only when the guest resumes
- * @returns the function that carries them over once the guest has left
+ * @param validate whether the destination can check the bitmaps immediately; those of a shared disk are loaded only
+ * when the guest resumes
+ * @returns a function that transfers the checkpoints once the guest has left
  */
 export async function readCheckpoints(
   { parts, id, guest, to }: Pick<Departure, "parts" | "id" | "guest" | "to">,
@@ -29,12 +31,12 @@ export async function readCheckpoints(
   return async () => {
     let broken = 0;
     try {
-      // Also for a guest without any: those from its last stay there may have been deleted since.
+      // Needed even if the guest has no checkpoints: those from its last stay there may have been deleted since.
       await parts.exchange.ask(to, "forgetCheckpoints", { id });
       for (const xml of texts)
         if (!(await parts.exchange.ask(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
     } catch (error) {
-      // They stay here, to be redefined by hand.
+      // The checkpoints stay on this host, so that an operator can redefine them manually.
       if (texts.length > 0) notCarried(error);
       return;
     }

@@ -8,22 +8,22 @@ import { type MigrationContext, withMover } from "../context.ts";
 import { asidePath, type DiskEntry, isDecided, setAside } from "../disks/disk-ledger.ts";
 import { settleDisks } from "../disks/disk-settling.ts";
 
-/** Between two looks at a migration. */
+/** Interval at which a migration's progress is polled. */
 export const watchMs = 250;
 
-/** Takes the guest there, and calls {@link Departure.handOver} on the way; or throws. */
+/** Migrates the guest and calls {@link Departure.handOver} along the way, or throws. */
 export type Journey = (departure: Departure, mover: MigrationDriver) => Promise<void>;
 
-/** Trying again will not help: the guest is to be shut down here and started there. */
+/** A migration failure that a retry cannot fix: the guest must be shut down here and started on the destination. */
 export class MustBoot extends AgentError {}
 
-/** One guest on its way from here: what is the same whether the agent sends it or an operator's `virsh`. */
+/** One outgoing migration, with the logic common to migrations by the agent and manual ones with `virsh`. */
 export class Departure {
   readonly parts: MigrationContext;
   readonly id: string;
   readonly guest: GuestId;
   readonly to: HostId;
-  /** Nothing is left to do here. Never rejects. */
+  /** Resolves when the migration and its cleanup have ended on this host. Never rejects. */
   readonly over: Promise<void>;
   readonly #end = Promise.withResolvers<ActionResult>();
   readonly #cancel = new AbortController();
@@ -39,12 +39,12 @@ export class Departure {
     this.over = this.#run(journey);
   }
 
-  /** What the protocol is told; after a hand-over, before the process here has ended. */
+  /** The result for the protocol. After a handover it resolves before the local process has ended. */
   get end(): Promise<ActionResult> {
     return this.#end.promise;
   }
 
-  /** The copy here will never execute again. */
+  /** Whether the guest was handed over, so that the local copy will never run again. */
   get hasLeft(): boolean {
     return this.#hasLeft;
   }
@@ -61,7 +61,7 @@ export class Departure {
     this.parts.board.change(this.guest, change);
   }
 
-  /** Before the first byte of them is sent. */
+  /** Records the disks to be copied in the ledger. Must be called before any of their data is sent. */
   async noteDisks(disks: readonly OfferedDisk[]): Promise<void> {
     if (disks.length === 0) return;
     const { id, guest, to: peer } = this;
@@ -76,7 +76,7 @@ export class Departure {
     await this.parts.ledger.put(this.#disks);
   }
 
-  /** The point of no return. Throws only before it. */
+  /** Commits the migration: the point of no return. Throws only if that point was not reached. */
   async handOver(ticket: string): Promise<void> {
     const disks = this.#disks;
     if (disks !== undefined) {
@@ -84,7 +84,7 @@ export class Departure {
       await setAside(disks, () => {
         isRenamed = true;
       }).catch(async (error: unknown) => {
-        // A rename that reports an error may have happened all the same.
+        // A rename that reports an error may still have taken effect.
         if (!isRenamed && !(await isDecided(disks))) throw error;
       });
       this.show({ stale_disks: disks.paths.map((path) => asidePath(disks, path)) });
@@ -93,7 +93,7 @@ export class Departure {
     this.#end.resolve({ outcome: "done", ticket });
   }
 
-  /** Whether this host's lease holds, or comes back within a few seconds. */
+  /** Whether this host's lease is valid, or becomes valid within a few seconds. */
   async isLeased(): Promise<boolean> {
     const { ownership } = this.parts;
     for (let looks = 0; looks < 20; looks += 1) {
@@ -110,7 +110,7 @@ export class Departure {
       (error: unknown) => this.signal.reason ?? error,
     );
     await context.links.close(id);
-    // Both are made up for: the destination asks by itself, and so does the next tick.
+    // Either step may fail: the destination also polls for the outcome, and the next tick settles the disks.
     if (!this.#hasLeft) context.exchange.ask(to, "drop", { id }).catch(() => {});
     if (this.#disks !== undefined) await settleDisks(context, this.#disks).catch(() => {});
     if (failure === undefined) return this.show({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });

@@ -11,16 +11,16 @@ import { followManualMigration } from "./manual-migration.ts";
 import { MoveRequests } from "./move-requests.ts";
 import { sendGuest } from "./send-guest.ts";
 
-/** libvirt's hook at the destination waits 3 s for its agent. */
+/** Must be shorter than the 3 s for which libvirt's hook at the destination waits for its agent. */
 const followMs = 2_500;
 
 interface ByHand extends CallRequest<"follow"> {
   readonly to: HostId;
-  /** With the reason where the migration must not go on. */
+  /** Responds to the destination, with a reason if the migration must not proceed. */
   readonly answer: (refusal?: string) => void;
 }
 
-/** The guests that leave this host. */
+/** The outgoing migrations. */
 export class Departures {
   readonly requests: MoveRequests;
   readonly #context: MigrationContext;
@@ -36,7 +36,7 @@ export class Departures {
     return this.#underWay.get(guest);
   }
 
-  /** The protocol's act. */
+  /** Executes the protocol's `move` action. */
   async move({ guest, to, pausedByHand, liveOnly }: Extract<Action, { kind: "move" }>): Promise<ActionResult> {
     const byHand = this.#byHand.get(guest)?.to === to ? this.#byHand.get(guest) : undefined;
     const request = this.requests.of(guest);
@@ -57,7 +57,10 @@ export class Departures {
     return end;
   }
 
-  /** The destination's libvirtd is about to take the guest in by an operator's hand. Resolves once the protocol knows it as moving. */
+  /**
+   * Handles the destination's notice that its libvirtd is about to receive the guest in a manual migration. Resolves
+   * once the protocol treats the guest as migrating.
+   */
   async follow(to: HostId, question: CallRequest<"follow">): Promise<void> {
     const { guest } = question;
     const { protocol } = this.#context;
@@ -76,7 +79,10 @@ export class Departures {
     throw new AgentError("OPERATION_INVALID", refusal);
   }
 
-  /** `left` is known of a move with disks only; of others the protocol tells. */
+  /**
+   * Reports a migration's outcome to the destination. `left` is known only if disks were copied; otherwise the protocol
+   * conveys the result.
+   */
   async outcome(id: string): Promise<CallResponse<"outcome">> {
     const entry = this.#context.ledger.get(id);
     if ([...this.#underWay.values(), ...this.#byHand.values()].some((each) => each.id === id))

@@ -1,4 +1,7 @@
-/** A migration that an operator began with `virsh` or virt-manager: libvirt carries it, and the claim follows. */
+/**
+ * Follows a migration that an operator began with `virsh` or virt-manager: libvirt transfers the guest, and Berth
+ * transfers the claim.
+ */
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { MigrationDriver } from "@berth/drivers/migration-driver";
@@ -9,10 +12,12 @@ import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
 import { Pace } from "./pace.ts";
 
-/** Short, for the guest may stand still until its end here is seen. */
+/**
+ * The poll interval is short because the guest may stay paused until the source notices that the migration has ended.
+ */
 const lookMs = 40;
 
-/** @param ready called once the migration may go on */
+/** @param ready called once the migration may proceed */
 export async function followManualMigration(
   departure: Departure,
   mover: MigrationDriver,
@@ -21,7 +26,7 @@ export async function followManualMigration(
 ): Promise<void> {
   const { parts, guest, to, signal } = departure;
   const disks = await offeredDisks((await mover.describe()).disks);
-  // After a failure no host could tell which of two files is the disk.
+  // Refuse unshared disks: after a failure, no host could tell which of the two files is the guest's disk.
   if ((await parts.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
     throw new AgentError(
       "OPERATION_INVALID",
@@ -33,7 +38,7 @@ export async function followManualMigration(
   for (let progress = await mover.progress(); progress !== undefined; await delay(lookMs)) {
     departure.show(pace.read(progress, performance.now()).item);
     if (signal.aborted) await mover.abort();
-    // QEMU may end in the middle of the question.
+    // QEMU may exit during the query, so retry once.
     progress = await mover.progress().catch(() => mover.progress());
     if (progress === undefined) break;
   }

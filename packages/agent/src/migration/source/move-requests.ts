@@ -13,14 +13,14 @@ export interface MoveRequest {
   readonly drain: boolean;
   /** The operator accepts that the guest is shut down although no other host can start it. */
   readonly anyway: boolean;
-  /** Boot-time. */
+  /** Deadline on the boot-time clock, after which the guest is restarted elsewhere instead of migrated live. */
   readonly bootAtMs: number;
 }
 
 /** A restarted agent needs this long to learn which hosts could start its guests. */
 const listenMs = 5_000;
 
-/** Accepted migration requests: passed to the protocol, and kept until the guest has left. */
+/** Accepted migration requests. Each is passed to the protocol and kept until its guest has left. */
 export class MoveRequests {
   readonly #context: MigrationContext;
   readonly #requests = new Map<GuestId, MoveRequest>();
@@ -53,7 +53,7 @@ export class MoveRequests {
     this.tick();
   }
 
-  /** Continues the stored deadline of a drain that an earlier agent began. */
+  /** Resumes a drain that an earlier agent run began, with its stored deadline. */
   resumeDrain(): void {
     const { ownership, board, clock } = this.#context;
     const { drainTerms, guests } = ownership.view();
@@ -79,7 +79,7 @@ export class MoveRequests {
     for (const [guest, { drain }] of this.#requests) if (drain) this.#withdraw(guest);
   }
 
-  /** The protocol has forgotten the request. A drain tries again, on the same terms. */
+  /** Handles a failed migration, whose request the protocol has dropped. A drain retries on the same terms. */
   failed(guest: GuestId, reason: string): void {
     const { board, self } = this.#context;
     const request = this.of(guest);

@@ -1,21 +1,24 @@
-/** What follows from a migration's figures over time: speed, time left, and when to change course. */
+/** Derives a migration's speed from its progress readings, and decides when to abandon it. */
 import type { MigrationProgress } from "@berth/drivers/migration-driver";
 import type { MoveItem } from "../calls.ts";
 
-/** A link that carries nothing for this long is cut, whatever TCP thinks. */
+/** A link that transfers nothing for this long is closed, even if TCP still considers it open. */
 export const stalledMs = 60_000;
-/** Auto-converge has reached its 99 % after some twenty rounds. */
+/**
+ * Limit on the memory sent, in multiples of the guest's memory. Auto-converge reaches its 99% throttle after about
+ * twenty rounds.
+ */
 const roundsMax = 30;
-/** Speed is the mean of so long. */
+/** The window over which speed is averaged. */
 const windowMs = 5_000;
 
-/** One migration's readings. */
+/** Tracks the progress readings of one migration. */
 export class Pace {
   #readings: { readonly atMs: number; readonly sent: number }[] = [];
   #movedMs = 0;
   #memorySinceMs: number | undefined;
 
-  /** `hopeless`: why the move should be given up. */
+  /** Adds a reading. `hopeless` in the result is the reason, if any, to abandon the migration. */
   read(
     { memory, disks, throttlePercent }: MigrationProgress,
     atMs: number,

@@ -1,4 +1,4 @@
-/** How a guest would go, and where: what an operator is shown before anything is done. */
+/** Plans how and where a guest would move, for showing to the operator before anything is done. */
 
 import { type GuestId, type HostId, migratingLive, planLeaving } from "@berth/claims";
 import { isActive, whyUnknown } from "@berth/model";
@@ -10,10 +10,13 @@ import { bootObstacle } from "./boot-obstacle.ts";
 import { whyHeld } from "./held.ts";
 import { preflight } from "./preflight.ts";
 
-/** Hosts that a plan looks at for one where the guest can go live. */
+/** Maximum number of hosts examined in search of one that allows a live migration. */
 const triedMax = 4;
 
-/** Without `to`: the best host to which it goes live, else the best on which it boots. */
+/**
+ * Plans a guest's move. Without `to`, picks the best host that allows a live migration, or else the best on which the
+ * guest can restart.
+ */
 export async function planMove(
   context: MigrationContext,
   { guest, to, among = [] }: CallRequest<"plan">,

@@ -1,4 +1,7 @@
-/** The check before a move: live, or why not. It changes nothing, and is the same for a plan and for the move itself. */
+/**
+ * The preflight check, which determines whether a guest can migrate live, and if not, why. It changes nothing, and
+ * serves both plans and actual migrations.
+ */
 
 import type { GuestId, HostId } from "@berth/claims";
 import type { MigrationDriver, Obstacle, RunningGuest } from "@berth/drivers/migration-driver";
@@ -9,7 +12,7 @@ import { directoryObstacle, offeredDisks } from "../disks/disk-images.ts";
 import { chooseTransport, directOffer, type Transport } from "../link/transport.ts";
 import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
 
-/** All that a live move needs to know. */
+/** The preflight result for a live migration. */
 export interface LiveWay {
   readonly how: "live";
   readonly running: RunningGuest;
@@ -18,10 +21,10 @@ export interface LiveWay {
   readonly transport: Transport;
 }
 
-/** `stay`: it would not boot there either. */
+/** `boot`: the guest must restart on the destination. `stay`: it could not start there either. */
 export type MigrationMethod = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
 
-/** Throws where the destination does not take the guest at this moment. */
+/** Throws if the destination cannot accept the guest at this time. */
 export async function preflight(
   context: MigrationContext,
   mover: MigrationDriver,
@@ -31,7 +34,7 @@ export async function preflight(
   const { links, exchange, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
   const isOlder = !links.knowsMoves(to);
-  // Storage that hangs at the destination is not touched again.
+  // Do not access storage again that is known to hang at the destination.
   const known = isOlder || kindOn(context, guest, to) === "unknown" ? bootObstacle(context, guest, to) : undefined;
   if (known !== undefined) return { how: "stay", ...known };
   if (isOlder)
@@ -45,7 +48,7 @@ export async function preflight(
   const there = await exchange.ask(to, "examine", { guest, xml: running.xml, disks });
   if (there.refusal !== undefined) throw new AgentError("OPERATION_INVALID", there.refusal);
   const copied = disks.filter(({ target }) => there.copied.includes(target));
-  // libvirt would let the next question wait for that one.
+  // libvirt would block the next query until the running migration ends.
   if (await mover.progress()) throw new AgentError("OPERATION_INVALID", "it is already migrating");
   const reported = reportedObstacle(context, guest, to);
   if (reported !== undefined && (kindOn(context, guest, to) ?? "unknown") === "unknown")
@@ -60,7 +63,7 @@ export async function preflight(
     return { how: "live", running, disks, copied, transport: await chooseTransport(context, to, offers) };
   }
   const lacksData = there.lacksDisk && context.startCheck.waiver(guest) === undefined;
-  // An older release does not tell what prevents only a live migration from what prevents a boot too.
+  // An older release does not distinguish obstacles to a live migration from those that also prevent a restart.
   const isDoubtful = !context.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
   return { how: reported !== undefined || lacksData || isDoubtful ? "stay" : "boot", ...obstacle };
 }

@@ -1,4 +1,4 @@
-/** A live move from its source, step by step. */
+/** The steps of a live migration on the source host. */
 
 import { setTimeout as delay } from "node:timers/promises";
 import type { MigrationDriver, OutgoingMigration } from "@berth/drivers/migration-driver";
@@ -11,17 +11,21 @@ import { type Departure, MustBoot, watchMs } from "./departure.ts";
 import { Pace, stalledMs } from "./pace.ts";
 import { type LiveWay, preflight } from "./preflight.ts";
 
-/** The end of the process here waits this long: while the guest stands still, the hand-over has the machine. */
+/**
+ * Delay before the local process is ended, so that the handover has the machine's resources while the guest is paused.
+ */
 const handOverMs = 100;
 
 interface Orders {
   readonly tuning: MoveTuning;
-  /** What an operator has said of a boot; where none has, a guest that cannot go live boots if it can. */
+  /**
+   * Whether the operator allows a restart. If undefined, a guest that cannot migrate live is restarted where possible.
+   */
   readonly boots: boolean | undefined;
   readonly pausedByHand: boolean;
 }
 
-/** Where it throws before the hand-over the guest runs on here, but for post-copy. */
+/** Migrates a guest live. If this throws before the handover, the guest keeps running here, except in post-copy. */
 export async function sendGuest(
   departure: Departure,
   mover: MigrationDriver,
@@ -55,7 +59,7 @@ export async function sendGuest(
   if ((direct === undefined) !== (terms.direct === undefined))
     throw new AgentError("OPERATION_FAILED", `${to} did not accept the ${way.transport.kind} transport: try again`);
   if (direct !== undefined) parts.links.direct.track(id, direct);
-  // Without its link a migration fails at once, also one that hangs where libvirt cannot abort it.
+  // Closing the link fails a migration immediately, even one that hangs where libvirt cannot abort it.
   signal.addEventListener("abort", () => void parts.links.cut(id));
   await parts.links.dial(id, to, door, await mover.sockets());
   signal.throwIfAborted();
@@ -84,12 +88,13 @@ function termsOf(
   tuning: MoveTuning,
 ): CallRequest<"prepare">["terms"] {
   const { bandwidth, maxPauseMs, autoConverge, postCopyAfter } = tuning;
-  // Disks change hands only when the destination has all of the guest.
+  // No post-copy if disks are copied: they are handed over only once the destination has the whole guest.
   const postCopy = postCopyAfter > 0 && copied.length === 0 && parts.domains.byName.get(guest)?.state === "running";
   return {
     ...{ bandwidth, maxPauseMs, autoConverge },
     copied: copied.map(({ target }) => target),
-    // The destination has recognized the others. libvirt knows few shared file systems, and would refuse FUSE or virtiofs.
+    // The destination has verified that the disks which are not copied are shared. libvirt recognizes few shared file
+    // systems, and would refuse FUSE or virtiofs.
     vouched: disks.some(
       (disk) => disk.access !== "read" && (disk.top.local || disk.top.isFile) && !copied.includes(disk),
     ),
@@ -106,8 +111,9 @@ interface Course {
 }
 
 /**
- * Never waits for the hypervisor's figures. QEMU answers nothing while it sends the last of a paused guest's memory, so a stream that
- * stalls then would keep the guest paused until TCP gives up.
+ * Cancels a migration whose destination is unreachable or whose hypervisor stops responding. Never waits for a progress
+ * query: QEMU does not respond while it sends the last of a paused guest's memory, so a stream that stalls then would
+ * keep the guest paused until TCP times out.
  */
 async function steer(departure: Departure, course: Course, until: AbortSignal): Promise<void> {
   const abort = () => course.mover.abort().catch(() => {});
@@ -124,7 +130,10 @@ async function steer(departure: Departure, course: Course, until: AbortSignal): 
   }
 }
 
-/** A reading that fails changes nothing: `send` reports whatever matters. */
+/**
+ * Polls progress and switches to post-copy when due. Failed readings are ignored, because `send` reports any error that
+ * matters.
+ */
 async function followProgress(
   departure: Departure,
   { mover, sending, postCopyAfter }: Course,
@@ -144,7 +153,10 @@ async function followProgress(
   }
 }
 
-/** In post-copy the process here serves memory until the destination has all. @returns the destination's last cookie */
+/**
+ * Waits in post-copy, while the local process serves memory, until the destination has all of it. @returns the
+ * destination's final cookie
+ */
 async function landed(departure: Departure, mover: MigrationDriver, sending: OutgoingMigration): Promise<string> {
   const { parts, id, to } = departure;
   const pace = new Pace();

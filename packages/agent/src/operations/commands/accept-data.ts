@@ -4,7 +4,7 @@ import { obstacleOn, requireGuest } from "../guest-checks.ts";
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
-/** The one way to start a guest from other data than it last wrote. It counts on this host, for one start. */
+/** The only way to start a guest from data other than what it last wrote. It applies to one start on this host. */
 export const acceptData = operation({
   schema: z.strictObject({ kind: z.literal("accept-data"), guest: name, overlay: z.boolean() }),
   describe: ({ guest, overlay }) => `accept other data for ${guest}${overlay ? ", with its unrecorded overlay" : ""}`,
@@ -20,7 +20,7 @@ export const acceptData = operation({
     if (active !== undefined && active.origin === claim?.claim.owner)
       throw refusal(`${guest} is ${active.advert.state} on ${active.origin}, with the data it last wrote`);
     const acceptsData = { guest, overlay };
-    // A held guest is started by hand, as after restoring its disk.
+    // A held guest is not started here: the operator starts it manually, for example after restoring its disk.
     if (guestHold(snapshot.claims, guest) !== undefined) return { steps: [], acceptsData };
     return { steps: [{ kind: view?.owned === true ? "retry" : "claim", guest }], acceptsData };
   },

@@ -31,7 +31,10 @@ export const changeProfile = operation({
   },
 });
 
-/** A voter that misses the change stops voting until it gets its copy. */
+/**
+ * Requires every voter to be reachable, because a voter that misses the change stops voting until it receives the new
+ * configuration.
+ */
 function requireVoters(snapshot: AgentSnapshot): void {
   const hosts = snapshot.claims.config.voters.map(({ host }) => host);
   const absent = hosts.filter((host) => reachabilityByHost(snapshot).get(host)?.heard !== true);
@@ -42,7 +45,10 @@ function requireVoters(snapshot: AgentSnapshot): void {
   );
 }
 
-/** Releases up to 0.2.0 follow a new profile, but could pause their guests, and their voters do not protect the old leases. */
+/**
+ * Requires every reachable member to support profile changes. Releases up to 0.2.0 adopt a new profile, but could pause
+ * their guests, and their voters do not protect the old leases.
+ */
 function requireUpgraded(members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
   const isOld = ({ self, heard, peer }: Reachability) =>
     self ? watchdogs === undefined : heard && peer?.features.includes("profiles") !== true;

@@ -19,7 +19,10 @@ export const confirmDead = operation({
   },
 });
 
-/** The host crashed during a hold, which may have ended since. It is back without a lease, and its present incarnation owns nothing. */
+/**
+ * Whether only the host's previous boot needs fencing. The host crashed during a hold, which may have ended since; it
+ * is back without a lease, and its current incarnation owns nothing.
+ */
 function awaitsPreviousBoot(host: HostId, snapshot: AgentSnapshot): boolean {
   const { claims } = snapshot;
   const status = reachabilityByHost(snapshot).get(host);

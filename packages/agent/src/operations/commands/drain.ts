@@ -9,7 +9,7 @@ import { operation } from "../operation.ts";
 export const drain = operation({
   schema: z.strictObject({
     kind: z.literal("drain"),
-    // Each lifts one of the strict checks.
+    // Each option disables one of the strict checks.
     allow_stranded: z.boolean().optional(),
     skip_held: z.boolean().optional(),
   }),
@@ -24,7 +24,7 @@ export const drain = operation({
     const leaving = owned.filter(({ guest }) => guestHold(snapshot.claims, guest) === undefined);
     if (strict && !allow_stranded && requireHost(host, snapshot).heard) {
       const stranded = leaving
-        // A guest that only other hosts' policies name may have a destination that is not visible from here.
+        // Skip guests that only other hosts' policies name: they may have a destination that this host cannot see.
         .filter(({ promise, view }) => promise !== undefined || view !== undefined)
         .filter((known) => whyStranded(known, host, snapshot, "live") !== undefined);
       const names = stranded.map(({ guest }) => guest).join(", ");

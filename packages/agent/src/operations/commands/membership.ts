@@ -8,7 +8,7 @@ export const changeVoters = operation({
   validate: ({ kind, voters }) => ({ steps: [{ kind, voters }] }),
 });
 
-/** The CLI signs the new member list itself, with the fleet key. */
+/** Only checks that the membership may change. The CLI itself signs the new member list with the fleet key. */
 export const changeMembers = operation({
   schema: z.strictObject({ kind: z.literal("change-members") }),
   access: "dry-run",

@@ -13,7 +13,7 @@ export const move = operation({
   validate({ kind, moves, drain }, { snapshot, host }) {
     for (const { guest, to, boots } of moves) {
       refuseHeld(holdAgainst({ kind, guest, to: to ?? host, boots }, host, snapshot.claims));
-      // A drain does not fail because one guest has left since it was planned.
+      // Ownership is not required for a drain, which must not fail because one guest has left since it was planned.
       if (host === snapshot.self && !drain) requireOwnedHere(guest, to, snapshot);
     }
     return { steps: [] };
@@ -34,7 +34,7 @@ export const cancelMove = operation({
   migration: { call: "cancel", execute: ({ guest }, requests) => requests.cancel(guest) },
 });
 
-/** Precedes the owner's plan, which asks hypervisors and reports a hold itself. */
+/** The check that precedes the owner's migration plan. That plan queries the hypervisors and reports any hold. */
 export const planMove = operation({
   schema: z.strictObject({ kind: z.literal("plan-move"), guest: name, to: name.optional() }),
   access: "dry-run",

@@ -8,7 +8,7 @@ import { requireGuest, requireOwnedHere, requireOwner } from "../guest-checks.ts
 import { refusal } from "../host-checks.ts";
 import { name, operation } from "../operation.ts";
 
-/** The guest keeps its process and its claim, so the protocol has no part in it. */
+/** Reboots a guest. The guest keeps its process and its claim, so the protocol is not involved. */
 export const reboot = operation({
   schema: z.strictObject({ kind: z.literal("reboot"), guest: name, force: z.boolean().optional() }),
   access: "remote",
@@ -30,7 +30,7 @@ export const reboot = operation({
     const remedy = `\`berth explain ${guestWord(guest)}\` has the details.`;
     const heard = reachabilityByHost(snapshot);
     const state = itemsOf(known, snapshot, heard).find((copy) => copy.host === host)?.state ?? "off";
-    // Sending reports an unreachable owner.
+    // An unreachable owner is reported later, when the command is sent.
     if (state !== "running" && heard.get(host)?.heard === true)
       throw refusal(`${guest} is not running on ${host}: its state is ${state}`, remedy);
     if (host === snapshot.self) {

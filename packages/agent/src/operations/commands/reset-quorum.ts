@@ -16,7 +16,7 @@ export const resetQuorum = operation({
   describe: ({ deadHosts }) => `reset-quorum without ${deadHosts.join(", ")}`,
   validate({ kind, voters, deadHosts, operator, reason }, context) {
     const { snapshot, strict, host: self } = context;
-    // A reset fences every host, named or not. One that only other hosts can reach would not learn of it.
+    // A reset fences every host, named or not. A host that only other hosts can reach would not learn of the reset.
     const unnamed = unreachableHosts(snapshot).filter((host) => !deadHosts.includes(host));
     for (const host of [...deadHosts, ...unnamed]) requireUnreachable(host, context);
     if (strict && unnamed.length > 0)
@@ -41,7 +41,10 @@ export const resetQuorum = operation({
   },
 });
 
-/** The voters store who owns what, so the new set starts from one of them; from any host only if all are lost. */
+/**
+ * Picks the single voter of the new set. The voters store the claims, so it must be a surviving voter; any host
+ * qualifies only if all voters are lost.
+ */
 function foundingVoter(dead: readonly HostId[], { self, members, claims: { config } }: AgentSnapshot): Voter {
   const disk = members.members.find(({ hostId }) => hostId === self)?.disk;
   const own = config.voters.find(({ host }) => host === self);

@@ -11,7 +11,7 @@ import { name, operation, text } from "../operation.ts";
 
 const yearSeconds = 366 * 86_400;
 
-/** Any host gives the order. It reaches the owner through the voters. */
+/** Issues a stop order. Any host can issue it, and it reaches the guest's owner through the voters. */
 export const stop = operation({
   schema: z.strictObject({
     kind: z.literal("stop"),
@@ -36,7 +36,7 @@ export const stop = operation({
   },
 });
 
-/** Needs neither the last owner nor a promise, so that every stop can be lifted. */
+/** Lifts a stop order. This needs neither the last owner nor a promise, so that every stop can be lifted. */
 export const start = operation({
   schema: z.strictObject({ kind: z.literal("start"), guest: name, operator: text }),
   describe: ({ guest }) => `start ${guest}`,
@@ -74,7 +74,10 @@ function requireVoters(act: "stop" | "start", snapshot: AgentSnapshot): void {
     throw refusal(`${self} has no quorum, which has to record the ${act}`, "see `berth status`, or try another host");
 }
 
-/** A member that was never reached cannot win the guest either, because the voters refuse its claim. */
+/**
+ * Refuses if a member's release does not support stops. A member that was never reached is ignored: it cannot start the
+ * guest, because the voters refuse its claim.
+ */
 function refuseOlderMembers(guest: GuestId, snapshot: AgentSnapshot): void {
   const isOlder = ({ self, member, peer }: Reachability) =>
     !self &&

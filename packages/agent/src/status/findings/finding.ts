@@ -1,61 +1,64 @@
-/** What a rule of the table of findings reads, and what it says. */
+/** Types and text helpers for finding rules. */
 import type { FindingItem, GuestItem, StatusItem } from "../items/status-items.ts";
 
-/** The fleet as one host sees it: everything that health is judged by. */
+/** The input of all finding rules: the fleet as one host sees it. */
 export interface FindingInput {
   readonly status: Omit<StatusItem, "findings">;
   readonly guests: readonly GuestItem[];
 }
 
-/** What a rule found; what it leaves out is as its row has it. */
+/** The result of a rule that found something. Omitted fields default to those of the {@link FindingRule}. */
 export interface FindingResult
   extends Partial<Pick<FindingItem, "title" | "level" | "what_to_do" | "command" | "on" | "guests">> {
-  /** One sentence for all of it, without a full stop. */
+  /** A one-sentence summary, without a final period. */
   readonly headline: string;
-  /** A line for each thing. */
+  /** One line per affected guest, host or other item. */
   readonly lines: readonly string[];
-  /** Told, although nothing has to be looked at. */
+  /** Set if the finding is shown but needs no attention. */
   readonly isQuiet?: boolean;
 }
 
-/** One row of the table. */
+/** The definition of one kind of finding. */
 export interface FindingRule {
   readonly level: FindingItem["level"];
   readonly title: string;
-  /** Whole sentences. */
+  /** The remedy, in full sentences. */
   readonly whatToDo: string;
-  /** When an operator is to be woken or told: once for the whole fleet, or for each host that finds it. Absent where none is. */
+  /**
+   * The alert rule: whether it fires once for the fleet or for each host that reports the finding, and after how long.
+   * Absent if the finding raises no alert.
+   */
   readonly alert?: { readonly of: "fleet" | "host"; readonly after: string };
-  /** Undefined where all is well. */
+  /** Returns undefined if the condition does not apply. */
   readonly find: (look: FindingInput) => FindingResult | undefined;
 }
 
-/** More lines of one kind than these are counted. */
+/** Lines beyond this number are summarized as a count. */
 const linesMax = 20;
 
-/** @returns the first lines, and how many more there are */
+/** Truncates a list of lines, and appends the number of omitted lines. */
 export function atMost(lines: readonly string[]): readonly string[] {
   if (lines.length <= linesMax) return lines;
   return [...lines.slice(0, linesMax), `and ${lines.length - linesMax} more`];
 }
 
-/** `3 voters`, `1 voter`. */
+/** Formats a count with its noun: `3 voters`, `1 voter`. */
 export function plural(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** `h1, h2 and h3`; of many the first ones and how many more. */
+/** Formats names as `h1, h2 and h3`. A long list ends with the number of omitted names. */
 export function listed(names: readonly string[], most = 4): string {
   const shown = names.length > most + 1 ? [...names.slice(0, most), `${names.length - most} more`] : names;
   return shown.length < 2 ? (shown[0] ?? "") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 
-/** The word that fits the number of names. */
+/** Picks the singular or plural form according to the number of names. */
 export function verb(names: readonly unknown[], one: string, several: string): string {
   return names.length === 1 ? one : several;
 }
 
-/** A remark in brackets, where there is one. */
+/** Wraps non-empty text in parentheses, with a leading space. */
 export function remark(text: string): string {
   return text === "" ? "" : ` (${text})`;
 }

@@ -1,8 +1,9 @@
 /**
- * The one place where the fleet's health is judged: `berth status`, its exit code, metrics, alert rules and the status page read these rows.
+ * The only place where the fleet's health is assessed: `berth status`, its exit code, metrics, alert rules and the
+ * status page all use these rules.
  *
- * A row says how pressing it is, what it is about and what to do; its rule says whether it is so. The order is that of attention. What to do
- * never loses anything: `confirm-dead`, `reset-quorum` and the like are for a person who knows why.
+ * Each rule has a level, a title, a remedy and a function that detects the condition. A suggested remedy never risks
+ * data loss: `confirm-dead`, `reset-quorum` and the like are left to an operator who has verified the situation.
  */
 
 import type { FindingItem } from "../items/status-items.ts";
@@ -20,7 +21,7 @@ import * as replication from "./replication-findings.ts";
 import { stoppedGuests } from "./stop-findings.ts";
 import * as stores from "./store-findings.ts";
 
-/** All there are, the most pressing first. */
+/** All finding rules, most urgent first. */
 export const findingRules = {
   GUEST_TWICE: {
     level: "now",
@@ -332,7 +333,6 @@ export const findingRules = {
   },
 } as const satisfies Readonly<Record<string, FindingRule>>;
 
-/** Code of a row. */
 export type FindingCode = keyof typeof findingRules;
 
 /** The section of the manual that explains a finding, relative to the installation. */
@@ -340,7 +340,7 @@ export function manualSection(code: string): string {
   return `docs/troubleshooting.md#${code.toLowerCase()}`;
 }
 
-/** Everything that is not as it should be, in the order of the table. */
+/** Evaluates all rules and returns their findings in the order of {@link findingRules}. */
 export function findingsOf(look: FindingInput): FindingItem[] {
   return Object.entries<FindingRule>(findingRules).flatMap(([code, { level, title, whatToDo, find }]) => {
     const found = find(look);

@@ -1,4 +1,4 @@
-/** What can be wrong with guests: twice, nowhere, or where they should not be. */
+/** Finding rules for guests: split brain, guests that do not run, and misplaced guests. */
 
 import { operands, shellWord } from "@berth/model";
 import type { GuestItem } from "../items/status-items.ts";
@@ -6,7 +6,7 @@ import { isBlocked } from "../views/failover-text.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
 import { awaitingHold } from "./hold-findings.ts";
 
-/** A guest whose UUID executes on several hosts under its own name. */
+/** Finds guests that run on several hosts with the same name and UUID. */
 export function runsTwice({ status, guests }: FindingInput): FindingResult | undefined {
   const names = status.guests.duplicates;
   if (names.length === 0) return undefined;
@@ -19,7 +19,7 @@ export function runsTwice({ status, guests }: FindingInput): FindingResult | und
   const [first = []] = copies;
   const stray = first.find(({ host, owner }) => host !== owner);
   const where = names.length === 1 && first.length > 0 ? `: on ${listed(first.map(({ host }) => host ?? ""))}` : "";
-  // Gossip mode promises that there is a copy, and ends the second one by itself.
+  // Gossip mode favors availability, and stops the second copy automatically.
   const endsItself = copies.every((same) => same.length > 0 && same.every(({ mode }) => mode === "gossip"));
   return {
     headline: `${listed(names)} ${verb(names, "runs", "run")} on more than one host${where}`,
@@ -41,7 +41,10 @@ function whereText(copies: readonly GuestItem[]): string {
   return `on ${listed(copies.map(({ host }) => host ?? ""))}; ${owned}`;
 }
 
-/** Two names with one UUID, as a definition has that was copied by hand: they may well share a disk. */
+/**
+ * Finds running guests with different names and the same UUID, as after copying a definition manually. They may well
+ * share a disk.
+ */
 export function sharesUuid({ guests }: FindingInput): FindingResult | undefined {
   const running = guests.filter(({ state, uuid }) => state === "running" && uuid !== "");
   const named = new Map<string, string>();
@@ -65,7 +68,7 @@ export function sharesUuid({ guests }: FindingInput): FindingResult | undefined 
   };
 }
 
-/** It ends soon after each start, or is kept as it crashed. */
+/** Finds guests that end soon after each start, or that are preserved in their crashed state. */
 export function crashes({ guests }: FindingInput): FindingResult | undefined {
   return ailing(
     guests.filter(({ condition }) => condition === "crashing" || condition === "crashed"),
@@ -73,7 +76,7 @@ export function crashes({ guests }: FindingInput): FindingResult | undefined {
   );
 }
 
-/** Its hypervisor has paused it. */
+/** Finds guests that the hypervisor has paused after an I/O error. */
 export function lacksDisk({ guests }: FindingInput): FindingResult | undefined {
   return ailing(
     guests.filter(({ condition }) => condition === "io-error"),
@@ -88,7 +91,7 @@ export function lacksUplink({ guests }: FindingInput): FindingResult | undefined
   );
 }
 
-/** Its hypervisor responds, but cannot tell its state. */
+/** Finds guests whose hypervisor responds but cannot determine their state. */
 export function hasUnknownState({ guests }: FindingInput): FindingResult | undefined {
   const found = ailing(
     guests.filter((copy) => copy.condition === "state-unknown" && copy.protected),
@@ -111,7 +114,7 @@ function ailing(
   };
 }
 
-/** Those that do not run, and of which no other finding says why. */
+/** Returns the guests that are not running and that no other finding explains. */
 function unexplained(look: FindingInput): readonly NotRunning[] {
   const told = new Set([
     ...awaitingHold(look).keys(),
@@ -120,22 +123,22 @@ function unexplained(look: FindingInput): readonly NotRunning[] {
   return look.status.guests.not_running.filter(({ name }) => !told.has(name));
 }
 
-/** Seconds after a host fell silent within which its guests are on their way to others. */
+/** Seconds after a host becomes unreachable during which its guests count as failing over. */
 const moving = ({ status: { lease } }: FindingInput): number => (lease.free_after_seconds ?? 5) + 15;
 
-/** Whether a host fell silent so lately that nothing has to be done about its guests yet. */
+/** Whether a host became unreachable so recently that its guests are still expected to fail over automatically. */
 function isTakeoverDue(look: FindingInput): boolean {
   if (look.status.lease.voters_heard < look.status.lease.voters_needed) return false;
   const silent = look.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
   return silent.some(({ age_seconds: age }) => age !== null && age < moving(look));
 }
 
-/** Claimed by the host where it is to run, and not up yet. */
+/** Whether a guest is claimed by the host that is to run it, but not running yet. */
 export function isStarting({ state, host, owner, condition, held_until }: GuestItem): boolean {
   return state === "off" && host !== null && host === owner && (condition ?? held_until) === undefined;
 }
 
-/** Promised to run, and every host that could have it has said that it does not run there. */
+/** Finds guests that should run, but that every eligible host has reported as not running. */
 export function runsNowhere(look: FindingInput): FindingResult | undefined {
   const { guests } = look;
   const stuck = unexplained(look).filter(isNowhere);
@@ -157,7 +160,7 @@ export function runsNowhere(look: FindingInput): FindingResult | undefined {
   };
 }
 
-/** Promised to run, and a host that may have it cannot be asked. */
+/** Finds guests that should run and whose state is unknown, because a host that may run them is unreachable. */
 export function mayRunNowhere(look: FindingInput): FindingResult | undefined {
   const unsure = unexplained(look).filter((one) => !isNowhere(one));
   if (unsure.length === 0) return undefined;
@@ -180,7 +183,7 @@ export function mayRunNowhere(look: FindingInput): FindingResult | undefined {
 
 type NotRunning = FindingInput["status"]["guests"]["not_running"][number];
 
-/** An agent of an older release says it in words only. */
+/** An agent of an older release lacks `is_nowhere`, so fall back to the state text. */
 function isNowhere({ is_nowhere: said, state }: NotRunning): boolean {
   return said ?? !state.startsWith("unknown");
 }
@@ -189,7 +192,10 @@ function notRunningText({ name, state, reason }: NotRunning): string {
   return `${name}: ${state}${reason === "" ? "" : `; here: ${reason}`}`;
 }
 
-/** Better on the wrong host than on none: what would happen if that host failed, the operator should know before. */
+/**
+ * Finds guests that stay outside their host class because no other host can take them. That is better than not running,
+ * but the operator should know that they have no failover.
+ */
 export function runsForWantOfAnother({ status }: FindingInput): FindingResult | undefined {
   const found = status.guests.misplaced ?? [];
   if (found.length === 0) return undefined;

@@ -1,13 +1,13 @@
-/** What is held, and what waits because of it. */
+/** Finding rules for holds and for the guests whose failover a hold delays. */
 import { endCommand, subjectText, timeOfDay } from "../../membership/holds.ts";
 import type { HostItem } from "../items/status-items.ts";
 import { shortDuration } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
-/** Time enough to plug a cable back in. */
+/** How long before a hold ends the warning appears: enough time to plug a cable back in. */
 const warnedMs = 600_000;
 
-/** As an operator wants it, so it leaves the fleet well. */
+/** Lists the holds in force. They are intentional, so the fleet still counts as healthy. */
 export function held({ status: { holds = [] } }: FindingInput): FindingResult | undefined {
   if (holds.length === 0) return undefined;
   return {
@@ -21,7 +21,7 @@ export function held({ status: { holds = [] } }: FindingInput): FindingResult | 
   };
 }
 
-/** The hold is all that keeps the guests of a silent host running, if it lives. */
+/** Finds unreachable hosts whose hold ends soon. If such a host is alive, only the hold keeps its guests running. */
 export function endsUnheard({ status }: FindingInput): FindingResult | undefined {
   const soonMs = Date.parse(status.at) + warnedMs;
   const { voters_heard: heard, voters_needed: needed } = status.lease;
@@ -41,7 +41,10 @@ export function endsUnheard({ status }: FindingInput): FindingResult | undefined
   };
 }
 
-/** Guests that are not seen running, by their owner that is held and silent, or back without a lease. */
+/**
+ * Maps each guest that is not seen running to its owner, if that owner is held and either unreachable or back without a
+ * lease.
+ */
 export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<string, HostItem> {
   const away = status.hosts.filter(
     ({ held_until, state, leased }) => held_until !== undefined && (state !== "up" || leased === false),
@@ -57,7 +60,10 @@ export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<stri
   );
 }
 
-/** From here a host that is cut off looks like a dead one. */
+/**
+ * Finds guests whose failover a hold prevents. Their host may be dead or merely partitioned; this host cannot tell
+ * which.
+ */
 export function waitsForHeldHost(look: FindingInput): FindingResult | undefined {
   const waiting = awaitingHold(look);
   if (waiting.size === 0) return undefined;

@@ -1,17 +1,20 @@
-/** What can be wrong with hosts and with what lies between them. */
+/** Finding rules for hosts and the links between them. */
 import type { HostItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
 import { doubtfulPorts } from "./port-findings.ts";
 
-/** An agent that has just started has not had the time to hear another host. */
+/** Time that a newly started agent gets to reach a peer before it reports being isolated. */
 const aloneSeconds = 15;
-/** Hosts pass on every ten seconds whom they hear: a younger silence does not prove that a link is cut. */
+/**
+ * Hosts report their reachable peers every 10 s, so a more recent loss of contact does not prove that only the link is
+ * broken.
+ */
 const hearsaySeconds = 15;
 /** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
 const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
 
-/** This host may run nothing, and what it had is paused. */
+/** Reports that this host has no lease, so its guests are paused and it may start none. */
 export function noLease({ status }: FindingInput): FindingResult | undefined {
   if (status.lease.held || !status.hypervisor_host) return undefined;
   const { host, lease } = status;
@@ -36,7 +39,7 @@ export function noLease({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-/** Voters that are left, where one more must not be lost. */
+/** Reports that the loss of one more voter would lose quorum, or that quorum is already lost. */
 export function noSpareVoter({ status }: FindingInput): FindingResult | undefined {
   const { voters = [], voters_needed: needed } = status.lease;
   const lost = status.hosts
@@ -48,7 +51,7 @@ export function noSpareVoter({ status }: FindingInput): FindingResult | undefine
   const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${heard} of ${plural(voters.length, "voter")} ${heard === 1 ? "is" : "are"} left, and ${needed} are needed`;
   if (heard < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
     return { headline: "No quorum: guests run until the hold ends", lines: [count] };
-  // Without a majority the hosts have no lease, and say so; a witness needs none, and says it here.
+  // Without a quorum, a host with guests reports NO_LEASE. A witness needs no lease, so it reports the loss here.
   if (heard < needed)
     return status.hypervisor_host
       ? undefined
@@ -61,7 +64,7 @@ export function noSpareVoter({ status }: FindingInput): FindingResult | undefine
   return { headline: "One more voter failure would lose quorum", lines: [count] };
 }
 
-/** Two hosts alone have one voter between them: always so, and so never alarming. */
+/** Notes that a fleet of two hosts has a single voter. That is a permanent condition, so it is only informational. */
 function oneVoter({ status }: FindingInput): FindingResult | undefined {
   const [voter] = status.lease.voters ?? [];
   const runsGuests = status.hosts.filter(({ hypervisor }) => hypervisor);
@@ -77,7 +80,10 @@ function oneVoter({ status }: FindingInput): FindingResult | undefined {
 }
 
 const isSilent = ({ state }: HostItem): boolean => state !== "up";
-/** Others hear it, and have done so for long enough to be believed. */
+/**
+ * Whether only the link to a host is broken: other hosts still reach it, and enough time has passed for their reports
+ * to be current.
+ */
 const isCutFrom = (host: HostItem): boolean =>
   isSilent(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= hearsaySeconds;
 
@@ -85,7 +91,7 @@ const isCutFrom = (host: HostItem): boolean =>
 export function silentHosts({ status }: FindingInput): FindingResult | undefined {
   const gone = status.hosts.filter((host) => isSilent(host) && !isCutFrom(host));
   const cut = new Set(status.hosts.filter(isCutFrom).map(({ name }) => name));
-  // Those reports date from before it became unreachable.
+  // Drop the "reachable from" suffix: those reports date from before the host became unreachable.
   const unheard = status.unheard
     .filter(({ host }) => !cut.has(host))
     .map(({ reason }) => reason.replace(/, reachable from .*$/, ""));
@@ -106,13 +112,13 @@ export function silentHosts({ status }: FindingInput): FindingResult | undefined
   };
 }
 
-/** The quickest way to tell a dead host from a dead agent. */
+/** Suggests the quickest command to tell a dead host from a dead agent. */
 function reachCommand({ name, addresses }: HostItem): string {
   const address = /^\/(?:ip[46]|dns[46]?)\/([\w.:-]+)/.exec(addresses[0] ?? "")?.[1];
   return address === undefined ? `berth describe host/${name}` : `ping -c 3 ${address}`;
 }
 
-/** Links that are cut while both ends live: no guest moves for that. */
+/** Finds broken links between hosts that are both alive. No guest fails over because of those. */
 export function cutLinks({ status }: FindingInput): FindingResult | undefined {
   const cut = status.hosts.filter(isCutFrom);
   if (cut.length === 0) return undefined;
@@ -125,8 +131,8 @@ export function cutLinks({ status }: FindingInput): FindingResult | undefined {
 }
 
 /**
- * A host that was removed while it was away is refused by all others, who tell strangers nothing. From here that looks like a network that is cut,
- * so what tells the two apart is said.
+ * Explains why this host reaches no peer. A host that was removed while it was away is refused by all others without a
+ * reason, which looks like a partition, so the lines describe how to tell the causes apart.
  */
 function alone({ host, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
   if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds) return [];
@@ -137,10 +143,13 @@ function alone({ host, peers, fleet, up_seconds }: FindingInput["status"]): read
   ];
 }
 
-/** How the host with the key begins its complaint. */
+/**
+ * The prefix of the health condition that the host with the fleet key reports. It is compared across releases and must
+ * not change.
+ */
 const keyIsAlone = "the fleet key is on this disk only";
 
-/** With the last copy of the key the membership would be frozen for good. */
+/** Reports that the fleet key has no backup. If the only copy is lost, the membership can never change again. */
 export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
   const [owner] = troubles.filter(({ text }) => text.startsWith(keyIsAlone));
   if (owner === undefined) return undefined;
@@ -152,7 +161,7 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): Find
   };
 }
 
-/** What hosts complain of; what several say alike is said once. An agent of an older release says nothing of the kind. */
+/** Lists the health conditions that hosts report, with identical ones merged. Older releases report none. */
 export function troubledHosts({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
   const others = troubles.filter(({ text }) => !text.startsWith(keyIsAlone));
   if (others.length === 0) return undefined;
@@ -165,7 +174,10 @@ export function troubledHosts({ status: { troubles = [] } }: FindingInput): Find
   };
 }
 
-/** Reasons of this host and, by their own word, of those that are heard; one that several have is said once. */
+/**
+ * Lists the conditions that weaken split-brain protection, as reported by this host and its reachable peers. Identical
+ * ones are merged.
+ */
 export function weakenedPromise({ status }: FindingInput): FindingResult | undefined {
   const pairs = status.hosts
     .filter(({ state }) => state === "up")
@@ -180,14 +192,14 @@ export function weakenedPromise({ status }: FindingInput): FindingResult | undef
   return { headline: `Split-brain protection is weakened${where}`, lines };
 }
 
-/** In gossip mode a side that is not heard may run its own copy. */
+/** In gossip mode, an unreachable host may run its own copy of a guest. */
 function gossipSides({ guests, hosts }: FindingInput["status"]): readonly string[] {
   const silent = hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor).map(({ name }) => name);
   if (silent.length === 0) return [];
   return atMost(guests.gossip_mode.map((guest) => `${guest}: gossip mode, so ${silent.join(", ")} may run it as well`));
 }
 
-/** Here, and where other hosts say so of themselves. */
+/** Finds unresponsive hypervisors, on this host and on the peers that report one. */
 export function silentHypervisors({ status }: FindingInput): FindingResult | undefined {
   const { hypervisor, host, hypervisor_host: runsGuests } = status;
   const others = status.hosts.filter(({ self, hypervisor_up: up, state }) => !self && state === "up" && up === false);
@@ -206,10 +218,10 @@ export function silentHypervisors({ status }: FindingInput): FindingResult | und
   };
 }
 
-/** The process that stops guests when the agent cannot. */
+/** Reports a dead-man that is not responding, or that is stopping guests although this host has a lease. */
 export function deadMan({ status }: FindingInput): FindingResult | undefined {
   const { dead_man: sign, lease, hypervisor_host: runsGuests, host } = status;
-  // Before the first policy it is given no deadline, and has nothing to stop.
+  // Before the first policy is in force, the dead-man gets no deadline and has no guests to stop.
   const isOverdue = lease.held && sign.expired === true && status.policy.generation > 0;
   if (!runsGuests || (sign.sign === "alive" && !isOverdue)) return undefined;
   return {
@@ -230,7 +242,7 @@ export function cordoned({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-/** Hosts that give their guests up. One that has done so is as its operator wants it. */
+/** Reports hosts that are being drained. A completed drain is intentional and only a note. */
 export function draining({ status, guests: items }: FindingInput): FindingResult | undefined {
   const busy = status.hosts.filter(
     ({ draining: drains, guests, self }) => !self && drains === true && (guests ?? 0) > 0,

@@ -1,7 +1,10 @@
 import { atMost, type FindingInput, type FindingResult } from "./finding.ts";
 import { portLines } from "./port-findings.ts";
 
-/** Quiet, so that a fleet whose firewalls admit only TCP stays healthy after an upgrade. */
+/**
+ * Reports that the lease thread cannot use UDP. The finding needs no attention, so that a fleet whose firewalls admit
+ * only TCP stays healthy after an upgrade.
+ */
 export function leaseChannelBlocked({ status }: FindingInput): FindingResult | undefined {
   const problems = status.lease_channel?.problems ?? [];
   if (problems.length === 0) return undefined;

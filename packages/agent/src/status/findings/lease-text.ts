@@ -1,8 +1,8 @@
-/** Lease and dead-man of the answering host in one line each, for findings and for the screen of `berth status`. */
+/** One-line descriptions of this host's lease and dead-man, for findings and for `berth status`. */
 import type { StatusItem } from "../items/status-items.ts";
 import { shortDuration } from "../views/reachability.ts";
 
-/** Whether this host has a lease, and who grants it. */
+/** Describes this host's lease and how many voters it reaches. */
 export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
   const { held, remaining_seconds: left, incarnation, voters_heard, voters_needed, voters_total } = lease;
   const all = `${voters_total} voter${voters_total === 1 ? "" : "s"}`;
@@ -12,12 +12,12 @@ export function leaseText({ lease }: Pick<StatusItem, "lease">): string {
     : `none, incarnation ${incarnation}; ${voters}`;
 }
 
-/** Seconds as a rule, hours in a hold. */
+/** Formats the remaining lease time: normally in seconds, in larger units during a hold. */
 export function leaseLeftText(seconds: number): string {
   return seconds < 120 ? `${seconds} s` : shortDuration(seconds * 1_000);
 }
 
-/** Whether the dead-man watches, and by which means. */
+/** Describes the state of the dead-man and its watchdog device. */
 export function deadManText({ dead_man: deadMan }: Pick<StatusItem, "dead_man">): string {
   const { sign, expired, watchdog, hypervisor_up } = deadMan;
   if (sign !== "alive")

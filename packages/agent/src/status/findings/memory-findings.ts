@@ -1,7 +1,7 @@
-/** Memory that is short now, or would be after the next failure, by each host's own word. */
+/** Finding rules for memory that is short now or would be after the next host failure, as each host reports it. */
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
-/** The plan finds no place for a guest of a host that is lost. */
+/** Finds hosts with a guest that would fit on no other host after a failure. */
 export function noSpareRoom({ status }: FindingInput): FindingResult | undefined {
   const short = status.hosts.flatMap(({ name, no_room_for: lack }) => (lack === undefined ? [] : [{ name, ...lack }]));
   const lines = short.map(({ name, guests, largest, largest_bytes: bytes }) => {
@@ -17,7 +17,7 @@ export function noSpareRoom({ status }: FindingInput): FindingResult | undefined
   );
 }
 
-/** When all guests use what they were promised, the kernel kills one. */
+/** Finds hosts with overcommitted memory. If all guests use their memory, the kernel kills one of them. */
 export function promisedTwice({ status }: FindingInput): FindingResult | undefined {
   const over = status.hosts.flatMap(({ name, overbooked }) =>
     overbooked === undefined ? [] : [{ name, ...overbooked }],

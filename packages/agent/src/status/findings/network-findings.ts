@@ -1,4 +1,4 @@
-/** Faults between this host and peers that it still reaches. */
+/** Finding rules for network faults between this host and peers that it still reaches. */
 import type { PeerAddressItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
@@ -7,7 +7,7 @@ const unique = (names: readonly string[]) => [...new Set(names)];
 /** The IP address or name in a multiaddr. */
 const ipOf = (address: string) => /\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? address;
 
-/** Of the two ends of a path, the one that does not have the address. */
+/** Returns the host that dials a path: the end that does not own the address. */
 const diallerOf = ({ peer, host }: PeerAddressItem, self: string) => (host === self ? peer : self);
 
 export function lostNetworks({ status: { network, host: self } }: FindingInput): FindingResult | undefined {
@@ -48,7 +48,7 @@ export function mtuBlackHoles({ status: { network, host: self } }: FindingInput)
 }
 
 export function flappingLinks({ status: { network, host: self } }: FindingInput): FindingResult | undefined {
-  // A black hole breaks connections too, and has its own finding.
+  // An MTU black hole also breaks connections, and has its own finding.
   const explained = new Set(network?.black_holes.map(({ peer }) => peer));
   const flapping = (network?.flapping ?? []).filter(({ peer }) => !explained.has(peer));
   if (flapping.length === 0) return undefined;

@@ -1,9 +1,9 @@
-/** What can be wrong with policy and promises, and what went wrong lately. */
+/** Finding rules for policy, promises and recent alarms. */
 import { operands } from "@berth/model";
 import { shortDuration } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, remark, verb } from "./finding.ts";
 
-/** The newest policy was refused, or has something in it that a person should know. */
+/** Reports that the newest policy was rejected or has warnings. */
 export function policyFindings({ status: { policy, host } }: FindingInput): FindingResult | undefined {
   if (policy.generation === 0 || (!policy.bad && policy.findings.length === 0)) return undefined;
   const lines = findingLines(policy);
@@ -21,7 +21,7 @@ export function policyFindings({ status: { policy, host } }: FindingInput): Find
   };
 }
 
-/** A host that promises nothing takes no guest. */
+/** Reports that no policy is in force, so this host accepts no guests. */
 export function noPolicy({
   status: { policy, hypervisor_host: runsGuests, host },
 }: FindingInput): FindingResult | undefined {
@@ -36,7 +36,7 @@ function findingLines({ findings }: FindingInput["status"]["policy"]): readonly 
   return findings.map(({ place, severity, message }) => `${place}: ${severity}: ${message}`);
 }
 
-/** Hosts with another policy than this one, or with one that is refused. */
+/** Finds hosts whose policy differs from this host's or was rejected. */
 export function policiesDiffer({ status: { hosts, policy } }: FindingInput): FindingResult | undefined {
   if (policy.generation === 0) return undefined;
   const lines = hosts.flatMap(({ name, self, policy_digest: digest, policy_problem: problem, hypervisor, state }) => {
@@ -59,7 +59,7 @@ export function policyDrifted({ status: { drifted = [] } }: FindingInput): Findi
   };
 }
 
-/** What went wrong lately, also where it is over. */
+/** Lists the alarms of the last hour, including those whose cause is resolved. */
 export function recentAlarms({ status: { alarms, at } }: FindingInput): FindingResult | undefined {
   if (alarms.length === 0) return undefined;
   const nowMs = Date.parse(at);
@@ -73,7 +73,7 @@ export function recentAlarms({ status: { alarms, at } }: FindingInput): FindingR
   };
 }
 
-/** Promises that the last reconciliation of any reachable host did not keep. */
+/** Finds promises that the last convergence run of a reachable host did not keep. */
 export function notKept({ status }: FindingInput): FindingResult | undefined {
   const own = status.not_kept.map((promise) => ({ ...promise, host: status.host }));
   const failures = [...own, ...(status.not_kept_elsewhere ?? [])];

@@ -3,7 +3,10 @@ import type { ReplicationItem } from "../items/status-items.ts";
 import { replicationText } from "../views/replication.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
-/** A state that cannot be read counts too: nothing then shows that there are two. */
+/**
+ * Finds guests with only one current replica. An unreadable state counts too, because nothing then shows that there are
+ * two.
+ */
 export function oneReplica({ status: { replication = [] } }: FindingInput): FindingResult | undefined {
   const items = replication.filter(({ state }) => state !== "in-sync");
   const isUnsure = items.some(({ state }) => state === "unknown");

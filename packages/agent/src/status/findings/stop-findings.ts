@@ -1,7 +1,7 @@
 import { startCommand, stoppedText } from "../../membership/stops.ts";
 import { atMost, type FindingInput, type FindingResult, listed } from "./finding.ts";
 
-/** An operator wants them off, so the fleet is healthy. */
+/** Lists the guests that an operator has stopped. That is intentional, so the fleet still counts as healthy. */
 export function stoppedGuests({ status }: FindingInput): FindingResult | undefined {
   const { stopped = [] } = status.guests;
   const [first] = stopped;

@@ -1,18 +1,21 @@
-/** Decides whether a guest agent has been silent for long enough to restart its guest. Pure. Any doubt starts the count again. */
+/**
+ * Pure logic that decides whether a guest agent has been unresponsive for long enough to restart its guest. Any
+ * uncertainty resets the timer.
+ */
 import type { PingResult } from "@berth/drivers/guest-probes";
 
-/** Of one boot of one guest. Times are boot time. */
+/** The timer state for one boot of one guest. Times are on the boot-time clock. */
 export interface Silence {
   readonly hasAnswered: boolean;
   readonly judgedMs: number;
-  /** When something else than the guest could last have explained its silence. */
+  /** The last time at which something other than the guest could have explained the missing responses. */
   readonly excusedMs: number;
   readonly sinceMs?: number;
 }
 
-/** Each is a reason for silence that a restart would not remove. */
+/** Conditions that explain missing responses and that a restart would not fix. */
 export interface Excuses {
-  /** Or frozen, now or at any moment since the last judgement. */
+  /** Whether the guest is paused or frozen, or was at any time since the last evaluation. */
   readonly isPaused: boolean;
   readonly isMigrating: boolean;
   readonly isHeld: boolean;
@@ -30,13 +33,13 @@ export interface Moment {
   readonly nowMs: number;
   readonly timeoutMs: number;
   readonly excuses: Excuses;
-  /** One that has ended since the last judgement. */
+  /** The ping, if any, that completed since the last evaluation. */
   readonly ping?: Ping | undefined;
 }
 
-/** Judgements come every second; a longer gap means that this process or the whole host stood still. */
+/** Evaluations run every second. A longer gap means that this process or the whole host stalled. */
 const gapMaxMs = 3_000;
-/** libvirt gives up after 5 s. If it takes much longer to say so, it was stalled itself. */
+/** libvirt times a ping out after 5 s. If the result takes much longer, libvirt itself was stalled. */
 const pingMaxMs = 8_000;
 
 export function noSilence(nowMs: number): Silence {

@@ -1,4 +1,7 @@
-/** Pings the agents of guests with the tag `agent_timeout`, and reports to the protocol those that `agent-silence.ts` gives up on. */
+/**
+ * Pings the guest agents of guests with the tag `agent_timeout`, and reports a fault to the protocol when
+ * `agent-silence.ts` decides on a restart.
+ */
 import type { GuestId } from "@berth/claims";
 import type { HostContext } from "../../core/host-context.ts";
 import type { ProtocolLoop } from "../../core/protocol-loop.ts";
@@ -22,9 +25,9 @@ interface Watched {
   wasInterrupted: boolean;
 }
 
-/** Each holds one of libvirtd's 20 workers for up to 5 s. */
+/** Limit on concurrent pings. Each occupies one of libvirtd's 20 workers for up to 5 s. */
 const pingsMax = 4;
-/** Per timeout, while the agent answers. */
+/** Pings per timeout period while the guest agent responds. */
 const pingsPerTimeout = 4;
 
 export class AgentWatch implements Service {
@@ -46,13 +49,16 @@ export class AgentWatch implements Service {
         this.#watched.set(name, { run, silence: noSilence(clock.now().bootMs), dueMs: 0, wasInterrupted: false });
   }
 
-  /** A pause may be over before a poll sees it. */
+  /** Records a pause from an event, because the pause may end before a poll sees it. */
   onInterrupted(guest: GuestId): void {
     const watched = this.#watched.get(guest);
     if (watched !== undefined) watched.wasInterrupted = true;
   }
 
-  /** A boot may take any time, so the agent must answer again first. */
+  /**
+   * Resets the watch after a reboot. A boot may take arbitrarily long, so the timer starts only once the guest agent
+   * has responded again.
+   */
   onRebooted(guest: GuestId): void {
     this.#watched.delete(guest);
   }
@@ -71,7 +77,7 @@ export class AgentWatch implements Service {
       const { silence, restart } = judgeSilence(watched.silence, { nowMs, timeoutMs, excuses, ping });
       Object.assign(watched, { silence, ping: undefined, wasInterrupted: false });
       if (restart) protocol.handle({ kind: "guest-fault", guest, fault: "agent-silent" });
-      // A silent agent is pinged without a break, so that a stall of libvirtd cannot go unnoticed.
+      // An unresponsive guest agent is pinged continuously, so that a stall of libvirtd cannot go unnoticed.
       if (ping !== undefined) watched.dueMs = silence.sinceMs === undefined ? nowMs + timeoutMs / pingsPerTimeout : 0;
       const isDue = nowMs >= watched.dueMs && !this.#pinging.has(guest) && !Object.values(excuses).includes(true);
       if (isDue) this.#waiting.add(guest);

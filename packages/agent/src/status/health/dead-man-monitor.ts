@@ -17,14 +17,14 @@ export class DeadManMonitor {
     return this.#sign;
   }
 
-  /** The last one ever seen. */
+  /** The last heartbeat seen. */
   get heartbeat(): DeadManHeartbeat | undefined {
     return this.#heartbeat;
   }
 
-  /** Returns an event for a new heartbeat. */
+  /** Reads the heartbeat and returns a protocol event if it is new. */
   poll(clock: HostClock): Extract<HostEvent, { kind: "dead-man-alive" }> | undefined {
-    // The clocks are read once, and after the file: a heartbeat must not come from the future.
+    // Read the clocks once, and after the file, so that a heartbeat never appears to come from the future.
     let at: Now | undefined;
     const once = () => {
       at ??= clock.now();
@@ -33,7 +33,7 @@ export class DeadManMonitor {
     const sign = this.#link.sign(once);
     const now = once();
     if (sign.kind !== "alive") {
-      // Between two polls of the dead-man there is nothing new; that is silence only when it lasts.
+      // The heartbeat does not change between two polls of the dead-man, so it counts as silent only after `silentMs`.
       const recent = this.#aliveAt !== undefined && now.bootMs - this.#aliveAt.bootMs < silentMs;
       if (sign.kind !== "silent" || !recent) this.#sign = sign.kind;
       return undefined;
@@ -53,7 +53,7 @@ export class DeadManMonitor {
     };
   }
 
-  /** How the dead-man's state weakens fencing. @param watchdogMs W of the profile */
+  /** Lists the ways in which the dead-man's state weakens fencing. @param watchdogMs W of the timing profile */
   degraded(watchdogMs: number): readonly string[] {
     const heartbeat = this.#heartbeat;
     const reasons: string[] = [];
@@ -78,5 +78,5 @@ export class DeadManMonitor {
   }
 }
 
-/** A dead-man polls ten times a second; the protocol takes it for alive this long. */
+/** How long the protocol considers the dead-man alive after a heartbeat. The dead-man polls ten times a second. */
 const silentMs = 2_000;

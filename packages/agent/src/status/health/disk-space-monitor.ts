@@ -10,7 +10,7 @@ import { fillReserve, reserveBytes } from "@berth/runtime/state/space-reserve";
 import type { HostContext } from "../../core/host-context.ts";
 import type { Service } from "../../core/service.ts";
 
-/** The reserve must not be what fills the disk. */
+/** Free space required to refill the reserve, so that the reserve itself never fills the disk. */
 const refillAboveBytes = 4 * reserveBytes;
 
 const codes: Readonly<Record<SpaceVerdict, Pick<LogEvent, "level" | "code">>> = {
@@ -45,7 +45,7 @@ export class DiskSpaceMonitor implements Service {
       this.#update(space);
       if (space.freeBytes >= refillAboveBytes) await this.#disk.fillReserve(this.#directory);
     } catch {
-      // A failing disk is reported by the write that needs it.
+      // A failing disk is reported by the next write that depends on it.
     }
   }
 

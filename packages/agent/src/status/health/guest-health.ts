@@ -11,14 +11,17 @@ const activeMs = 3_000;
 const idleMs = 15_000;
 /** The pause after a computation, as a multiple of its duration. */
 const pauseFactor = 100;
-/** As many as fit into a status notice. */
+/** Limited so that the conditions fit into one status notice. */
 const conditionsMax = 100;
 
 type Context = Pick<HostContext, "home" | "domains" | "ownership"> & {
   readonly diskAccess: Pick<DiskAccess, "warnings">;
 };
 
-/** What only their owner knows of guests: which are unhealthy, and which would find no memory if this host failed. */
+/**
+ * Computes what only a guest's owner knows: which guests are unhealthy, and which would fit on no other host if this
+ * one failed.
+ */
 export class GuestHealth {
   latest: Report = {};
   readonly #context: Context;
@@ -67,7 +70,7 @@ export class GuestHealth {
   }
 }
 
-/** Guests of priority 0 may stay off after a failure, so they count as free memory. */
+/** Reports memory shortages. Guests of priority 0 may stay off after a failure, so they need no capacity elsewhere. */
 function memoryOutlook(placement: PlacementSnapshot, self: HostId): Report {
   const own = placement.guests.filter(({ host }) => host === self);
   const promisedKib = own.reduce((sum, { memoryKib }) => sum + memoryKib, 0);

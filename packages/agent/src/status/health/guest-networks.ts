@@ -1,4 +1,7 @@
-/** Finds the addresses and dead uplinks of the promised guests that run here, and replicates them. For status only. */
+/**
+ * Finds the addresses and dead uplinks of the promised guests that run here, and replicates them to peers. Used only
+ * for status.
+ */
 import type { GuestId } from "@berth/claims";
 import { addressesMax, type GuestProbes, type GuestWiring } from "@berth/drivers/guest-probes";
 import { isActive } from "@berth/model";
@@ -19,22 +22,28 @@ interface Tracked {
   readonly found: Record<"agent" | "lease" | "arp", readonly string[]>;
   wiring?: GuestWiring;
   deadUplink?: string | undefined;
-  /** Boot time of its last start, arrival, resume or reboot. */
+  /** Time of the guest's last start, arrival, resume or reboot, on the boot-time clock. */
   sinceMs: number;
   dueMs: number;
 }
 
 const readsPerTick = 8;
-/** A guest agent that hangs holds one of libvirtd's 20 workers until it answers or its guest stops. */
+/**
+ * Limit on concurrent calls without a timeout. A hung guest agent occupies one of libvirtd's 20 workers until it
+ * responds or its guest stops.
+ */
 const unlimitedCallsMax = 3;
-/** Once all those calls are this old, one more at a time is made with a time limit. That is the last resort, because it taints the domain. */
+/**
+ * Once all calls without a timeout are this old, one further call at a time is made with a timeout. That is a last
+ * resort, because it taints the domain.
+ */
 const hungMs = 10_000;
-/** For so long a guest without an address is taken to be booting. */
+/** How long a guest without an address is assumed to be booting. */
 const bootingMs = 180_000;
 const intervalMinMs = 2_000;
 const intervalMaxMs = 900_000;
 const uplinkTicks = 5;
-/** The whole report goes to every peer, so the pause after it grows with both numbers. */
+/** Pause after publishing, per guest and peer, because the whole report goes to every peer. */
 const pausePerCopyMs = 2;
 
 export class GuestNetworks implements Service {
@@ -44,7 +53,7 @@ export class GuestNetworks implements Service {
   readonly #tracked = new Map<GuestId, Tracked>();
   readonly #reading = new Set<GuestId>();
   readonly #awaitingAgent = new Map<GuestId, (hasTimeLimit: boolean) => Promise<void>>();
-  /** Since when, in boot time. */
+  /** The start time of each guest agent call in progress, on the boot-time clock. */
   readonly #askingAgent = new Map<GuestId, number>();
   #notice: NoticeOf<"guest-networks"> | undefined;
   #hasChanged = false;
@@ -72,7 +81,7 @@ export class GuestNetworks implements Service {
         this.#tracked.set(guest, { guest, run, found: { agent: [], lease: [], arp: [] }, sinceMs, dueMs: 0 });
   }
 
-  /** It was resumed or has rebooted, and may get other addresses. */
+  /** Reads a guest's addresses again after a resume or reboot, which may change them. */
   onRestarted(guest: GuestId): void {
     const tracked = this.#tracked.get(guest);
     if (tracked !== undefined) Object.assign(tracked, { sinceMs: this.#deps.clock.now().bootMs, dueMs: 0 });
@@ -117,7 +126,7 @@ export class GuestNetworks implements Service {
       else this.#awaitingAgent.set(guest, (hasTimeLimit) => this.#findByAgent(tracked, probes, hasTimeLimit));
       this.#askAgents();
     } catch {
-      // The poll reports a hypervisor that is unreachable, and a guest that is gone.
+      // The regular hypervisor poll already reports an unreachable hypervisor or a missing guest.
     } finally {
       this.#reading.delete(guest);
     }
@@ -139,14 +148,17 @@ export class GuestNetworks implements Service {
     }
   }
 
-  /** A call that hangs would keep the pings of `AgentWatch` from the guest, so a watched guest must answer one first. */
+  /**
+   * Queries the guest agent. A hung call would block the pings of `AgentWatch`, so a watched guest must first respond
+   * to a ping.
+   */
   async #findByAgent(tracked: Tracked, probes: GuestProbes, hasTimeLimit: boolean): Promise<void> {
     const isWatched = this.#deps.policy.promises.get(tracked.guest)?.placement?.agentTimeoutSeconds !== undefined;
     if (isWatched && (await probes.ping(tracked.guest)) !== "answered") return;
     await this.#find(tracked, probes, "agent", hasTimeLimit);
   }
 
-  /** A source that fails keeps its last result. */
+  /** Queries one address source. If it fails, its last result is kept. */
   async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"], hasTimeLimit = false) {
     const { guest, wiring: { macs = [] } = {} } = tracked;
     const call = hasTimeLimit ? probes.addressesInTime(guest, macs) : probes.addresses(guest, source, macs);
@@ -183,7 +195,7 @@ function addressesOf({ found }: Tracked): readonly string[] {
   return [...new Set([...found.agent, ...found.lease, ...found.arp])].slice(0, addressesMax);
 }
 
-/** As many as fit into one notice. */
+/** Builds as many reports as fit into one notice. */
 function reportsOf(all: readonly Tracked[]): readonly GuestNetworkReport[] {
   let room = maxNoticeLength - 100;
   return all.flatMap((tracked) => {

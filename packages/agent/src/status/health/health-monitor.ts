@@ -24,7 +24,7 @@ const deadManStates = {
 
 /** Passes the dead-man's heartbeat to the protocol, and logs each change of this host's lease, dead-man, hypervisor and membership. */
 export class HealthMonitor implements Service {
-  /** Four reads of the heartbeat within the time for which the protocol trusts one. */
+  /** The heartbeat is read four times within the period for which the protocol trusts it. */
   readonly tickMs = 500;
   readonly #deps: Dependencies;
   readonly #states = new Map<string, unknown>([
@@ -38,7 +38,7 @@ export class HealthMonitor implements Service {
     this.#deps = dependencies;
   }
 
-  /** Why "never on two hosts" is weaker on this host than it should be. */
+  /** The conditions that weaken split-brain protection on this host. */
   get degraded(): readonly string[] {
     const { home, protocol, membership, hypervisors, deadMan, lag } = this.#deps;
     const unwatched = (uri: string) =>
@@ -69,7 +69,7 @@ export class HealthMonitor implements Service {
     this.#cloned = new Set(clones.map(({ host }) => host));
   }
 
-  /** The first value of a subject is no change. */
+  /** Stores a subject's state and returns whether it changed. The first value does not count as a change. */
   #changed(subject: string, state: unknown): boolean {
     const changed = this.#states.has(subject) && this.#states.get(subject) !== state;
     this.#states.set(subject, state);

@@ -3,7 +3,10 @@ import type { MemberStatus } from "@berth/p2p/peer-network";
 import { canonify } from "@berth/policy";
 import type { PolicyInForce } from "../../core/policy-in-force.ts";
 
-/** A renamed host keeps its name in the fleet, but loses the class of that name, and with it the guests that require it. */
+/**
+ * Detects a renamed host. It keeps its name in the fleet, but loses the class of that name and with it the guests that
+ * require the class.
+ */
 export function lostNameProblem(self: HostId, { classes, promises }: PolicyInForce): string | undefined {
   const name = canonify(self.toLowerCase());
   if (classes.has(name)) return undefined;

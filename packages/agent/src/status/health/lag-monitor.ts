@@ -9,7 +9,10 @@ const reportMs = 60_000;
 
 type Context = Pick<HostContext, "home" | "clock" | "eventLog" | "ownership">;
 
-/** Reports stalls of the event loop that last a quarter of the lease: where the lease thread reaches no quorum, they can cost the lease. */
+/**
+ * Reports event loop stalls of at least a quarter of the lease. Such a stall can cost the lease if the lease thread
+ * reaches no quorum.
+ */
 export class LagMonitor implements Service {
   readonly #context: Context;
   readonly #lag: LoopLag;
@@ -19,7 +22,7 @@ export class LagMonitor implements Service {
 
   constructor(context: Context) {
     this.#context = context;
-    // No more often than the peer network wakes the process anyway.
+    // Sample no more often than the peer network wakes the process anyway.
     this.#lag = new LoopLag(Math.max(lagPeriodMs, peerTiming(context.home.founding.profile.fenceMs).tickMs));
   }
 

@@ -20,11 +20,11 @@ interface Dependencies extends Pick<HostContext, "home" | "agent" | "clock" | "n
 export interface LeaseChannelState {
   /** How often the lease thread extended this host's lease because a renewal was late. */
   readonly extensions: number;
-  /** Why the lease thread is of no use, or of less. */
+  /** Problems that disable or impair the lease thread. */
   readonly problems: readonly string[];
 }
 
-/** A voter is reported after so many unanswered probes in a row. */
+/** A voter is reported after this many consecutive unanswered probes. */
 const missedMax = 3;
 const retryMs = 1_000;
 const quietMs = 60_000;
@@ -35,7 +35,7 @@ export class LeaseChannelMonitor implements Service {
   readonly #deps: Dependencies;
   readonly #missed = new Map<HostId, number>();
   readonly #listenProblems = new Set<string>();
-  /** By address. A name that stops resolving keeps its last endpoints. */
+  /** Resolved endpoints by address. A name that stops resolving keeps its last endpoints. */
   readonly #endpoints = new Map<string, readonly Endpoint[]>();
   #peersSent = "";
   #isUpdating = false;
@@ -54,7 +54,7 @@ export class LeaseChannelMonitor implements Service {
     });
   }
 
-  /** Voters that answer over TCP only. */
+  /** The voters that respond over TCP but not over UDP. */
   get blocked(): readonly HostId[] {
     return [...this.#missed].flatMap(([host, missed]) => (missed > missedMax ? [host] : []));
   }
@@ -93,7 +93,7 @@ export class LeaseChannelMonitor implements Service {
     );
     const voters = new Set(this.#deps.protocol.config.voters.map(({ host }) => host));
     const dialled = members.flatMap(({ hostId, addresses }) => (voters.has(hostId) ? addresses : []));
-    // One at a time: a name server that hangs must not occupy the thread pool.
+    // Resolve one address at a time, so that a hung name server cannot occupy the thread pool.
     for (const address of [...own, ...dialled]) {
       const endpoints = await endpointsOf(address);
       if (endpoints.length > 0) this.#endpoints.set(address, endpoints);
@@ -137,7 +137,7 @@ export class LeaseChannelMonitor implements Service {
     return hosts;
   }
 
-  /** It has missed a probe, but has shown since that it is alive. */
+  /** Whether a peer missed a probe but has since shown that it is alive, which calls for an early retry. */
   #isDoubtful({ member, heardAgeMs = Number.POSITIVE_INFINITY }: MemberStatus): boolean {
     const missed = this.#missed.get(member.hostId) ?? 0;
     return missed > 1 && missed <= missedMax && heardAgeMs < this.tickMs - retryMs;
@@ -145,7 +145,7 @@ export class LeaseChannelMonitor implements Service {
 
   #onChannel(event: ChannelEvent): void {
     if (event.kind === "probed") this.#missed.delete(event.host);
-    // A missing address is a finding of its own.
+    // A missing local address has its own finding.
     else if (event.code !== "EADDRNOTAVAIL")
       this.#listenProblems.add(
         `this host cannot listen on UDP port ${event.endpoint.port} of ${event.endpoint.ip}: ${event.code}`,

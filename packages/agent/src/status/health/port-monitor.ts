@@ -1,4 +1,4 @@
-/** Probes the peers' ports, at their listed addresses only. It feeds status and doctor, and decides nothing. */
+/** Probes the peers' ports, at their listed addresses only. The results are used only by status and doctor. */
 import { isDeepStrictEqual } from "node:util";
 import type { HostId } from "@berth/claims";
 import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
@@ -27,7 +27,7 @@ export interface PortFault extends FleetPort, PortDiagnosis {
 }
 
 export interface PortCheck {
-  /** Peers that have probed this host. */
+  /** The peers that probed this host. */
   readonly checked_by: readonly HostId[];
   readonly faults: readonly (FleetPort & { from: HostId; host: HostId; firewall: boolean; text: string })[];
 }
@@ -36,16 +36,22 @@ interface Probe extends FleetPort {
   readonly outcome: PortOutcome;
 }
 
-/** Consecutive rounds with the same outcomes. One lost packet is no firewall, so it takes two. */
+/**
+ * Consecutive probe rounds with the same outcomes. It takes two rounds to confirm a fault, because a single lost packet
+ * does not prove a firewall.
+ */
 interface Streak {
   readonly probes: readonly Probe[];
   readonly sinceMs: number;
   readonly isConfirmed: boolean;
-  /** The peer has sent something since the first round. One that has just died is still `up`. */
+  /**
+   * Whether the peer has sent anything since the first round. Its state is not enough: a peer that has just died is
+   * still `up`.
+   */
   readonly isAlive: boolean;
 }
 
-/** Of the peers that are down or have a blocked port, per tick; and of those that doctor asks. */
+/** Limit on the suspect peers (down or with a blocked port) probed per tick, and on the peers queried for doctor. */
 const peersMax = 8;
 const lookups = new Semaphore(1);
 
@@ -53,7 +59,7 @@ export class PortMonitor implements Service {
   readonly tickMs = 5_000;
   readonly #deps: Dependencies;
   readonly #streaks = new Map<HostId, Streak>();
-  /** A round whose entry has been replaced or removed is outdated. */
+  /** The token of each peer's probe round in progress. A round whose token was replaced or removed is outdated. */
   readonly #running = new Map<HostId, symbol>();
   #turn = 0;
 
@@ -90,7 +96,7 @@ export class PortMonitor implements Service {
     retainMembers(this.#streaks, members);
   }
 
-  /** Probes the peers now, and has them probe this host. */
+  /** Probes the peers now, and asks them to probe this host. */
   async check(): Promise<PortCheck> {
     const upFirst = this.#peers().toSorted((a, b) => Number(b.state === "up") - Number(a.state === "up"));
     const peers = upFirst.slice(0, peersMax);
@@ -98,7 +104,7 @@ export class PortMonitor implements Service {
       peers.map(async (peer) => {
         const { hostId } = peer.member;
         const probes = await this.#probe(peer);
-        // After the probes, so that the answer shows that the peer lived through them.
+        // Sent after the probes, so that a response proves that the peer was alive during them.
         const answer = await this.#deps.moves.exchange.ask(hostId, "probePorts", {}).catch(unanswered);
         if (answer === undefined && peer.state === "up") return { faults: [] };
         const inbound = (answer?.faults ?? []).map((fault) => ({ ...fault, from: hostId, host: this.#deps.home.self }));
@@ -131,7 +137,7 @@ export class PortMonitor implements Service {
     if (last === undefined) await this.#watch(peer);
   }
 
-  /** The migration port is taken to be the same on all hosts, and normally has no listener. */
+  /** Probes a peer's ports. The migration port is assumed to be the same on all hosts, and normally has no listener. */
   async #probe(peer: MemberStatus, { isRoutine = false } = {}): Promise<readonly Probe[]> {
     const { port, address } = this.#deps.agent.moves;
     const endpoints = (await endpointsOfPeer(peer)).filter((endpoint) => !isRoutine || !isLoopback(endpoint));
@@ -145,7 +151,10 @@ export class PortMonitor implements Service {
     return probes.flat();
   }
 
-  /** Answers a peer's doctor. The peer opens its migration port for this, so that a forged reset shows too. */
+  /**
+   * Probes a peer on behalf of its doctor. The peer opens its migration port for this, so that a firewall's forged
+   * reset is detected too.
+   */
   async #probeFor(host: HostId) {
     const { exchange } = this.#deps.moves;
     const peer = this.#peer(host);
@@ -223,7 +232,7 @@ async function probeAs(purpose: FleetPort["purpose"], endpoints: readonly Endpoi
 
 async function endpointsOfPeer({ member }: MemberStatus): Promise<readonly Endpoint[]> {
   const endpoints: Endpoint[] = [];
-  // One at a time, over all peers: a name server that hangs must not occupy the thread pool.
+  // Resolve one name at a time across all peers, so that a hung name server cannot occupy the thread pool.
   for (const address of member.addresses)
     endpoints.push(
       ...(await (address.startsWith("/dns") ? lookups.run(() => endpointsOf(address)) : endpointsOf(address))),

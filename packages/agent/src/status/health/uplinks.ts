@@ -1,4 +1,7 @@
-/** Whether a bridge or a macvtap's device still leads anywhere, according to sysfs. What cannot be read is not dead. */
+/**
+ * Determines from sysfs whether a bridge or a macvtap's device still has a working uplink. A device that cannot be read
+ * does not count as dead.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -9,21 +12,27 @@ const guestPort = /^(?:vnet|vif)\d/;
 
 export class Uplinks {
   readonly #root: string;
-  /** The uplinks that each bridge last had: a NIC that vanishes leaves no trace in sysfs. */
+  /** The uplinks that each bridge last had, remembered because a removed NIC leaves no trace in sysfs. */
   readonly #former = new Map<string, { readonly index: string; readonly ports: readonly string[] }>();
 
   constructor(root = "/sys/class/net") {
     this.#root = root;
   }
 
-  /** Names the device and its dead NICs; undefined while any uplink works or may work, and for a bridge that never had one. */
+  /**
+   * Describes the device's dead uplinks. Returns undefined if any uplink may still work, or for a bridge that never had
+   * one.
+   */
   problem(device: string): string | undefined {
     const faults = this.#faults(device);
     if (faults.length === 0) return undefined;
     return `${this.#has(device, "brif") ? "bridge" : "device"} ${device} has no uplink: ${faults.join(", ")}`;
   }
 
-  /** Empty unless the device is certainly dead. The kernel allows no cycle among lower devices. */
+  /**
+   * Returns no faults unless the device is certainly dead. The recursion ends because the kernel allows no cycle among
+   * lower devices.
+   */
   #faults(device: string): readonly string[] {
     try {
       if (this.#has(device, "brif")) return this.#bridgeFaults(device);
@@ -36,14 +45,14 @@ export class Uplinks {
     }
   }
 
-  /** A bridge's own state says nothing, because any guest keeps it up. */
+  /** Checks a bridge's ports. The bridge's own state is useless, because any guest keeps it up. */
   #bridgeFaults(bridge: string): readonly string[] {
     const index = this.#read(bridge, "ifindex");
     const ports = readdirSync(join(this.#root, bridge, "brif")).filter(
       (port) => !guestPort.test(port) && !this.#has(port, "tun_flags") && this.#has(port, "ifindex"),
     );
     if (ports.length > 0) {
-      // Containers come and go with ports of such names.
+      // Do not remember veth ports, which come and go with containers.
       this.#former.set(bridge, { index, ports: ports.filter((port) => !port.startsWith("veth")) });
       return this.#ifAllDead(ports);
     }

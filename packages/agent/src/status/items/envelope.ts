@@ -1,28 +1,28 @@
 /**
- * What every answer looks like from outside, whichever host gives it. A reader learns first who says so and whether anything is
- * missing, and only then the items: an answer that lacks a host must not look like a complete one.
+ * The envelope of API responses. It names the responding host and any hosts that could not be queried, so that a
+ * partial response never looks complete.
  */
 
-/** Changes when a field changes its meaning or goes away; new fields may come without it. */
+/** Changes when a field is removed or changes its meaning. Fields may be added without a new version. */
 export const apiVersion = "berth/v1";
 
-/** Something that could not be asked, and so is missing or out of date among the items. */
+/** A host or hypervisor that could not be queried, so that its items are missing or outdated. */
 export interface Unreachable {
   readonly host: string;
-  /** Such as `kvm`: absent when the whole host is meant. */
+  /** The hypervisor type, such as `kvm`. Absent if the whole host is unreachable. */
   readonly type?: string;
   readonly uri?: string;
   readonly reason: string;
-  /** Since it was last heard, whole seconds; absent when never, or where hearing is not the matter. */
+  /** Whole seconds since the last contact. Absent if there was none, or if reachability is not the problem. */
   readonly age_seconds?: number;
 }
 
-/** The frame of every answer in JSON and YAML. */
+/** The top-level object of every JSON and YAML response. */
 export interface Envelope<Item> {
   readonly apiVersion: typeof apiVersion;
-  /** Such as `GuestList`. */
+  /** The kind of list, such as `GuestList`. */
   readonly kind: string;
-  /** The host that gives this answer. */
+  /** The responding host. */
   readonly asSeenBy: string;
   /** True when {@link unreachable} is not empty: items may be missing. */
   readonly partial: boolean;
@@ -30,7 +30,7 @@ export interface Envelope<Item> {
   readonly items: readonly Item[];
 }
 
-/** @returns the frame around `items` */
+/** Wraps `items` in an envelope. */
 export function envelope<Item>(
   kind: string,
   asSeenBy: string,

@@ -1,18 +1,21 @@
-/** What is asked and told of holds, as JSON has it. Shapes only. */
+/** API requests and responses for holds. They are sent as JSON, so their field names are fixed. */
 import type { HoldSubject } from "@berth/claims";
 import type { Envelope } from "./envelope.ts";
 
-/** One hold in force. */
+/** A hold that is in force. */
 export interface HoldItem {
   readonly subject: HoldSubject;
-  /** By the answering host's clock. */
+  /** When the hold ends, by the responding host's clock. */
   readonly until: string;
   readonly remaining_seconds: number;
-  /** A later order about the same subject has a higher one. */
+  /** The serial number of the hold order. A later order for the same subject has a higher number. */
   readonly serial: number;
 }
 
-/** With what each host last said: the serial of each hold that it has, and whether its lease is as long as those say. */
+/**
+ * The holds in force, with each host's last report: the serial of each hold that it knows, and whether its lease
+ * already has the length that those holds require (`settled`).
+ */
 export interface HoldList extends Envelope<HoldItem> {
   readonly hosts: readonly {
     readonly host: string;
@@ -21,22 +24,22 @@ export interface HoldList extends Envelope<HoldItem> {
   }[];
 }
 
-/** `POST /v1/holds`. */
+/** The body of `POST /v1/holds`. */
 export interface HoldRequest {
   readonly subject: HoldSubject;
-  /** 0 ends it. */
+  /** The duration of the hold. 0 ends it. */
   readonly seconds: number;
-  /** Members that are not waited for. */
+  /** Members whose acknowledgment is not required. */
   readonly without?: readonly string[];
   readonly operator: string;
 }
 
-/** The order is on its way. */
+/** The response to a hold request: the order is accepted and is being distributed. */
 export interface HoldTaken {
-  /** Null for an end. */
+  /** Null if the request ended the hold. */
   readonly hold: HoldItem | null;
-  /** Whose word is to be waited for. */
+  /** The hosts that must acknowledge the order. */
   readonly hosts: readonly string[];
-  /** Members whose word cannot be had. */
+  /** The members that cannot acknowledge the order. */
   readonly left_out: readonly string[];
 }

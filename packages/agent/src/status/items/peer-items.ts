@@ -1,37 +1,40 @@
-/** Peers and the network between them in the API's answers, in the form that `status-items.ts` describes. */
+/** API items for peers and the network between them. They follow the conventions in `status-items.ts`. */
 
-/** Another agent, as the answering host hears it. */
+/** Another agent, as seen by the responding host. */
 export interface PeerItem {
   readonly name: string;
   readonly role: string;
   readonly state: string;
-  /** Since the state last changed. */
+  /** Time since the state last changed. */
   readonly state_age_seconds: number;
-  /** Exact, as it is below a second. */
+  /** Not rounded, because a round trip takes less than a second. */
   readonly round_trip_seconds: number | null;
   readonly heard_age_seconds: number | null;
   readonly release: string | null;
   readonly clock_offset_seconds: number | null;
-  /** Who it hears, by its own word; empty for a peer that is not heard. */
+  /** The hosts that the peer reports as reachable or not. Empty if the peer itself is unreachable. */
   readonly hears: readonly { readonly host: string; readonly up: boolean; readonly heard_age_seconds?: number }[];
-  /** How old that word is; null where there is none. */
+  /** Age of the report in `hears`. Null if there is none. */
   readonly told_age_seconds?: number | null;
   readonly queued_bytes: number;
   readonly features: readonly string[];
   readonly addresses: readonly string[];
 }
 
-/** A network path between this host and `peer`, named by the address that is dialled. */
+/** A network path between this host and `peer`, identified by the dialed address. */
 export interface PeerAddressItem {
   readonly peer: string;
-  /** Which of the two has the address. */
+  /** The host that owns the address: this host or the peer. */
   readonly host: string;
   readonly address: string;
 }
 
 /** The network between this host and its peers. */
 export interface PeerNetworkItem {
-  /** Where there are several. `lost`: down for some seconds, and known to have worked. */
+  /**
+   * The paths to peers that have several. `lost` means that a path is known to have worked and has been down for some
+   * seconds.
+   */
   readonly paths: readonly (PeerAddressItem & { readonly state: "up" | "down" | "lost" })[];
   /** Paths that pass small packets and drop large ones. */
   readonly black_holes: readonly PeerAddressItem[];
@@ -42,7 +45,7 @@ export interface PeerNetworkItem {
     readonly count: number;
     readonly within_seconds: number;
   }[];
-  /** The peer's wall clock less this host's, where they differ by 5 s or more. */
+  /** Each peer's wall clock minus this host's, if they differ by 5 s or more. */
   readonly clock_skew: readonly { readonly peer: string; readonly offset_seconds: number }[];
   /** Absent while the probes find no fault. */
   readonly ports?: readonly PortFaultItem[];
@@ -54,7 +57,7 @@ export interface PortFaultItem {
   readonly from: string;
   readonly purpose: "peers" | "lease" | "join" | "migration";
   readonly port: number;
-  /** False where another cause is as possible. */
+  /** False if a cause other than a firewall is equally likely. */
   readonly firewall: boolean;
   readonly text: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Items of the local API's answers, as JSON has them: snake case, integers in seconds and bytes, times in RFC 3339 UTC.
- * Shapes only, so that the command loads nothing for them.
+ * The items of local API responses. They are sent as JSON, so their field names are fixed: snake case, integers in
+ * seconds and bytes, and times in RFC 3339 UTC. This module has only types, so that the CLI loads no code for it.
  */
 import type { Stopped } from "../../membership/stops.ts";
 import type { Unreachable } from "./envelope.ts";
@@ -22,10 +22,10 @@ export type {
 } from "./fleet-items.ts";
 export type { PeerAddressItem, PeerItem, PeerNetworkItem, PortFaultItem } from "./peer-items.ts";
 
-/** One entry of the journal. */
+/** One entry of the event log. */
 export interface EventItem {
   readonly id: number;
-  /** Which life of the agent. */
+  /** The number of the agent run that logged the event. */
   readonly life: number;
   readonly at: string;
   readonly level: "info" | "warning" | "alarm";
@@ -33,11 +33,11 @@ export interface EventItem {
   readonly text: string;
   readonly guest?: string;
   readonly host?: string;
-  /** The host that told it; absent for this host's own journal. */
+  /** The host that reported the event. Absent for this host's own events. */
   readonly said_by?: string;
 }
 
-/** A finding about the policy that was loaded last. */
+/** A diagnostic for the most recently loaded policy. `place` is its source position. */
 export interface PolicyFinding {
   readonly severity: string;
   readonly code: string;
@@ -52,35 +52,38 @@ export interface PolicyItem {
   readonly files: readonly string[];
   readonly since: string | null;
   readonly promises: number;
-  /** The newest policy has errors: the one before stays in force. */
+  /** Whether the newest policy has errors, so that the previous one stays in force. */
   readonly bad: boolean;
   readonly findings: readonly PolicyFinding[];
 }
 
-/** Something that a person should know, judged by the one table that all views read. */
+/** A health condition for the operator, produced by the finding rules that all views share. */
 export interface FindingItem {
-  /** Stays the same between releases, such as `GUEST_NOWHERE`. */
+  /** A stable identifier, such as `GUEST_NOWHERE`. */
   readonly code: string;
-  /** `now` needs a person at once, `itself` is being mended by the fleet, `today` can wait, a `note` is good to know. */
+  /**
+   * `now`: the operator must act immediately. `itself`: the fleet is recovering automatically. `today`: needs
+   * attention, but can wait. `note`: for information.
+   */
   readonly level: "now" | "itself" | "today" | "note";
   readonly title: string;
-  /** One sentence for all of it. */
+  /** A one-sentence summary. */
   readonly headline: string;
-  /** A line for each thing. */
+  /** One line per affected guest, host or other item. */
   readonly lines: readonly string[];
   readonly what_to_do: string;
-  /** Page and anchor that explain it. Absent from agents up to 0.2.0. */
+  /** The page and anchor in the manual that explain the finding. Absent from releases up to 0.2.0. */
   readonly manual?: string;
-  /** A first look, which changes nothing or loses nothing. */
+  /** A suggested first command. It changes nothing, or at least loses nothing. */
   readonly command?: string;
-  /** The host on which the command is to be typed; any where it is left out. */
+  /** The host on which to run the command. Any host if absent. */
   readonly on?: string;
   readonly guests: readonly string[];
-  /** False for what is only told, and leaves the fleet well. */
+  /** False for a purely informational finding, with which the fleet still counts as healthy. */
   readonly needs_look: boolean;
 }
 
-/** The one screen. */
+/** The summary that `berth status` shows. */
 export interface StatusItem {
   readonly fleet: string;
   readonly host: string;
@@ -91,21 +94,24 @@ export interface StatusItem {
   readonly up_seconds: number;
   readonly at: string;
   readonly draining: boolean;
-  /** Absent where this host has never known one. */
+  /** Absent if this host has never known a hold. */
   readonly holds?: readonly HoldItem[];
   readonly lease: {
     readonly held: boolean;
-    /** To a tenth: a lease is a few seconds long. */
+    /** Rounded to a tenth of a second, because a lease lasts only a few seconds. */
     readonly remaining_seconds: number;
     readonly incarnation: number;
     readonly voters_heard: number;
     readonly voters_needed: number;
     readonly voters_total: number;
-    /** Hosts that vote. */
+    /** The names of the voting hosts. */
     readonly voters?: readonly string[];
     readonly config_number: number;
     readonly profile: string;
-    /** Seconds of silence after which a host's guests are paused for certain, and after which others may start them. */
+    /**
+     * Seconds after a host becomes unreachable at which its guests are certainly paused, and (`free_after_seconds`) at
+     * which other hosts may start them.
+     */
     readonly paused_after_seconds?: number;
     readonly free_after_seconds?: number;
     readonly voter: {
@@ -120,33 +126,33 @@ export interface StatusItem {
   readonly policy: PolicyItem;
   readonly promises: Readonly<Record<string, number>> | null;
   readonly pass_age_seconds: number | null;
-  /** Promises that the last pass did not keep. */
+  /** The promises that the last convergence run did not keep. */
   readonly not_kept: readonly { readonly name: string; readonly outcome: string; readonly reason: string }[];
-  /** The same for the other reachable hosts. Absent from an agent of an older release. */
+  /** The promises that other reachable hosts did not keep. Absent from older releases. */
   readonly not_kept_elsewhere?: readonly (StatusItem["not_kept"][number] & { readonly host: string })[];
-  /** Absent where no guest has a mirrored disk. */
+  /** Absent if no guest has a mirrored disk. */
   readonly replication?: readonly ReplicationItem[];
-  /** Disks that policy no longer describes. Absent from an agent of an older release. */
+  /** Disks that policy no longer describes. Absent from older releases. */
   readonly drifted?: readonly Readonly<Record<"name" | "host" | "what" | "remedy", string>>[];
   readonly guests: {
-    /** On this host, by phase. */
+    /** The number of guests on this host, by phase. */
     readonly by_phase: Readonly<Record<string, number>>;
-    /** In the fleet as far as it is heard, by state. */
+    /** The number of guests in the fleet, by state, as far as this host knows. */
     readonly by_state: Readonly<Record<string, number>>;
     readonly duplicates: readonly string[];
-    /** Guests that each side of a partition may run: gossip mode promises one copy where there is a host, not one in all. */
+    /** Guests in gossip mode, which each side of a partition may run. */
     readonly gossip_mode: readonly string[];
-    /** Promised to run, and not seen running. */
+    /** Guests that should run but are not seen running. */
     readonly not_running: readonly {
       readonly name: string;
       readonly state: string;
       readonly reason: string;
-      /** Every host that could have it has said that it does not run there. */
+      /** Whether every eligible host has reported that the guest does not run there. */
       readonly is_nowhere?: boolean;
     }[];
-    /** Kept off by `berth stop`; absent if there are none. */
+    /** Guests that `berth stop` keeps off. Absent if there are none. */
     readonly stopped?: readonly (Stopped & { readonly name: string })[];
-    /** They run where their class does not hold, because no other host could take them. */
+    /** Guests that run outside their host class because no other host could take them. */
     readonly misplaced?: readonly { readonly name: string; readonly host: string; readonly class: string }[];
   };
   readonly dead_man: {
@@ -160,9 +166,9 @@ export interface StatusItem {
   };
   readonly hypervisor: { readonly up: boolean; readonly problem?: string; readonly age_seconds: number | null };
   readonly degraded: readonly string[];
-  /** How often the lease thread extended this host's lease, and what keeps it from doing so. */
+  /** How often the lease thread extended this host's lease, and any problems that keep it from doing so. */
   readonly lease_channel?: { readonly extensions: number; readonly problems: readonly string[] };
-  /** The disk with Berth's own state; null before the first look. */
+  /** The disk that holds Berth's state. Null before the first check. */
   readonly state_disk: { readonly free_bytes: number; readonly total_bytes: number; readonly problem?: string } | null;
   readonly acts: readonly {
     readonly guest: string;
@@ -170,13 +176,13 @@ export interface StatusItem {
     readonly why: string;
     readonly age_seconds: number;
   }[];
-  /** Alarms of the last hour, newest first; equal ones are told once, with how often. */
+  /** The alarms of the last hour, newest first. Identical alarms are merged and counted in `times`. */
   readonly alarms: readonly (EventItem & { readonly times: number })[];
   readonly unheard: readonly Unreachable[];
-  /** What hosts that are heard have to complain of, this one included. */
+  /** The health conditions that reachable hosts report, including this one. */
   readonly troubles: readonly { readonly host: string; readonly text: string }[];
-  /** Absent from an agent of an older release. */
+  /** Absent from older releases. */
   readonly network?: PeerNetworkItem;
-  /** The fleet's health, the most pressing first; an agent of an older release does not judge it. */
+  /** The findings, most urgent first. Absent from older releases. */
   readonly findings?: readonly FindingItem[];
 }

@@ -1,8 +1,11 @@
 import type { HostId } from "@berth/claims";
 
-/** Well above what NTP leaves, and what a notice is delayed by on a busy host. */
+/** The smallest reported skew: well above the error of NTP and the delay of a notice on a busy host. */
 const skewMinMs = 5_000;
-/** A delayed notice looks like a clock that is behind, so this many must agree, and they must not have arrived in one burst. */
+/**
+ * Samples required to confirm a skew, at least `spacingMs` apart. A delayed notice, or a burst of them, looks like a
+ * clock that is behind.
+ */
 const samplesMin = 3;
 const spacingMs = 5_000;
 
@@ -15,7 +18,7 @@ interface Sample {
 export class ClockSkew {
   readonly #samples = new Map<HostId, readonly Sample[]>();
 
-  /** @param sample the boot time at which a notice arrived, and the peer's clock less this host's at that moment */
+  /** @param sample the boot time at which a notice arrived, and the peer's clock minus this host's at that time */
   add(host: HostId, sample: Sample): void {
     const known = this.#samples.get(host) ?? [];
     const last = known.at(-1);
@@ -24,7 +27,7 @@ export class ClockSkew {
       this.#samples.set(host, [...known, sample].slice(-samplesMin));
   }
 
-  /** How far each host's clock is ahead of this host's, or behind if negative. */
+  /** Returns the confirmed skews: how far each host's clock is ahead of this host's, or behind if negative. */
   confirmed(): { host: HostId; offsetMs: number }[] {
     const confirmed = [...this.#samples].filter(([, samples]) => samples.length >= samplesMin);
     return confirmed.map(([host, samples]) => ({ host, offsetMs: samples.at(-1)?.offsetMs ?? 0 }));

@@ -3,11 +3,11 @@ import type { AgentNotice, NoticeChannel, ReportedEvent } from "@berth/p2p/agent
 import type { AgentEvent } from "../../core/events/event-file.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
 
-/** Events kept of each host: enough for an outage with a failover of dozens of guests. */
+/** Events kept per host: enough for an outage in which dozens of guests fail over. */
 const keptMax = 100;
 const batchMax = 100;
 const textMax = 300;
-/** Informational events about this host that do not name it. */
+/** Codes of informational events that concern this host without naming it. */
 const aboutSelf = /^(LIFE|LEASE)_/;
 
 interface EventFeedInit {
@@ -22,7 +22,7 @@ interface EventFeedInit {
 export class EventFeed implements Service {
   readonly handlers: NoticeHandlers = {
     journal: (from, { wallClockMs, events }) => {
-      // The two wall clocks may differ; the age of each event is what counts.
+      // The two wall clocks may differ, so convert the times while preserving each event's age.
       const offsetMs = this.#init.wallMs() - wallClockMs;
       const before = this.#received.get(from) ?? [];
       const known = new Set(before.map(({ id }) => id));
@@ -50,7 +50,7 @@ export class EventFeed implements Service {
     const event = { id, atMs: Date.parse(at), level, code: code.slice(0, 64), text: text.slice(0, textMax), ...about };
     this.#own = [...this.#own.slice(1 - keptMax), event];
     this.#unsent.push(event);
-    // Of a burst, only the end is sent.
+    // After a large burst, send only the newest events.
     if (this.#unsent.length > 5 * batchMax) this.#unsent = this.#unsent.slice(-batchMax);
   }
 

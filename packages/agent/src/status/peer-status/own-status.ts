@@ -33,7 +33,7 @@ export interface StatusSources extends Pick<HostContext, "home" | "network" | "p
   readonly rollbacks: Pick<RollbackDetector, "problems">;
 }
 
-/** Entries and characters. With these, every status fits into one notice. */
+/** Limits on entries and text lengths, chosen so that every status fits into one notice. */
 const limits = { hostProblems: 64, guests: 300, text: 1_000, changes: 200, changeText: 200 };
 
 const clip = (text: string) => text.slice(0, limits.text);
@@ -119,7 +119,10 @@ export class OwnStatus {
     return { kind: "failed-promises", promises };
   }
 
-  /** Undefined until there has been one. Managed guests are observed only by passes. */
+  /**
+   * Reports guests in an unknown state. Returns undefined until there has been one. Managed guests are observed only by
+   * convergence runs.
+   */
   unknownGuests(): NoticeOf<"unknown-guests"> | undefined {
     const { domains, policy, reconciler } = this.#sources;
     const local = [...domains.byName.values()]
@@ -131,7 +134,10 @@ export class OwnStatus {
     return this.#hadUnknownGuests ? { kind: "unknown-guests", guests } : undefined;
   }
 
-  /** The holds themselves spread through the voters; this confirms them. Undefined on a host that has never known one. */
+  /**
+   * Acknowledges the holds that this host knows; the holds themselves spread through the voters. Returns undefined if
+   * it has never known one.
+   */
   holds(): NoticeOf<"holds"> | undefined {
     const { holds } = this.#sources.ownership.standing();
     if (holds === undefined) return undefined;

@@ -6,7 +6,10 @@ type PassSummary = ReturnType<typeof summarize>;
 
 const summaries = new WeakMap<PassReport["promises"], PassSummary>();
 
-/** What status notices say about a convergence run. They are built every second, so each report is searched only once. */
+/**
+ * Extracts what status notices report about a convergence run. Notices are built every second, so the result is cached
+ * per report.
+ */
 export function summaryOf(report: PassReport | undefined): PassSummary {
   if (report === undefined) return summarize(undefined);
   const summary = summaries.get(report.promises) ?? summarize(report);

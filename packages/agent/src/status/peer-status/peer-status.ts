@@ -8,12 +8,15 @@ import { ClockSkew } from "./clock-skew.ts";
 import { EventFeed } from "./event-feed.ts";
 import type { OwnStatus } from "./own-status.ts";
 
-/** Clocks, ages and the store's commit index change all the time, so they are published this often at most. */
+/** Clocks, ages and the store's commit index change constantly, so they are published at most once in this interval. */
 const refreshMs = 10_000;
-/** Facts are stale after two missed refreshes. */
+/** Facts older than this many refresh periods are stale, which allows for two missed refreshes. */
 const freshPeriods = 3;
 
-/** Status goes from each host to each other, so larger fleets publish less often: every second among 12 hosts, every 9 s among 30. */
+/**
+ * Returns the publishing period in ticks. Every host sends its status to every other, so larger fleets publish less
+ * often: every second with 12 hosts, every 9 s with 30.
+ */
 export function publishPeriodTicks(hosts: number): number {
   return Math.min(60, Math.max(1, Math.round((hosts / 10) ** 2)));
 }
@@ -76,7 +79,7 @@ export class PeerStatus implements Service {
     ];
   }
 
-  /** For how long a peer has been reporting that a hypervisor does not respond; undefined if it does not. */
+  /** How long a peer has been reporting an unresponsive hypervisor. Undefined if it reports none. */
   hypervisorDownMs(host: HostId): number | undefined {
     const atMs = this.#hypervisorDownAtMs.get(host);
     return atMs === undefined ? undefined : this.#context.clock.now().bootMs - atMs;
@@ -88,7 +91,7 @@ export class PeerStatus implements Service {
     const period = publishPeriodTicks(this.#membership.members.members.length);
     const isDue = this.#ticks++ % period === 0;
     const { digest } = this.#context.policy.inForce;
-    // `berth hold` and a policy rollout wait for these, in a fleet of any size.
+    // These are not throttled, because `berth hold` and a policy rollout wait for them in a fleet of any size.
     this.holds.publish();
     this.watchdog.publish();
     this.unknownGuests.publish();
@@ -100,7 +103,8 @@ export class PeerStatus implements Service {
       this.failedPromises.publish();
       this.eventFeed.publish();
     }
-    // A running guest that every host has dropped from its policy is left to libvirt after a while.
+    // The protocol needs this to leave a running guest to libvirt some time after every host has dropped it from its
+    // policy.
     this.#protocol.handle({ kind: "same-policy", everywhere: this.#allHavePolicy(freshPeriods * refreshMs * period) });
   }
 

@@ -12,8 +12,8 @@ interface Dependencies extends Pick<HostContext, "home" | "network" | "eventLog"
 }
 
 /**
- * A host cannot see that its store was restored from a backup or snapshot. Its peers can: it reports a lower commit index than
- * before. They notify it, and its agent exits.
+ * Detects a store that was restored from a backup or snapshot. The host cannot see that itself, but its peers can,
+ * because it reports a lower commit index than before. They notify the host, and its agent exits.
  */
 export class RollbackDetector implements Service {
   readonly handlers: NoticeHandlers = {
@@ -32,7 +32,7 @@ export class RollbackDetector implements Service {
   }
 
   tick(): void {
-    // The lower index came from a clone of the host, not from the host itself.
+    // For a cloned host, the lower index came from the clone and does not indicate a rollback.
     for (const { host } of clonedHosts(this.#deps.network.members())) {
       const peer = this.#peers.get(host);
       if (peer !== undefined) peer.isRolledBack = false;
@@ -45,7 +45,7 @@ export class RollbackDetector implements Service {
 
   #compare(host: HostId, reported: StorePosition): void {
     const peer = this.#peers.get(host);
-    // A new store is a new voter: no vote of the old one counts.
+    // A store with a new id is a new voter, so the old store's votes do not count and there is nothing to compare.
     if (peer?.newest.id !== reported.id) this.#peers.set(host, { newest: reported, isRolledBack: false });
     else if (reported.commit >= peer.newest.commit) peer.newest = reported;
     else {

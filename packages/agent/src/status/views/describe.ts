@@ -1,4 +1,4 @@
-/** Everything that the answering host knows of one guest, host or network, for `berth describe`. */
+/** Builds the output of `berth describe`: everything that this host knows about one guest, host or network. */
 import { hostMarks } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
 import type { AgentEvent } from "../../core/events/event-file.ts";
@@ -13,13 +13,12 @@ import { reachabilityByHost, seconds } from "./reachability.ts";
 import { replicasText, replicationItems } from "./replication.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 
-/** Events that a description ends with. */
+/** The number of recent events in a description. */
 const eventsMax = 10;
 
-/** What can be described. */
 export type DescribedKind = "guest" | "host" | "network";
 
-/** @returns the item, or undefined when nothing of this name is known here */
+/** Returns the description, or undefined if the name is unknown to this host. */
 export function describeResource(
   kind: DescribedKind,
   name: string,
@@ -74,7 +73,7 @@ function describeGuest(name: string, snapshot: AgentSnapshot, events: readonly A
   };
 }
 
-/** What differs between copies of one guest. */
+/** Picks the fields that differ between the copies of one guest. */
 function copyJson({ host, state, state_reason, uuid, duplicate, age_seconds, dead_uplink }: GuestItem): object {
   return {
     host,
@@ -87,7 +86,7 @@ function copyJson({ host, state, state_reason, uuid, duplicate, age_seconds, dea
   };
 }
 
-/** The text layout leaves nested lists out. */
+/** Adds the replicas as text, because the text layout omits nested lists. */
 function replicationJson({ guest: _, ...item }: ReplicationItem): object {
   return { ...item, details: replicasText(item) };
 }

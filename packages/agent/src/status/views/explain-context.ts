@@ -3,12 +3,12 @@ import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { KnownGuest } from "./fleet-guests.ts";
 import type { Reachability } from "./reachability.ts";
 
-/** Everything that the questions are answered from. */
+/** The input of all explanation steps. `heard` holds the reachability of each host. */
 export interface ExplainContext {
   readonly snapshot: AgentSnapshot;
   readonly guest: GuestId;
   readonly known: KnownGuest | undefined;
   readonly heard: ReadonlyMap<HostId, Reachability>;
-  /** The host that is asked about. */
+  /** The host for which the guest is explained. */
   readonly on: Reachability;
 }

@@ -1,6 +1,6 @@
 /**
- * Why a guest is, or is not, on one host: the questions that decide it, in the order in which they decide. The first "no" is the
- * reason. About another host only what gossip says is known, and what cannot be known from here is said as well.
+ * Explains why a guest does or does not run on one host, as a list of checks in order of precedence. The first "no" is
+ * the reason. For another host only its gossip is known, so the explanation also lists what cannot be known from here.
  */
 import type { GuestId, HostId } from "@berth/claims";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -13,7 +13,7 @@ import { itemsOf, knownGuests } from "./fleet-guests.ts";
 import { type Reachability, reachabilityByHost, shortDuration } from "./reachability.ts";
 import { obstaclesOf, runsNowhere } from "./runs-nowhere.ts";
 
-/** @returns the explanation, or undefined when this host has never heard of such a host */
+/** Returns the explanation, or undefined if `host` is unknown. */
 export function explainGuest(snapshot: AgentSnapshot, guest: GuestId, host?: HostId): ExplanationItem | undefined {
   const heard = reachabilityByHost(snapshot);
   const on = heard.get(host ?? snapshot.self);

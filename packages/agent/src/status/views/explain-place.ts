@@ -1,4 +1,4 @@
-/** Holds, wishes, start order and ailments. Each is named only where it applies. */
+/** Explanation steps for holds, affinity rules, start order and health conditions. Each appears only if it applies. */
 
 import { unmetWishes } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
@@ -11,7 +11,7 @@ import { blockedText, isBlocked } from "./failover-text.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { replicationItems, replicationText } from "./replication.ts";
 
-/** A step says "no" where it is why the guest does not run at all. */
+/** Returns the applicable steps. A step's verdict is "no" if it is the reason why the guest does not run at all. */
 export function explainPlace(question: ExplainContext): ExplainStep[] {
   return [holdStep, wishStep, orderStep, conditionStep, replicationStep, failoverStep].flatMap(
     (step) => step(question) ?? [],
@@ -51,7 +51,7 @@ function orderStep({ snapshot, known }: ExplainContext): ExplainStep | undefined
   const after = promisedPlaces(snapshot.policy).get(known.promise)?.after;
   if (after === undefined) return undefined;
   const owner = known.claim?.claim.owner;
-  // An owner tells it behind the name of the run.
+  // The owner advertises a waiting start as a suffix of the run id.
   if (known.said.some(({ origin, advert }) => origin === owner && advert.runId.endsWith("\twaits")))
     return {
       check: "order",
@@ -66,14 +66,17 @@ function conditionStep({ snapshot, known, heard }: ExplainContext): ExplainStep 
   return copy && { check: "condition", verdict: "no", text: `on ${copy.host}: ${copy.condition_reason}` };
 }
 
-/** Never "no": the start check says whether a replica keeps the guest off. */
+/** The verdict is never "no", because the start check reports whether a replica keeps the guest off. */
 function replicationStep({ snapshot, guest }: ExplainContext): ExplainStep | undefined {
   const items = replicationItems(snapshot).filter((item) => item.guest === guest);
   if (items.length === 0) return undefined;
   return { check: "replication", verdict: "yes", text: items.map(replicationText).join("; ") };
 }
 
-/** Only on the host where the guest runs, so that it never reads as the reason why it does not. */
+/**
+ * Shown only for the host on which the guest runs, so that it is never mistaken for the reason why the guest does not
+ * run.
+ */
 function failoverStep({ snapshot, known, heard, on }: ExplainContext): ExplainStep | undefined {
   const failover = known && failoverOf(known, snapshot);
   if (known === undefined || failover === undefined || failover.obstacles.length === 0) return undefined;

@@ -1,4 +1,7 @@
-/** Promise, class, definition, hypervisor, room, and the last start: may the guest be on this host at all, and can it? */
+/**
+ * Explanation steps for whether a guest may and can run on a host: promise, class, definition, hypervisor, capacity and
+ * the last start.
+ */
 
 import type { GuestId, HostId } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
@@ -17,7 +20,7 @@ import { freeMemory } from "./free-memory.ts";
 import { matchingHosts } from "./host-things.ts";
 import type { Reachability } from "./reachability.ts";
 
-/** The questions whether it may be there at all, in the order in which they decide. */
+/** Returns the steps in order of precedence. */
 export function explainPolicy(question: ExplainContext): ExplainStep[] {
   const promise = question.known?.promise;
   if (question.on.member?.hypervisor === false) return [hypervisorStep(question)];
@@ -40,7 +43,10 @@ function stopSteps({ snapshot, guest }: ExplainContext): ExplainStep[] {
   return [{ check: "stop", verdict: "no", text: `it is ${stoppedText(stopped)} (\`${startCommand(guest)}\`)` }];
 }
 
-/** The policy of this host does not name it: for another host that decides nothing, for it may have another policy. */
+/**
+ * The step for a guest that this host's policy does not name. For another host that is inconclusive, because it may
+ * have a different policy.
+ */
 function noPromise({ known, snapshot: { policy, self }, guest, on }: ExplainContext): ExplainStep {
   const what = policyWord(policy, self, guest);
   if (known === undefined) {
@@ -149,7 +155,7 @@ function hypervisorStep({ on, snapshot }: ExplainContext): ExplainStep {
   };
 }
 
-/** Only where the host is not known to be ready. */
+/** Returns a step only if the host is not known to be ready. */
 function readinessSteps({ guest, on: { host, heard }, snapshot }: ExplainContext): ExplainStep[] {
   const check = "ready";
   const obstacle = startObstacle(snapshot, host, guest);
@@ -161,7 +167,7 @@ function readinessSteps({ guest, on: { host, heard }, snapshot }: ExplainContext
   return [{ check, verdict: isUnknown ? "unknown" : "no", text: obstacle.why }];
 }
 
-/** Draining and memory: what keeps an eligible host from taking one more guest. */
+/** Checks what keeps an eligible host from taking another guest: a drain, a cordon or lack of memory. */
 function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: ExplainContext): ExplainStep {
   const check = "room";
   const { host } = on;
@@ -192,7 +198,7 @@ function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: ExplainC
   }
 }
 
-/** A start that failed, as long as the guest does not run there. */
+/** Reports a failed start, unless the guest now runs on that host. */
 function startSteps({ guest, on, snapshot, known, heard }: ExplainContext): ExplainStep[] {
   const fault = snapshot.troubles?.get(on.host)?.guests.find((one) => one.guest === guest);
   const copies = known === undefined ? [] : itemsOf(known, snapshot, heard);

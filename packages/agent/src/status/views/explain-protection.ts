@@ -1,4 +1,7 @@
-/** Claim, lease, fence, dead-man, and what the hypervisor shows: has this host the right to run the guest, and does it? */
+/**
+ * Explanation steps for whether a host has the right to run a guest, and whether it does: claim, lease, fencing,
+ * dead-man and hypervisor state.
+ */
 import { storageFindingCodes } from "../../policy/storage-findings.ts";
 import { leaseLeftText } from "../findings/lease-text.ts";
 import type { ExplainStep } from "../items/status-items.ts";
@@ -7,7 +10,7 @@ import { itemsOf } from "./fleet-guests.ts";
 import { ownerState } from "./owner-state.ts";
 import { shortDuration } from "./reachability.ts";
 
-/** The questions about the right to run, in the order in which the protocol asks them. */
+/** Returns the steps in the order in which the protocol checks them. */
 export function explainProtection(question: ExplainContext): ExplainStep[] {
   const executes = executionStep(question);
   if (question.known?.promise === undefined) return [executes];
@@ -21,7 +24,7 @@ export function explainProtection(question: ExplainContext): ExplainStep[] {
   ];
 }
 
-/** What protects its disks in a failover, and what does not. Neither keeps the guest from running. */
+/** Describes what does and does not protect the guest's disks in a failover. Neither keeps the guest from running. */
 function storageSteps({ snapshot, guest, known }: ExplainContext): ExplainStep[] {
   const about = snapshot.policy.diagnostics.filter(({ code }) => storageFindingCodes.has(code));
   const own = about.filter(({ message }) => message.startsWith(`${guest} `));
@@ -68,7 +71,10 @@ function leaseStep({ on, snapshot }: ExplainContext): ExplainStep {
   return { check, verdict: leased ? "yes" : "no", text: `${on.host} reports that it has ${leased ? "a" : "no"} lease` };
 }
 
-/** A guest moves from a silent owner only over a fence; who is fenced takes everything down before it comes back. */
+/**
+ * Checks fencing. A guest leaves an unreachable owner only after that host is fenced, and a fenced host stops all its
+ * guests before it rejoins.
+ */
 function fenceStep({ on, known, snapshot, heard }: ExplainContext): ExplainStep {
   const check = "fence";
   const claim = known?.claim?.claim;

@@ -1,4 +1,4 @@
-/** Which hosts could take a guest, by each host's own readiness check. */
+/** Determines which hosts could take a guest, from each host's own readiness check. */
 
 import { type ClaimValue, type GuestId, type HostId, isCordoned, type StartObstacle } from "@berth/claims";
 import type { EnvironmentPromise } from "@berth/model";
@@ -33,12 +33,14 @@ export function startObstacle(snapshot: AgentSnapshot, host: HostId, guest: Gues
   return obstaclesByHost(snapshot).get(host)?.get(guest);
 }
 
-/** False for a host of an older release. */
+/** Whether a host reports its readiness. Hosts of older releases do not. */
 export function reportsReadiness(snapshot: AgentSnapshot, host: HostId): boolean {
   return obstaclesByHost(snapshot).has(host);
 }
 
-/** Undefined for a guest that this host's policy does not want to run. */
+/**
+ * Returns a guest's failover hosts, or undefined if the guest is stopped or this host's policy does not want it to run.
+ */
 export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSnapshot): Failover | undefined {
   if (promise === undefined || promise.state === "down" || promise.state === "delete") return undefined;
   if (stoppedOf(snapshot, guest) !== undefined) return undefined;

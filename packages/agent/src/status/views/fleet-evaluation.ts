@@ -11,10 +11,10 @@ import type { AgentSnapshot } from "../agent-snapshot.ts";
 type Fleet = Pick<AgentSnapshot, "self" | "members" | "facts">;
 
 /**
- * Evaluates a policy here once for each host that runs guests. Another host is represented by its name, its hypervisors and the
- * classes that it advertises; files and commands are those of this host.
+ * Evaluates a policy locally, once for each host that runs guests. Another host is represented by its name, its
+ * hypervisors and the classes that it advertises; files and commands are those of this host.
  *
- * @throws AgentError OPERATION_FAILED where the policy has an error for one of them
+ * @throws AgentError OPERATION_FAILED if the policy has an error for one of the hosts
  */
 export function evaluateForFleet(
   content: PolicyContent,

@@ -1,9 +1,9 @@
 /**
- * Every guest of the fleet, put together from what each host says of its own hypervisor.
+ * Builds the fleet's guest list from what each host reports about its own hypervisor.
  *
- * One item is one copy: a guest that is where it should be has one, a guest that executes twice has two, and one that
- * policy wants and no host has is one item without a host. That a guest is nowhere is only said when every host that
- * could have it was heard; else it is unknown, with the host whose word is missing.
+ * Each item is one copy. A healthy guest has one item, a guest in split brain has two, and a promised guest that no
+ * host has gets one item without a host. A guest is shown as running nowhere only if every host that could have it is
+ * reachable. Otherwise its state is unknown, and the item names the host whose report is missing.
  */
 
 import type { ClaimValue, GossipEntry, GuestAdvert, GuestId, GuestView, HostId } from "@berth/claims";
@@ -17,22 +17,22 @@ import { heldUntil } from "./holds.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
 import { type Reachability, reachabilityByHost, seconds, shortDuration } from "./reachability.ts";
 
-/** A claim, and whose word it is. */
+/** A claim, with the host that reported it. */
 export interface KnownClaim {
   readonly claim: ClaimValue;
   readonly saidBy: HostId;
   readonly ageMs: number;
 }
 
-/** What one host says of one guest. */
+/** One host's advert for one guest. */
 export interface SaidCopy {
   readonly origin: HostId;
   readonly advert: GuestAdvert;
-  /** Since the word arrived. */
+  /** Time since the advert arrived. */
   readonly ageMs: number;
 }
 
-/** Everything that is known of one guest. */
+/** Everything that is known about one guest. `said` holds the adverts of all hosts for it. */
 export interface KnownGuest {
   readonly guest: GuestId;
   readonly promise: EnvironmentPromise | undefined;
@@ -42,7 +42,7 @@ export interface KnownGuest {
   readonly claim: KnownClaim | undefined;
 }
 
-/** All guests that any host speaks of, by name, in name order. */
+/** All guests that policy, the hypervisor or any host mentions, keyed and sorted by name. */
 export const knownGuests = memoizePerSnapshot(workOut);
 
 function workOut(snapshot: AgentSnapshot): ReadonlyMap<GuestId, KnownGuest> {
@@ -72,7 +72,10 @@ function saidCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, SaidCopy[]> {
   return said;
 }
 
-/** The one with the highest epoch: epochs never fall. What this host has from the registers goes before gossip. */
+/**
+ * Returns the claim with the highest epoch; epochs never decrease. On a tie, this host's value from the registers wins
+ * over gossip.
+ */
 function newestClaim(view: GuestView | undefined, said: readonly SaidCopy[], self: HostId): KnownClaim | undefined {
   let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, saidBy: self, ageMs: 0 };
   for (const { origin, advert, ageMs } of said) {
@@ -92,7 +95,7 @@ export const guestItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly
   [...guestItemsByName(snapshot).values()].flat(),
 );
 
-/** The same, by guest. */
+/** The items of `berth get guests`, grouped by guest. */
 export const guestItemsByName = memoizePerSnapshot(
   (snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly GuestItem[]> => {
     const heard = reachabilityByHost(snapshot);
@@ -102,19 +105,22 @@ export const guestItemsByName = memoizePerSnapshot(
   },
 );
 
-/** `running on h2`, or `unknown (h3 unreachable 42s)`; `at ec2:eu-central-1, managed by h2` for one that runs on no host. */
+/**
+ * Describes a copy: `running on h2`, `unknown (h3 unreachable 42s)`, or for a managed guest `at ec2:eu-central-1,
+ * managed by h2`.
+ */
 export function copyText({ host, state, state_reason, place, condition }: GuestItem): string {
   if (place !== undefined && condition !== "state-unknown") return `at ${place}, ${managedText({ host, state })}`;
   if (state === "unknown") return `unknown (${state_reason ?? ""})`;
   return host === null ? state : `${condition ?? state} on ${host}`;
 }
 
-/** Nothing stops a guest whose manager is gone; until there is another one, no host looks after it. */
+/** A managed guest keeps running when its manager fails, but is unmanaged until another host takes over. */
 function managedText({ host, state }: Pick<GuestItem, "host" | "state">): string {
   return host !== null && state === "running" ? `managed by ${host}` : "currently managed by no host";
 }
 
-/** The items of one guest. */
+/** Builds the items for the copies of one guest. */
 export function itemsOf(
   known: KnownGuest,
   snapshot: AgentSnapshot,
@@ -134,7 +140,9 @@ export function itemsOf(
   );
 }
 
-/** An advert cannot say `unknown`, so its host says that separately. */
+/**
+ * Marks a copy as unknown if its host reports that. An advert cannot express `unknown`, so it is reported separately.
+ */
 function unlessUnknown({ guest }: KnownGuest, copy: Copy, { unknownGuests }: AgentSnapshot): Copy {
   const why = unknownGuests?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest)?.why;
   if (why === undefined || copy.state === "unknown") return copy;
@@ -152,12 +160,12 @@ interface Copy {
   readonly uuid: string;
   readonly state: string;
   readonly reason?: string;
-  /** Its host and hypervisor respond, but cannot tell the state. */
+  /** Set if the host and its hypervisor respond, but cannot determine the state. */
   readonly isUnreadable?: true;
   readonly ageMs: number;
 }
 
-/** What this host's own hypervisor says; nothing where it has no such domain and no claim. */
+/** Returns the copy in this host's hypervisor, or none if this host has neither the domain nor the claim. */
 function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSnapshot): readonly Copy[] {
   const { self, hypervisorProblem, observation } = snapshot;
   const mine = said.find(({ origin }) => origin === self)?.advert;
@@ -167,7 +175,8 @@ function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSna
     if (domain === undefined && view?.owned !== true) return [];
     return [unknownCopy(self, uuid, ageMs)];
   }
-  // Defined and off is no copy of a promised guest: it lies on every host that may run it.
+  // A promised guest that is defined but off does not count as a copy, because every eligible host may have that
+  // definition.
   const isCopy = domain !== undefined && (isActive(domain.state) || (promise === undefined && said.length === 0));
   if (domain?.state === "unknown")
     return [{ host: self, uuid, state: "unknown", reason: whyUnknown(domain), isUnreadable: true, ageMs }];
@@ -180,13 +189,13 @@ function unknownCopy(host: HostId, uuid: string, ageMs: number): Copy {
   return { host, uuid, state: "unknown", reason, ageMs };
 }
 
-/** libvirt's word, with the two words that the fleet has for the most frequent states. */
+/** Returns libvirt's state name, with `blocked` shown as `running` and `shutoff` as `off`. */
 function stateOf({ state }: ObservedDomain): string {
   if (state === "blocked") return "running";
   return state === "shutoff" ? "off" : state;
 }
 
-/** Copies on other hosts: what they run, and what they own. */
+/** Returns the copies that other hosts run or own. */
 function otherCopies(
   { said, claim, promise }: KnownGuest,
   { self, upMs, facts }: AgentSnapshot,
@@ -194,12 +203,13 @@ function otherCopies(
 ): readonly Copy[] {
   return said
     .map(({ origin, advert, ageMs }): Copy | undefined => {
-      // A host that is back from a crash says that it owns what it did, until it has heard who took over.
+      // After a crash, a host advertises its old claims until it learns of the failover.
       const isOwner = advert.owner === origin && (claim === undefined || claim.claim.epoch <= advert.epoch);
       if (origin === self || (advert.state === "off" && !isOwner)) return undefined;
       const { heard: isHeard, silence, ageMs: heardAgeMs } = heard.get(origin) ?? stranger(origin, ageMs);
       const { uuid, state } = advert;
-      // Its agent still advertises the last state that it saw. A guest in a cloud does not depend on that hypervisor.
+      // A host with an unresponsive hypervisor still advertises the last state it saw. A cloud guest does not depend on
+      // that hypervisor.
       if (isHeard && heard.get(origin)?.advert?.hypervisor === false && !(promise && isManagedType(promise.type)))
         return unknownCopy(origin, uuid, facts.get(origin)?.hypervisorDownMs ?? 0);
       if (isHeard) return { host: origin, uuid, state, ageMs: heardAgeMs ?? 0 };
@@ -209,12 +219,15 @@ function otherCopies(
     .filter((copy) => copy !== undefined);
 }
 
-/** A word of a host that is no member any more. */
+/** The reachability shown for a former member whose advert is still known. */
 function stranger(host: HostId, ageMs: number): Pick<Reachability, "heard" | "silence" | "ageMs"> {
   return { heard: false, silence: `${host} is not a member`, ageMs };
 }
 
-/** A quorum claim of a later epoch was given to a host that is heard: the silent one was fenced before that, and paused. */
+/**
+ * Whether an unreachable host's copy is known to be stopped: a reachable host has a quorum claim of a later epoch,
+ * which is granted only after the old owner is fenced.
+ */
 function isFencedOff(
   advert: GuestAdvert,
   claim: KnownClaim | undefined,
@@ -225,7 +238,7 @@ function isFencedOff(
   return owner !== null && heard.get(owner)?.heard === true;
 }
 
-/** A promised guest without a copy: off when every host said so, unknown while one word is missing. */
+/** Builds the item of a guest without a copy: off if every host has reported, unknown if a report is missing. */
 function missingCopy(
   { promise, claim, said }: KnownGuest,
   { upMs }: AgentSnapshot,
@@ -241,7 +254,7 @@ function missingCopy(
   return [{ host, uuid, state: "unknown", reason: first.why, ageMs: first.ageMs ?? upMs }];
 }
 
-/** Hosts that may run guests and of whose guests nothing is known now. */
+/** The hosts that may run guests and whose guests' current states are unknown. */
 export const silentHypervisors = memoizePerSnapshot(findSilent);
 
 function findSilent(
@@ -261,7 +274,7 @@ const oldest = memoizePerSnapshot((heard: ReadonlyMap<HostId, Reachability>) =>
   Math.max(0, ...[...heard.values()].map(({ ageMs }) => ageMs ?? 0)),
 );
 
-/** By host and guest. */
+/** The network reports, indexed by host and guest. */
 const networkReports = memoizePerSnapshot(
   ({ guestNetworks }: AgentSnapshot) =>
     new Map(
@@ -274,7 +287,7 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   const { guest, promise, view, said, claim } = known;
   const advert = said.find(({ origin }) => origin === copy.host)?.advert ?? said[0]?.advert;
   const isManaged = promise?.kind === "guest" && isManagedType(promise.type);
-  // No spread in the midst of it: thousands of these are then made key by key.
+  // Optional fields are assigned afterwards: a spread inside this literal makes building thousands of items slow.
   const made: { -readonly [Key in keyof GuestItem]: GuestItem[Key] } = {
     name: guest,
     uuid: copy.uuid,

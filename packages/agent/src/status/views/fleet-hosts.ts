@@ -1,6 +1,6 @@
 /**
- * Hosts, peers and claims: what each host says of itself, beside how well it is heard. A field that a host never said is null,
- * never a guess.
+ * Builds the items for hosts, peers and claims from each host's own reports and its reachability. A field that a host
+ * never reported is null, never a guess.
  */
 import type { HostId } from "@berth/claims";
 import { hostHold } from "../../membership/holds.ts";
@@ -25,7 +25,10 @@ export function hostItems(snapshot: AgentSnapshot): HostItem[] {
   }));
 }
 
-/** A release without holds pauses its guests in any case. Those of a silent host wait, whatever it runs. */
+/**
+ * Whether a hold can apply to a host. A release without holds pauses its guests regardless. The guests of an
+ * unreachable host wait for the hold, whatever its release.
+ */
 function mayBeHeld({ self, heard, peer }: Reachability): boolean {
   return self || !heard || peer?.features.includes("holds") === true;
 }
@@ -52,7 +55,7 @@ function storesOf(host: HostId, snapshot: AgentSnapshot): Pick<HostItem, "stores
   return stores.length === 0 ? {} : { stores };
 }
 
-/** Guests by owner, as each owner says of itself. */
+/** Counts the guests of each host, as that host reports them. */
 function ownedCounts({ claims, gossip, self }: AgentSnapshot): Map<HostId, number> {
   const counts = new Map([[self, claims.guests.filter(({ owned }) => owned).length]]);
   for (const { what } of gossip) {
@@ -91,7 +94,7 @@ function hostItem(hearing: Reachability, snapshot: AgentSnapshot): Omit<HostItem
   };
 }
 
-/** Null for a witness, which needs none, and for a host that did not say. */
+/** Whether a host has a lease. Null for a witness, which needs none, and for a host that has not reported it. */
 function leased({ self, heard, member, advert }: Reachability, { claims }: AgentSnapshot): boolean | null {
   if (member?.hypervisor === false) return null;
   if (self) return claims.leaseRemainingMs > 0;
@@ -107,7 +110,7 @@ function hypervisorUp(
   return heard ? (advert?.hypervisor ?? null) : null;
 }
 
-/** `up`, `unknown` for one that is not heard, or `incompatible`. */
+/** Returns `up`, `unknown` for an unreachable host, or `incompatible`. */
 function stateOf({ heard, peer }: Reachability): string {
   if (heard) return "up";
   return peer?.state === "incompatible" ? "incompatible" : "unknown";
@@ -118,7 +121,10 @@ type Facts = Pick<
   "memory_bytes" | "cpus" | "release" | "policy_digest" | "policy_problem" | "config_number" | "profile" | "degraded"
 >;
 
-/** What a host tells beside the protocol. This host's own facts come from the snapshot itself, which is newer. */
+/**
+ * Returns the facts that a host publishes outside the protocol. This host's own facts come directly from the snapshot,
+ * which is newer.
+ */
 function factsOf(host: HostId, { facts, self, release, policy, claims, degraded }: AgentSnapshot): Facts {
   const heard = facts.get(host)?.what;
   const size = { memory_bytes: heard === undefined ? null : heard.memoryKib * 1024, cpus: heard?.cpus ?? null };
@@ -144,7 +150,10 @@ function factsOf(host: HostId, { facts, self, release, policy, claims, degraded 
   };
 }
 
-/** Its clock less ours. The word was under way for milliseconds, so the nearest second is all that it is worth. */
+/**
+ * Returns the host's clock minus this host's, in whole seconds; the transit time of the report makes more precision
+ * meaningless.
+ */
 function clockOffset(host: HostId, { facts, self, wallClockMs }: AgentSnapshot): number | null {
   if (host === self) return 0;
   const heard = facts.get(host);
@@ -153,7 +162,7 @@ function clockOffset(host: HostId, { facts, self, wallClockMs }: AgentSnapshot):
   return offset === 0 ? 0 : offset;
 }
 
-/** The items of `berth peers`: this host first, with what it hears itself. */
+/** The items of `berth peers`, including one for this host with its own view of the others. */
 export function peerItems(snapshot: AgentSnapshot): PeerItem[] {
   return [...reachabilityByHost(snapshot).values()].map(({ host, self, member, peer, ageMs }) => ({
     name: host,

@@ -1,6 +1,7 @@
 /**
- * Where guests would go: those that run nowhere now, and those of hosts that are lost. It is the plan that hosts make themselves, from the books of
- * one of them. The command works it out, so that no agent spends its time on every host's loss.
+ * Plans where guests would be placed: those that run nowhere now, and those of lost hosts. It is the same planner that
+ * hosts use, run on one host's placement snapshot. The CLI runs it, so that no agent spends time on simulating the loss
+ * of every host.
  */
 import { type GuestId, type HostId, majority, type PlacementSnapshot, type Plan, plan, planLoss } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
@@ -12,30 +13,31 @@ import { reachabilityByHost } from "./reachability.ts";
 
 export { balance } from "@berth/claims";
 
-/** One guest that policy wants to run. */
+/** The planned placement of one guest that policy wants to run. */
 export interface PlannedGuest {
   readonly guest: GuestId;
-  /** Where it is now, in words. */
+  /** A description of where the guest is now. */
   readonly now: string;
-  /** The host that has it; null where none does. */
+  /** The host that has the guest, or null if there is none. */
   readonly host: HostId | null;
-  /** Who takes it when that host is lost, or now where it runs nowhere; null: no host. */
+  /** The host that takes the guest if its current host is lost, or now if it runs nowhere. Null if no host can. */
   readonly next: HostId | null;
-  /** Why no host, or what else is to be known. */
+  /** Why no host can take the guest, or another remark. */
   readonly why: string;
-  /** `berth stop` keeps it off, so it needs no host. */
+  /** Set if `berth stop` keeps the guest off, so that it needs no host. */
   readonly isStopped?: boolean;
 }
 
-/** What becomes of the fleet. */
+/** The planned placement of all guests, and the effect on the quorum. */
 export interface FleetPlan {
   readonly guests: readonly PlannedGuest[];
-  /** Voters that are left of all, and how many a lease needs: with fewer every guest is paused. */
+  /** The remaining, required and total numbers of voters. With fewer than `needed`, every guest is paused. */
   readonly voters: { readonly left: number; readonly needed: number; readonly total: number };
 }
 
 /**
- * @param without hosts that are lost together. Without any: each guest is shown with who takes it when its own host is lost
+ * @param without hosts that are assumed to fail together. If empty, each guest is shown with its destination if only
+ * its own host fails.
  */
 export function fleetPlan(
   snapshot: AgentSnapshot,
@@ -57,7 +59,9 @@ export function fleetPlan(
   return { guests, voters: votersLeft(snapshot, new Set(without)) };
 }
 
-/** Guests that have no host now ask for the same room. */
+/**
+ * Plans the guests of the lost hosts together with the currently unplaced guests, which compete for the same capacity.
+ */
 function withHomeless({ hosts, guests }: PlacementSnapshot, lost: readonly HostId[]): Plan {
   const left = hosts.filter(({ host }) => !lost.includes(host));
   return plan(
@@ -71,7 +75,7 @@ function eachLoss(books: PlacementSnapshot): Plan {
   return new Map([...withHomeless(books, []), ...[...owners].flatMap((host) => [...planLoss(books, [host])])]);
 }
 
-/** Those that run, and those that should. */
+/** Whether a guest should run, or is protected and running under another host's policy. */
 function wantsToRun(items: readonly GuestItem[]): boolean {
   return items.some(({ promised, state, protected: isProtected }) =>
     promised === null || promised === "elsewhere"
@@ -80,7 +84,7 @@ function wantsToRun(items: readonly GuestItem[]): boolean {
   );
 }
 
-/** Its owner, where one is known: that is who starts it again after a pause. */
+/** Returns a guest's host, preferring its owner, which is the host that resumes it after a pause. */
 function hostOf(items: readonly GuestItem[]): HostId | null {
   return items.find(({ owner }) => owner !== null)?.owner ?? items.find(({ host }) => host !== null)?.host ?? null;
 }

@@ -1,16 +1,19 @@
 import type { Reachability } from "./reachability.ts";
 
-/** Where memory is no limit, such as in a simulation, a host says a number beyond all machines. */
+/** A host without a memory limit, as in a simulation, advertises at least this much free memory. */
 const unlimitedKib = 2 ** 50;
 
-/** What guests could still have there, by the host's last word. */
+/** The memory available for more guests on a host, according to its last advert. */
 export type FreeMemory =
   | { readonly kind: "known"; readonly kib: number }
   | { readonly kind: "unlimited" }
-  /** It was not said, or the host runs no guests. */
+  /** The host is unreachable, has not reported, or runs no guests. */
   | { readonly kind: "unknown" };
 
-/** @returns what is known of a host's free memory; a host that is not heard may have given it away since */
+/**
+ * Returns a host's free memory. It is unknown for an unreachable host, which may have allocated memory since its last
+ * advert.
+ */
 export function freeMemory({ advert, member, heard }: Reachability): FreeMemory {
   if (advert === undefined || !heard || member?.hypervisor === false) return { kind: "unknown" };
   return advert.memoryFreeKib >= unlimitedKib ? { kind: "unlimited" } : { kind: "known", kib: advert.memoryFreeKib };

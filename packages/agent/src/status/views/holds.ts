@@ -4,7 +4,7 @@ import { envelope } from "../items/envelope.ts";
 import type { HoldItem, HoldList } from "../items/hold-items.ts";
 import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
 
-/** The holds in force. */
+/** Lists the holds in force. */
 export function holdItems(snapshot: AgentSnapshot): HoldItem[] {
   return (snapshot.claims.holds?.orders ?? []).map((order) => {
     const { subject, serial, remainingMs } = order;
@@ -12,7 +12,7 @@ export function holdItems(snapshot: AgentSnapshot): HoldItem[] {
   });
 }
 
-/** The answer to `GET /v1/holds`. */
+/** Builds the response to `GET /v1/holds`. */
 export function holdList(snapshot: AgentSnapshot): HoldList {
   const hosts = [...(snapshot.holdWords ?? [])].map(([host, { orders, isSettled }]) => {
     return {
@@ -24,7 +24,7 @@ export function holdList(snapshot: AgentSnapshot): HoldList {
   return { ...envelope("HoldList", snapshot.self, holdItems(snapshot), unheard(reachabilityByHost(snapshot))), hosts };
 }
 
-/** The field of a host or guest that is held. */
+/** Returns the `held_until` field for a held host or guest. */
 export function heldUntil(
   order: HoldOrder | undefined,
   snapshot: AgentSnapshot,

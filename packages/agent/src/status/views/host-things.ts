@@ -1,4 +1,4 @@
-/** Networks of the answering host: each host has its own, so no other one is asked. And who may run what is promised. */
+/** Views of this host's networks, which are local to each host, and of the hosts that are eligible for a promise. */
 import type { EnvironmentPromise, ObservedNetwork } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -33,14 +33,14 @@ function networkState(network: ObservedNetwork | undefined): string {
   return network.active ? "active" : "inactive";
 }
 
-/** Other hosts' networks are missing from every answer, which must not look complete. */
+/** Lists the other hosts as missing, so that a network list, which covers only this host, does not look complete. */
 export function networksElsewhere(snapshot: AgentSnapshot): Unreachable[] {
   return [...reachabilityByHost(snapshot).values()].flatMap(({ host, self, member }) =>
     self || member?.hypervisor === false ? [] : [{ host, reason: "networks are reported only by their own host" }],
   );
 }
 
-/** Hosts that say that they may run a guest of this class, this one included. */
+/** Returns the reachable hosts, including this one, that advertise eligibility for the promise's host class. */
 export function matchingHosts({ hostClass }: EnvironmentPromise, snapshot: AgentSnapshot): readonly string[] {
   const key = placementKey(hostClass);
   return [...reachabilityByHost(snapshot).values()].flatMap(({ host, heard, advert }) =>
@@ -48,7 +48,7 @@ export function matchingHosts({ hostClass }: EnvironmentPromise, snapshot: Agent
   );
 }
 
-/** Seconds since the last pass ended; null before the first. */
+/** Seconds since the last convergence run ended, or null before the first. */
 export function passAgeSeconds({ lastPass, wallClockMs }: AgentSnapshot): number | null {
   if (lastPass === undefined) return null;
   return seconds(wallClockMs - Date.parse(lastPass.startedAt) - lastPass.durationSeconds * 1000);

@@ -1,4 +1,7 @@
-/** A snapshot never changes, and one answer looks at it from several sides: what follows from it is kept for as long as it is. */
+/**
+ * Caches a value derived from a snapshot for as long as the snapshot exists. Snapshots are immutable, and one response
+ * derives several views from the same one.
+ */
 export function memoizePerSnapshot<From extends object, Found>(workOut: (from: From) => Found): (from: From) => Found {
   const worked = new WeakMap<From, Found>();
   return (from) => {

@@ -1,6 +1,7 @@
 /**
- * Guests that run where their class no longer holds. Their host keeps them as long as no other could take them: better on the wrong host than on
- * none. Where another could, they are on their way, and nothing is to be said.
+ * Finds guests that run on a host where their class no longer holds. The host keeps such a guest while no other host
+ * can take it, which is better than stopping it. A guest that another host can take is about to move and is not
+ * reported.
  */
 import type { GuestId } from "@berth/claims";
 import type { GuestPromise } from "@berth/model";
@@ -12,7 +13,7 @@ import { knownGuests } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
 import { type Reachability, reachabilityByHost } from "./reachability.ts";
 
-/** In name order. */
+/** Returns the misplaced guests in name order. */
 export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem["guests"]["misplaced"]> {
   const heard = reachabilityByHost(snapshot);
   return [...knownGuests(snapshot).values()].flatMap(({ guest, promise, said }) => {
@@ -27,7 +28,7 @@ export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem
   });
 }
 
-/** As placement judges it, by the host's last word. */
+/** Whether placement would consider the host for the guest, according to the host's last advert. */
 function couldTake(hearing: Reachability, promise: GuestPromise): boolean {
   const { heard, advert } = hearing;
   if (!heard || advert === undefined || !advert.hypervisor || advert.draining || !advert.leased) return false;

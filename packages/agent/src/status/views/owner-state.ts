@@ -1,7 +1,7 @@
 import type { HostId } from "@berth/claims";
 import type { Reachability } from "./reachability.ts";
 
-/** In a few words, whether the owner lives. */
+/** Briefly describes the state of a claim's owner. */
 export function ownerState(owner: HostId | null, heard: ReadonlyMap<HostId, Reachability>): string {
   if (owner === null) return "released";
   const hearing = heard.get(owner);

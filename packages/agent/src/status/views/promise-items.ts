@@ -1,4 +1,4 @@
-/** Promises of the policy in force on the answering host, and what became of them. */
+/** Builds the items for the promises of this host's policy in force, with their outcomes. */
 import { type EnvironmentPromise, formatPosition, hypervisorOf, isManagedType } from "@berth/model";
 import type { PromiseReport } from "../../converge/pass-report.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
@@ -49,6 +49,7 @@ function nowText(
 ): string {
   if (kind === "guest") return copies.map(copyText).join("; ") || "nowhere";
   if (!isManagedType(hypervisorOf(type))) return networkStates.get(name) ?? "unknown";
-  // vSphere's networks are not observed between passes, and a report has the goal, which only a successful pass has reached.
+  // vSphere networks are observed only during convergence. The report holds the goal state, which is the actual state
+  // only if the run succeeded.
   return report?.outcome === "kept" || report?.outcome === "repaired" ? report.here : "unknown";
 }

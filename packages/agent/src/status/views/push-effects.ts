@@ -1,4 +1,4 @@
-/** What a policy would do to the guests and networks that a fleet has now. Pure. */
+/** Pure functions that predict the effect of a policy push on the fleet's current guests and networks. */
 import type { HostId, PlacementSnapshot } from "@berth/claims";
 import { type EnvironmentPromise, isManagedType } from "@berth/model";
 import { placementKey } from "../../policy/placement-key.ts";
@@ -7,9 +7,9 @@ import type { GuestItem } from "../items/status-items.ts";
 export interface PushEffect {
   readonly kind: EnvironmentPromise["kind"];
   readonly name: string;
-  /** Null: on whichever host has it. */
+  /** Null means whichever host has the guest or network. */
   readonly host: HostId | null;
-  /** `misplace`: it runs on outside its class. `unprotect`: it runs on without failover. */
+  /** `misplace`: the guest keeps running outside its class. `unprotect`: it keeps running without failover. */
   readonly effect: "stop" | "pause" | "delete" | "move" | "misplace" | "unprotect";
   readonly reason: string;
 }
@@ -21,7 +21,7 @@ export interface HostPromises {
 
 export interface PushSources {
   readonly self: HostId;
-  /** The trial host, if only that one gets the policy. */
+  /** The trial host, if only that host receives the policy. */
   readonly first?: HostId | undefined;
   /** The new policy as evaluated for each host: exactly for `self`, by name and advertised classes for the others. */
   readonly next: ReadonlyMap<HostId, HostPromises>;
@@ -44,7 +44,7 @@ export function pushEffects(sources: PushSources): readonly PushEffect[] {
   return [...placed, ...unplacedEffects(sources, placed)];
 }
 
-/** Of guests whose host is known. One whose state is unknown counts as running. */
+/** Returns the effects on guests whose host is known. A guest in an unknown state counts as running. */
 function placedEffects(sources: PushSources): readonly PushEffect[] {
   const { self, first, next, guests, books } = sources;
   const byHost = new Map([...next].map(([host, { promises }]) => [host, guestsByName(promises)]));
@@ -85,7 +85,10 @@ function placedEffects(sources: PushSources): readonly PushEffect[] {
   });
 }
 
-/** Hosts do not report networks, stopped guests or guests outside the policy: for those the change of the promise counts. */
+/**
+ * Returns the effects on networks, stopped guests and guests outside the policy. Hosts do not report those, so the
+ * effect is inferred from the change of the promise.
+ */
 function unplacedEffects({ first, next, current, guests }: PushSources, listed: readonly PushEffect[]) {
   const keyOf = ({ kind, name }: Pick<PushEffect, "kind" | "name">) => `${kind} ${name}`;
   const before = new Map(current.map((promise) => [keyOf(promise), promise]));

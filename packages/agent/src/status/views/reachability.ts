@@ -1,9 +1,9 @@
 /**
- * Who is heard, and what their silence means.
+ * Which hosts are reachable, and what that implies.
  *
- * A host that is connected says at once when something changes, so its last word holds as of the moment it was last heard.
- * The last word of a host that is not heard holds for nothing: the guest may run on, be paused, or run elsewhere. So every
- * row about such a host is `unknown`, with how long it has been silent, and never "stopped".
+ * A connected host reports changes immediately, so its last advert is valid as of the last contact. The last advert of
+ * an unreachable host proves nothing: its guests may be running, paused, or running elsewhere. Everything about such a
+ * host is therefore shown as `unknown`, with the time since the last contact, and never as stopped.
  */
 import type { GossipEntry, HostAdvert, HostId } from "@berth/claims";
 import type { FleetMember } from "@berth/p2p/member-document";
@@ -12,25 +12,25 @@ import type { Aged, AgentSnapshot } from "../agent-snapshot.ts";
 import type { Unreachable } from "../items/envelope.ts";
 import { memoizePerSnapshot } from "./memoize.ts";
 
-/** What this host hears of one host, itself included. */
+/** This host's view of one host, which may be itself. */
 export interface Reachability {
   readonly host: HostId;
   readonly self: boolean;
-  /** Its word may be believed as of {@link ageMs} ago. */
+  /** Whether the host is reachable, so that its reports are valid as of {@link ageMs} ago. */
   readonly heard: boolean;
-  /** Since it was last heard directly; undefined when never. */
+  /** Time since the last direct contact. Undefined if there was none. */
   readonly ageMs: number | undefined;
-  /** Such as `h3 unreachable 42s`; empty while it is reachable. */
+  /** Describes why the host is not reachable, such as `h3 unreachable 42s`. Empty while it is reachable. */
   readonly silence: string;
-  /** Others that say that they hear it, while this host does not. */
+  /** The peers that still reach the host although this host does not. */
   readonly heardBy: readonly HostId[];
   readonly member: FleetMember | undefined;
   readonly peer: MemberStatus | undefined;
-  /** Its newest word about itself; absent before the first. */
+  /** The host's newest advert about itself. Undefined until one arrives. */
   readonly advert: HostAdvert | undefined;
 }
 
-/** Every member of the fleet in name order, and what this host hears of it. */
+/** The reachability of every member of the fleet, in name order. */
 export const reachabilityByHost = memoizePerSnapshot(workOut);
 
 function workOut(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
@@ -49,10 +49,16 @@ function workOut(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
   );
 }
 
-/** Hosts of a large fleet say seldom whom they hear: an older word may be of a host that has died since. */
+/**
+ * Maximum age of a usable peer report. Hosts of a large fleet report rarely, so an older report may list a host that
+ * has died since.
+ */
 const latelyMs = 15_000;
 
-/** By what the peer network asked for, and by what hosts that are up say of themselves. */
+/**
+ * Returns the peers that reach `host`, according to the peer network's indirect probes and the recent reports of
+ * reachable hosts.
+ */
 function othersThatHear(host: HostId, { facts, peers }: AgentSnapshot, peer: MemberStatus | undefined): HostId[] {
   const up = peers.flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
   const lately = up.filter((other) => (facts.get(other)?.ageMs ?? 0) < latelyMs);
@@ -63,7 +69,8 @@ function othersThatHear(host: HostId, { facts, peers }: AgentSnapshot, peer: Mem
 type Parts = Pick<Reachability, "host" | "self" | "peer">;
 
 /**
- * Only what comes from the host itself counts: gossip of a host that died long ago is new to an agent that has just started.
+ * Determines reachability from direct contact only. Gossip does not count, because an entry of a long-dead host looks
+ * new to an agent that has just started.
  */
 function verdict(
   { host, self, peer }: Parts,
@@ -79,12 +86,12 @@ function verdict(
   return { heard: false, ageMs, silence: `${silenceText(host, ageMs)}${others}` };
 }
 
-/** `h3 unreachable 42s`, or that it was never reached. */
+/** Returns `h3 unreachable 42s`, or `h3 never reached`. */
 export function silenceText(host: HostId, ageMs: number | undefined): string {
   return ageMs === undefined ? `${host} never reached` : `${host} unreachable ${shortDuration(ageMs)}`;
 }
 
-/** At most two units, as the tables of the command have them: `42s`, `3m10s`, `2h5m`. */
+/** Formats a duration with at most two units, as in the CLI's tables: `42s`, `3m10s`, `2h5m`. */
 export function shortDuration(ms: number): string {
   const whole = Math.max(0, Math.floor(ms / 1000));
   const [days, hours, minutes] = [
@@ -104,14 +111,14 @@ function hostAdverts(gossip: readonly Aged<GossipEntry>[]): Map<HostId, HostAdve
   return adverts;
 }
 
-/** The hosts whose word is missing, for the frame of an answer. */
+/** Lists the unreachable hosts for a response envelope. */
 export function unheard(heard: ReadonlyMap<HostId, Reachability>): readonly Unreachable[] {
   return [...heard.values()].flatMap(({ host, heard: isHeard, silence, ageMs }) =>
     isHeard ? [] : [{ host, reason: silence, ...(ageMs === undefined ? {} : { age_seconds: seconds(ageMs) }) }],
   );
 }
 
-/** Milliseconds as whole seconds, downwards. */
+/** Converts milliseconds to whole seconds, rounding down. */
 export function seconds(ms: number): number {
   return Math.max(0, Math.floor(ms / 1000));
 }

@@ -36,7 +36,7 @@ export function stateText({ state, resync_percent: percent }: ReplicationItem): 
   return state === "resyncing" ? `resyncing, ${percent}%` : state.replace("-", " ");
 }
 
-/** `h1 primary: Connected, UpToDate/UpToDate; h2: unreachable` */
+/** Describes the replicas, for example `h1 primary: Connected, UpToDate/UpToDate; h2: unreachable`. */
 export function replicasText({ replicas }: Pick<ReplicationItem, "replicas">): string {
   return replicas
     .map(({ host, role, summary }) => `${host}${role === "unknown" ? "" : ` ${role}`}: ${summary}`)

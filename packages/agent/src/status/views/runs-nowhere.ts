@@ -1,4 +1,4 @@
-/** Guests that are promised to run and run on no host, and what is in their way on each. */
+/** Finds guests that should run but run on no host, and the obstacle on each host. */
 
 import type { GuestId, HostId } from "@berth/claims";
 import { shellWord } from "@berth/model";
@@ -8,12 +8,15 @@ import { explainPolicy } from "./explain-policy.ts";
 import { copyText, knownGuests } from "./fleet-guests.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
-/** Guests whose obstacles are told in a list; of more, `berth explain` tells them. Each costs a look at every host. */
+/**
+ * Limit on the guests whose obstacles are included in a list, because each requires evaluating every host. `berth
+ * explain` covers the others.
+ */
 export const explainedMax = 20;
-/** States of a promise that ask for an executing guest. */
+/** The promised states that require a running guest. */
 const wantsRunning: ReadonlySet<string> = new Set(["create", "running"]);
 
-/** Whether a guest with these copies is promised to run, and is not seen running. One that is held or stopped may be off. */
+/** Whether a guest should run but none of its copies is seen running. A held or stopped guest may be off. */
 export function isNotRunning(items: readonly GuestItem[]): boolean {
   if (items[0]?.held_until !== undefined && items[0].state !== "unknown") return false;
   if (items[0]?.stopped !== undefined) return false;
@@ -21,19 +24,19 @@ export function isNotRunning(items: readonly GuestItem[]): boolean {
   return promised !== null && wantsRunning.has(promised) && !items.some(({ state }) => state === "running");
 }
 
-/** The same, and every host that could have it has said so. */
+/** Whether a guest should run, and every host that could have it has reported that it does not. */
 export function runsNowhere(items: readonly GuestItem[]): boolean {
   return isNotRunning(items) && !items.some(({ state }) => state === "unknown");
 }
 
-/** What is in its way on each host that is heard and runs guests; hosts with the same reason together. */
+/** Returns the guest's obstacle on each reachable host that runs guests, grouping hosts with the same reason. */
 export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly Obstacle[] {
   const heard = reachabilityByHost(snapshot);
   const known = knownGuests(snapshot).get(guest);
   const hosts = [...heard.values()].filter((on) => on.heard && on.member?.hypervisor !== false);
   const reasons = hosts.map((on) => {
     const steps = explainPolicy({ snapshot, guest, known, heard, on });
-    // What failed there says more than what the host offers since.
+    // A failed start is more informative than the host's current eligibility.
     const step =
       steps.find(({ check }) => check === "start") ??
       steps.find(({ verdict }) => verdict === "no") ??
@@ -48,18 +51,18 @@ export function obstaclesOf(snapshot: AgentSnapshot, guest: GuestId): readonly O
   }));
 }
 
-/** So that hosts with the same reason have the same words. */
+/** Replaces the host's name with "this host", so that equal reasons of different hosts have equal text. */
 function asOfAnyHost(text: string, host: HostId): string {
   const words = text.split(" ");
   return words.map((word) => (word === host ? "this host" : word)).join(" ");
 }
 
-/** The same in one line. */
+/** Formats the obstacles as one line. */
 export function obstacleText(obstacles: readonly Obstacle[]): string {
   return obstacles.map(({ hosts, why }) => `${hosts.join(", ")}: ${why}`).join("; ");
 }
 
-/** Why a promise whose guest runs nowhere is not kept. */
+/** Explains why the promise of a guest that runs nowhere is not kept. */
 export function nowhereText(snapshot: AgentSnapshot, items: readonly GuestItem[], isExplained: boolean): string {
   const name = items[0]?.name ?? "";
   const why = isExplained

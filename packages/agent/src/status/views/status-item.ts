@@ -1,6 +1,6 @@
 /**
- * The one screen: is this host's word worth anything (lease, voters, dead-man), is everything promised there, and what must a
- * person look at. Every reason for worry is in it even when everything works at the moment.
+ * Builds the `berth status` summary: this host's own protection (lease, voters, dead-man), whether all promises are
+ * kept, and what needs the operator's attention. Risks are included even while everything works.
  */
 
 import { grantMs } from "@berth/claims";
@@ -23,18 +23,18 @@ import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
 import { driftedDisks } from "./waiting-changes.ts";
 
-/** How far back alarms are shown: long enough for the person who comes in the morning to ask for the rest by `berth events`. */
+/** How far back alarms are shown. `berth events` has the older ones. */
 export const alarmsMs = 3_600_000;
-/** Alarms on one screen. */
+/** Maximum number of distinct alarms shown. */
 const alarmsMax = 10;
 
-/** The item of `berth status`. @param events those of the last {@link alarmsMs} */
+/** Builds the item of `berth status`. @param events the events of the last {@link alarmsMs} */
 export function statusItem(snapshot: AgentSnapshot, events: readonly AgentEvent[]): JudgedStatus {
   const status = statusFacts(snapshot, events);
   return { ...status, findings: findingsOf({ status, guests: guestItems(snapshot) }) };
 }
 
-/** With its findings. */
+/** A status item that includes its findings. */
 export type JudgedStatus = StatusItem & Required<Pick<StatusItem, "findings">>;
 
 function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Omit<StatusItem, "findings"> {
@@ -115,7 +115,7 @@ function voterOf({ claims: { voter } }: AgentSnapshot): StatusItem["lease"]["vot
   };
 }
 
-/** The policy in force as JSON has it. */
+/** Converts the policy in force to its API item. */
 export function policyItem(policy: PolicyInForce): PolicyItem {
   const told = policy.diagnostics.filter(({ severity }) => severity !== "info");
   return {
@@ -197,7 +197,7 @@ function stateDiskOf({ stateDisk }: AgentSnapshot): StatusItem["state_disk"] {
   return { free_bytes: freeBytes, total_bytes: totalBytes, ...(problem === undefined ? {} : { problem }) };
 }
 
-/** Newest first, equal ones told once. */
+/** Returns the alarms, newest first, with identical ones merged. */
 function alarms(events: readonly AgentEvent[]): StatusItem["alarms"] {
   const recent = events.filter(({ level }) => level === "alarm");
   const groups = Map.groupBy(recent.reverse(), ({ code, text }) => `${code} ${text}`);

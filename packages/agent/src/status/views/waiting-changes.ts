@@ -1,4 +1,7 @@
-/** Changes that wait for a guest's next start are known to the host that runs it, which tells the others. */
+/**
+ * Changes that wait for a guest's next start. Only the host that runs the guest knows them, and reports them to the
+ * others.
+ */
 
 import type { GuestId, HostId } from "@berth/claims";
 import { type DeferredChange, driftTag } from "@berth/p2p/agent-notice";
@@ -6,16 +9,16 @@ import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { StatusItem } from "../items/status-items.ts";
 import { reachabilityByHost } from "./reachability.ts";
 
-/** With the host where it waits. */
+/** A pending change, with the host on which it is pending. */
 export type ChangeElsewhere = DeferredChange & { readonly host: HostId };
 
-/** Of all other hosts that are heard, by guest. */
+/** Returns the pending changes of all other reachable hosts, by guest. */
 export function changesElsewhere(snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly ChangeElsewhere[]> {
   const waiting = reportedElsewhere(snapshot).filter(({ tag }) => tag !== driftTag);
   return Map.groupBy(waiting, ({ name }) => name);
 }
 
-/** Disks that policy no longer describes, on this host and on all that are reachable. */
+/** Returns the disks that policy no longer describes, on this host and on all reachable hosts. */
 export function driftedDisks(snapshot: AgentSnapshot): NonNullable<StatusItem["drifted"]> {
   const own = (snapshot.lastPass?.promises ?? []).flatMap(({ name, drift = [] }) =>
     drift.map((each) => ({ name, host: snapshot.self, ...each })),
