@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the models with Spin (Debian: apt-get install spin gcc). Usage: ./check.sh [memory in MB, default 6000].
-# Within the bounds below the protocol holds in every reachable state (up to hash collisions of 64 bits), and each of the
-# weakenings is caught with the shortest story. docs/benchmarks.md has the size of the searches.
+# Within the bounds below, the protocol holds in every reachable state (up to 64-bit hash collisions), and each
+# weakening is caught with its shortest counterexample. docs/benchmarks.md gives the size of the searches.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 memory=${1:-6000}
@@ -15,13 +15,13 @@ build() { # CFLAGS FLAGS...
   spin -a "$@" "$model" >/dev/null
   cc -w -O2 -DSAFETY -DNOREDUCE -DHC4 -DMEMLIM="$memory" $cflags -o pan pan.c
 }
-figures() { # what pan said of states, depth, memory and time
+figures() { # parses states, depth, memory and time from pan's output
   states=$(sed -n 's/ *\([0-9.e+]*\) states, stored.*/\1/p' out | head -1)
   depth=$(sed -n 's/.*depth reached \([0-9]*\),.*/\1/p' out | head -1)
   megabytes=$(sed -n 's/ *\([0-9]*\)[0-9.]*.total actual memory usage.*/\1/p' out | head -1)
   seconds=$(sed -n 's/pan: elapsed time \([0-9.e+]*\) seconds.*/\1/p' out | head -1)
 }
-holds() { # SENTENCE FLAGS...: depth first, whole
+holds() { # SENTENCE FLAGS...: exhaustive depth-first search
   sentence=$1
   shift
   build "" "$@"
@@ -31,7 +31,7 @@ holds() { # SENTENCE FLAGS...: depth first, whole
     echo "$sentence ($*): holds in all $states states, depth $depth, $megabytes MB, $seconds s"
   else echo "$sentence ($*): VIOLATED, OR NOT SEARCHED WHOLE"; status=1; fi
 }
-breaks() { # SENTENCE FLAGS...: breadth first, shortest story
+breaks() { # SENTENCE FLAGS...: breadth-first search for the shortest counterexample
   sentence=$1
   shift
   build -DBFS "$@"

@@ -1,18 +1,19 @@
 /*
  * One host, three voters: the long lease of a hold (docs/protocol.md, step 15).
  *
- * What must not happen: the host executes a guest when a majority has fenced it, or when new voters may. lease.pml shows that
- * nothing more is needed of a lease. A new incarnation is let in exactly when a fence is granted, so a reboot, or a copy of the
- * host's disk, is a fence here.
+ * Invariant: the host executes no guest once a majority has fenced it, or once new voters may fence it. lease.pml shows
+ * that a lease needs to guarantee nothing more. A new incarnation is admitted exactly when a fence would be granted, so
+ * a reboot or a clone of the host is modeled as a fence.
  *
- * Time is counted in ticks, and everything else happens in no time, in any order. The host asks ASKS times, for a long lease or
- * to give it back. Every request and every answer stays on the wire for ever: it may come late, twice or never. Voters restart
- * as often as they like, and write down what is left when they like. Voters know of no order, only of leases: the model allows
- * more than the program. They are sorted after each step, for they differ in nothing but what they remember. No clock drifts.
+ * Time advances in ticks; all other steps are instantaneous and happen in any order. The host sends ASKS requests,
+ * which take a long lease or return it. Every request and reply stays in the network forever, so it may arrive late,
+ * twice or never. Voters restart any number of times, and persist the remaining time at arbitrary points. They know
+ * only leases and no hold orders, so the model allows more than the program. Voters differ only in their state, so they
+ * are sorted after each step (symmetry reduction). Clocks do not drift.
  *
- * Weakenings: FORGETS (long leases are not written down), ONEACK, NOCUT (the host keeps what it gave back), ANYORDER (a late
- * request replaces a later one), OLDACK (an answer to an earlier request counts), NOREST (a voter ends the lease at once when it
- * is given back), SEALS (a change of voters under a long lease).
+ * Weakenings: FORGETS (long leases are not persisted), ONEACK (one voter grants a long lease), NOCUT (the host keeps a
+ * lease that it returned), ANYORDER (a delayed request replaces a later one), OLDACK (a reply to an earlier request
+ * counts), NOREST (a voter ends a returned lease immediately), SEALS (a voter change during a long lease).
  */
 #define TF 1
 #define DA (TF + 1)
@@ -24,19 +25,19 @@
 typedef Voter {
   byte lease;   /* ticks of the ordinary lease, or of the quarantine */
   byte held;    /* ticks of the long lease */
-  byte noted;   /* the same on the disk */
-  byte attempt; /* the request that set it */
-  byte acked;   /* a bit for each request that it granted */
+  byte noted;   /* the persisted value of held */
+  byte attempt; /* the request that set the long lease */
+  byte acked;   /* one bit for each request that this voter granted */
   byte over     /* 1: has fenced the host; 2: is sealed */
 };
 Voter v[3];
 byte swap, n; /* scratch: 0 between two steps */
 
-byte asked;       /* requests so far; odd ones are for a long lease, even ones give it back */
-byte offered;     /* ticks that the last long lease asked for would still last */
+byte asked;       /* requests so far; odd ones are for a long lease, even ones return it */
+byte offered;     /* remaining ticks of the last requested long lease */
 byte until = TF;  /* ticks of the host's lease */
 bool executes = true;
-byte newVoters = DA; /* their quarantine, which begins when a majority is sealed */
+byte newVoters = DA; /* the new voters' quarantine, which begins when a majority is sealed */
 
 #define KEY(i) (((((v[i].over * 16 + v[i].acked) * 8 + v[i].attempt) * 8 + v[i].noted) * 8 + v[i].held) * 8 + v[i].lease)
 #define SWAP(i, j, f) swap = v[i].f; v[i].f = v[j].f; v[j].f = swap
@@ -138,7 +139,7 @@ active proctype fleet() {
        fi
      }
   :: d_step { offered > until && ACKS(asked - 1 | 1) >= NEEDED -> until = offered; executes = true; check() }
-  :: d_step { /* a tick; the dead-man has stopped the guests within the one after the lease's end */
+  :: d_step { /* a tick; the dead-man stops the guests within one tick of the lease's end */
        executes = executes && until > 0;
        LESS(until); LESS(offered);
        for (n : 0 .. 2) { LESS(v[n].lease); LESS(v[n].held) };

@@ -1,29 +1,30 @@
 /*
  * One guest, two hosts, three voters: lease, claim, fence, freeze, restart, reboot, release (docs/protocol.md).
  *
- * Time is counted in ticks, and everything else happens in no time, in any order. A message that is late is one that is handled
- * late: answers to RENEW come at any moment at which they are worth anything, an ACCEPT of a try that was given up sits in
- * `ghost`. Losing a message is never handling it. What must not happen: two hosts execute the guest; or a host resumes a
- * suspended copy, or thaws a frozen one, although another one has executed the guest since.
+ * Time advances in ticks; all other steps are instantaneous and happen in any order. A delayed message is handled late,
+ * and a lost one never. RENEW replies arrive at any time at which they still grant something, and the ACCEPT of an
+ * abandoned proposal waits in `ghost`. Invariants: two hosts never execute the guest at the same time, and no host
+ * resumes a suspended copy or thaws a frozen one after another host has executed the guest.
  *
- *     ./check.sh            the protocol holds within bounds, ten weakenings break it
+ *     ./check.sh            the protocol holds within bounds, and ten weakenings break it
  *
- * What makes the search small enough to be whole, and why nothing is lost by it:
- * - Voters are sorted after each step (`canon`): they differ in nothing but what they remember.
- * - A voter that restarts treats everybody as if it had just renewed: that is what a quarantine of D_A does.
- * - A FENCE may come at any moment after the other host's first try, and a claimant sees at once what a majority has fenced.
- *   In the program it learns of it later: the model allows more.
- * - The execution that a lease covers ends within the tick after the lease's end: K is one tick, and D_A = T_fence + K.
- * - A ballot is above everything promised so far; a lower one is one that was begun earlier and is slow.
- * - Leases of a host that nobody can take anything from are not counted.
- * - The voters' refusal to accept for a fenced owner is left out: the argument does not need it.
+ * These reductions keep the search exhaustive without losing behaviors:
+ * - Voters differ only in their state, so they are sorted after each step (`canon`).
+ * - A restarted voter treats every host as if it had just renewed, which is what a quarantine of D_A does.
+ * - A FENCE may arrive at any time after the other host's first proposal, and a claimant immediately sees what a
+ *   majority has fenced. The program learns that later, so the model allows more.
+ * - Execution under a lease ends within one tick of the lease's end: K is one tick, and D_A = T_fence + K.
+ * - A new ballot is above every promise so far; a lower ballot is modeled as an earlier, slow proposal.
+ * - A host's leases are not counted if no other host claims its guest.
+ * - The voters' refusal to accept a fenced owner's claim is omitted, because the argument does not need it.
  *
- * Weakenings: ACKTIME (lease from the answer), NOQUAR, NOFENCE, VOLATILE (registers), TOLDFIRST (release told, then
- * forgotten), EARLYINC (a new incarnation beside the old copy, which it takes for its own), SHORT (D_A = T_fence), ONEACK
- * (a lease from one voter), THAWUNLEASED, THAWUNOWNED (with FROZENINC, a new incarnation beside a frozen copy, which alone does no harm).
+ * Weakenings: ACKTIME (the lease counts from the reply), NOQUAR (no quarantine), NOFENCE, VOLATILE (registers are not
+ * durable), TOLDFIRST (a release is sent before the claim is deleted), EARLYINC (a new incarnation begins while the old
+ * copy exists, and adopts it), SHORT (D_A = T_fence), ONEACK (one voter grants a lease), THAWUNLEASED, and THAWUNOWNED
+ * (combined with FROZENINC, a new incarnation while a frozen copy exists, which alone is harmless).
  */
 #ifndef TF
-#define TF 2 /* T_fence: the holder's lease, from the sending */
+#define TF 2 /* T_fence: the holder's lease, counted from the request */
 #endif
 #ifdef SHORT
 #define DA TF
@@ -31,7 +32,7 @@
 #define DA (TF + 1) /* D_A */
 #endif
 #ifndef TRIES0
-#define TRIES0 1 /* claims, or releases where there are any, of host 0 */
+#define TRIES0 1 /* proposals of host 0: releases if RELEASES > 0, otherwise claims */
 #endif
 #ifndef TRIES1
 #define TRIES1 1 /* claims of host 1 */
@@ -53,21 +54,21 @@ typedef Voter {
   byte promised;
   byte ballot;  /* accepted */
   byte value;   /* 4 * host + inc, 0 nobody */
-  byte got[2]   /* has promised to (phase 1) or accepted from (phase 2) the try of that host */
+  byte got[2]   /* has promised (phase 1) or accepted (phase 2) that host's proposal */
 };
 typedef Host {
   byte inc;
   byte valid; /* ticks of lease left */
-  byte asked; /* what the answer to the RENEW under way would be worth in ticks, 0 none */
+  byte asked; /* ticks of lease that the reply to the pending RENEW would grant, 0 none */
   byte copy;  /* 0 off, 1 paused, 2 running, 3 frozen */
-  byte stale; /* somebody else ran the guest since this copy was paused */
+  byte stale; /* another host ran the guest since this copy was paused */
   byte owned; /* durable: incarnation of the claim, 0 none */
   byte phase; /* 0 none, 1 prepare, 2 accept */
   byte kind;  /* 0 claim, 1 release */
   byte bal;
   byte best;
-  byte value; /* of best while preparing, to be written while accepting */
-  byte ghost; /* ballot of an ACCEPT left on the wire, and its value */
+  byte value; /* the value of best while preparing, and the value to write while accepting */
+  byte ghost; /* ballot of an ACCEPT that is still in flight; gvalue is its value */
   byte gvalue;
   byte count
 };
@@ -105,11 +106,11 @@ byte crashes, releases;
 #define highest(a, b) ((a) > (b) -> (a) : (b))
 #define above(b, x) (((b) / 2 + 1) * 2 + (x))
 #define mayTry(x) claims(x)
-/* Nobody can take anything from a host whose peer claims nothing: its leases at the voters need not be counted. */
+/* A host whose peer never claims cannot lose its guest, so its leases at the voters need not be counted. */
 #define claims(x) (x == 0 -> TRIES0 > 0 && RELEASES == 0 : TRIES1 > 0)
 #define counted(x) claims(1 - (x))
 #define triesMax(x) (x == 0 -> TRIES0 : TRIES1)
-/* a ballot left on the wire that nobody can take any more */
+/* voter i can no longer accept this in-flight ballot */
 #define taken(i, b) (V[i].promised > (b) || V[i].ballot >= (b))
 
 inline canon() {
@@ -148,7 +149,7 @@ inline execute(x) {
 #define me (_pid - 1)
 proctype Agent() {
   do
-  /* RENEW reaches a majority at once, or all: late, or at fewer, it would hold voters longer or change nothing. */
+  /* RENEW reaches a majority or all voters immediately. A delay would only lengthen the grants; a minority grants nothing. */
   :: d_step { !H[me].asked && H[me].valid < TF && grants(0, me) && grants(1, me) -> grant(0, me); grant(1, me); H[me].asked = TF; canon() }
   :: d_step { !H[me].asked && H[me].valid < TF && grants(0, me) && grants(2, me) -> grant(0, me); grant(2, me); H[me].asked = TF; canon() }
   :: d_step { !H[me].asked && H[me].valid < TF && grants(1, me) && grants(2, me) -> grant(1, me); grant(2, me); H[me].asked = TF; canon() }
@@ -158,7 +159,7 @@ proctype Agent() {
   :: d_step { !H[me].asked && H[me].valid < TF && grants(1, me) -> grant(1, me); H[me].asked = TF; canon() }
   :: d_step { !H[me].asked && H[me].valid < TF && grants(2, me) -> grant(2, me); H[me].asked = TF; canon() }
 #endif
-  /* its answers are in, early or late, or never */
+  /* the replies to RENEW arrive early, late or never */
   :: d_step { H[me].asked ->
 #ifdef ACKTIME
        H[me].valid = TF;
@@ -196,30 +197,30 @@ proctype Agent() {
        :: H[me].kind == 1 -> H[me].owned = 0
        fi;
        endTry(me); canon() }
-  /* a try is given up, or the agent that made it restarts: its ACCEPTs stay on the wire */
+  /* a proposal is abandoned, or its agent restarts: its ACCEPTs stay in flight */
 #ifndef PATIENT
   :: d_step { H[me].phase > 0 -> leaveGhost(me); endTry(me); canon() }
 #endif
-  /* an ACCEPT left on the wire arrives */
+  /* an in-flight ACCEPT arrives */
 #define arrives(i) H[me].ghost && !taken(i, H[me].ghost) -> V[i].promised = H[me].ghost; V[i].ballot = H[me].ghost; V[i].value = H[me].gvalue; canon()
   :: d_step { arrives(0) }
   :: d_step { arrives(1) }
   :: d_step { arrives(2) }
   /* start or resume */
   :: d_step { H[me].copy < 2 && H[me].valid > 0 && H[me].owned == H[me].inc && !(H[me].phase && H[me].kind == 1) -> assert(!H[me].stale); execute(me) }
-  /* the dead-man suspends, freezes, thaws or kills it; a thawed process writes at once, so a thaw counts as execution */
+  /* the dead-man suspends, freezes, thaws or kills the copy; a thawed process writes immediately, so a thaw counts as execution */
   :: d_step { H[me].copy == 2 && H[me].valid == 0 -> H[me].copy = 1 }
   :: d_step { H[me].copy == 2 && H[me].valid == 0 -> H[me].copy = 3 }
   :: d_step { H[me].copy == 3 && mayThaw(me) -> assert(!H[me].stale); execute(me) }
   :: d_step { isKept(me) -> H[me].copy = 0; H[me].stale = 0 }
-  /* fenced by a majority: off, then the next incarnation */
+  /* fenced by a majority: the copy is gone before the next incarnation begins */
   :: d_step { H[me].inc < MAXINC && fencedByMost(me, H[me].inc) && mayReincarnate(me) ->
        H[me].inc++; H[me].owned = 0; H[me].valid = 0; H[me].asked = 0; leaveGhost(me); endTry(me); canon() }
   /* the agent restarts; the host reboots */
   :: d_step { crashes < CRASHES -> crashes++; leaveGhost(me); H[me].asked = 0; endTry(me); canon() }
   :: d_step { crashes < CRASHES && H[me].inc < MAXINC -> crashes++; leaveGhost(me); endTry(me);
        H[me].asked = 0; H[me].copy = 0; H[me].stale = 0; H[me].valid = 0; H[me].owned = 0; H[me].inc++; canon() }
-  /* FENCE of this host, by whomever */
+  /* FENCE of this host, from any sender */
 #define fence(i, x, n) counted(x) && H[1 - x].count > 0 && V[i].fenced[x] < n && H[x].inc >= n && V[i].linc[x] <= n && V[i].lease[x] == 0 -> V[i].fenced[x] = n; if :: V[i].linc[x] < n -> V[i].linc[x] = n :: else fi; canon()
   :: d_step { fence(0, me, 1) }
   :: d_step { fence(1, me, 1) }
@@ -254,7 +255,7 @@ init {
 #endif
   }; run Agent(); run Agent() }
   do
-  /* Time passes, unless a host would execute on past K: the dead-man does not let it. */
+  /* Time passes, unless a host would keep executing past K, which the dead-man prevents. */
   :: d_step { !(H[0].copy == 2 && H[0].valid == 0) && !(H[1].copy == 2 && H[1].valid == 0) ->
        pass(H[0]); pass(H[1]); passAt(0); passAt(1); passAt(2); canon() }
   /* a voter restarts */

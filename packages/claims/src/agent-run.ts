@@ -13,13 +13,13 @@ import type { DeadManFeed } from "./ready.ts";
 import type { Voter } from "./voter/voter.ts";
 import type { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
-/** Everything that exists from `start` on. */
+/** The state of one agent run, created by the `start` event. */
 export interface AgentRun {
   readonly bootId: string;
   readonly nonce: string;
-  /** The dead-man's file as this life found it. */
+  /** The dead-man's file as it was when this agent run started. */
   readonly earlierFeed: DeadManFeed | undefined;
-  /** The identity is of an earlier boot and must be replaced before anything is renewed. */
+  /** The identity belongs to an earlier boot and must be replaced before the lease is renewed. */
   rebootPending: boolean;
   readonly membership: Membership;
   readonly holder: Holder;

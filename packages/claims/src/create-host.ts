@@ -2,7 +2,7 @@ import type { Host, HostInit } from "./host.ts";
 import { HostMachine } from "./host-machine.ts";
 import { productionRules } from "./rules.ts";
 
-/** A host's protocol machine under the production rules. There is no way to give it others. */
+/** Creates a host's protocol state machine. It always uses the production rules. */
 export function createHost(init: HostInit): Host {
   return new HostMachine({ rules: productionRules }, init);
 }

@@ -1,6 +1,7 @@
 /**
- * What goes into a host's machine. Everything it knows of the world comes through these, each with one reading of both
- * clocks; it never asks. Observations are levels, not edges: the whole list, as often as the driver likes.
+ * The inputs of a host's state machine. The machine learns everything through these events, each with one reading of
+ * both clocks, and never queries anything. Observations are level-triggered: each is a complete list and may be
+ * repeated.
  */
 
 import type { HoldSubject } from "./hold/hold-messages.ts";
@@ -22,26 +23,25 @@ import type {
   Voter,
 } from "./types.ts";
 
-/** First event of a life, exactly once. */
+/** The first event of an agent run, sent exactly once. */
 export interface StartEvent {
   readonly kind: "start";
-  /** Everything left in the store; empty at the very first start. */
+  /** All records in the store; empty at the first start. */
   readonly durable: readonly DurableRecord[];
   /** The kernel's boot id (`/proc/sys/kernel/random/boot_id`). */
   readonly bootId: string;
-  /** What the dead-man's tmpfs file says now; absent after a reboot. */
+  /** The current content of the dead-man's tmpfs file; absent after a reboot. */
   readonly feed?: DeadManFeed;
-  /** The configuration from the agent's files; a newer durable one wins. */
+  /** The configuration from the agent's files. A newer configuration in the store takes precedence. */
   readonly config: Configuration;
-  /** Fresh random text, at least 128 bits: the nonce if this start begins a new incarnation. */
+  /** A fresh random string of at least 128 bits, used as the nonce if this start begins a new incarnation. */
   readonly nonce: string;
 }
 
-/** Commands of an operator: explicit, typed, audited. */
 export type OperatorCommand =
-  /** Vouch that a host is off. Fences it whatever its lease says. Its guests move at once. */
+  /** Confirms that a host is off. The host is fenced regardless of its lease, and its guests fail over immediately. */
   | { readonly kind: "confirm-dead"; readonly host: HostId; readonly operator: string }
-  /** Found a new voter set from this host's voter when no majority is left. Every host in `deadHosts` is fenced. */
+  /** Creates a new voter set from this host's voter when no majority is left. Every host in `deadHosts` is fenced. */
   | {
       readonly kind: "reset-quorum";
       readonly voters: readonly Voter[];
@@ -49,11 +49,14 @@ export type OperatorCommand =
       readonly operator: string;
       readonly reason: string;
     }
-  /** Change the voter set in order: seal, copy, activate. */
+  /** Changes the voter set: seal, copy, activate. */
   | { readonly kind: "change-voters"; readonly voters: readonly Voter[] }
-  /** The same change, to the same voters with another profile. */
+  /** Changes the timing profile, as a voter change with the same voters. */
   | { readonly kind: "change-profile"; readonly profile: Profile }
-  /** Stop one guest here and free its claim, for `to` when given. Never sent to a peer: `mayStrand`, even if no other host can start it, and `byDrain`, only while one can. */
+  /**
+   * Stops a guest on this host and releases its claim, reserved for `to` if given. `mayStrand` releases it even if no
+   * other host can start it, and `byDrain` only while one can. These two flags are never sent to a peer.
+   */
   | {
       readonly kind: "release";
       readonly guest: GuestId;
@@ -61,17 +64,23 @@ export type OperatorCommand =
       readonly mayStrand?: true;
       readonly byDrain?: true;
     }
-  /** Move an owned guest while it runs, to where the plan says unless `to` is given. `boots`: where that cannot be, shut it down and start it there. */
+  /**
+   * Live-migrates an owned guest to `to`, or else to the host that the plan chooses. With `boots`, a guest that cannot
+   * migrate is shut down and started on the destination.
+   */
   | { readonly kind: "move"; readonly guest: GuestId; readonly to?: HostId; readonly boots: boolean }
-  /** Take that wish back. */
+  /** Withdraws a migration request. */
   | { readonly kind: "stay"; readonly guest: GuestId }
-  /** Forget the crashes and failed starts of an owned guest, and start it now. */
+  /** Resets the crash and failed-start counts of an owned guest, and starts it immediately. */
   | { readonly kind: "retry"; readonly guest: GuestId }
-  /** Ask to run a guest here although another host ranks higher; a live owner is not disturbed. */
+  /** Requests a guest for this host even if another host ranks higher. A live owner keeps the guest. */
   | { readonly kind: "claim"; readonly guest: GuestId }
-  /** Hold something still for so long; 0 ends the hold. `stamp` grows from order to order: the time of day will do. */
+  /**
+   * Places a hold on `subject` for `forMs`; 0 ends the hold. `stamp` must increase with each order; wall-clock time
+   * suffices.
+   */
   | { readonly kind: "hold"; readonly subject: HoldSubject; readonly forMs: number; readonly stamp: number }
-  /** Keep a guest off on every host, for `forMs` or without an end; 0 lifts the stop. `stamp` as for a hold. */
+  /** Keeps a guest off on every host, for `forMs` or indefinitely; 0 lifts the stop. `stamp` is as for a hold. */
   | {
       readonly kind: "stop";
       readonly guest: GuestId;
@@ -79,126 +88,149 @@ export type OperatorCommand =
       readonly forMs?: number;
       readonly stamp: number;
     }
-  /** This host is being switched off in order: it shuts its guests down and keeps their claims, gives its long lease back, and stays held. */
+  /**
+   * Announces an orderly power-off. This host shuts its guests down, keeps their claims, returns its long lease and
+   * stays on hold.
+   */
   | { readonly kind: "switching-off" }
-  /** The agent is about to stop, and another is expected within `forMs`. `stamp` as for a hold. */
+  /** The agent is about to stop and is expected to restart within `forMs`. `stamp` is as for a hold. */
   | { readonly kind: "restarting"; readonly forMs: number; readonly stamp: number }
-  /** What the drain that follows, or the one in progress, may do. */
+  /** Sets the limits of the next drain, or of the drain in progress. */
   | { readonly kind: "drain-terms"; readonly terms: DrainTerms }
-  /** Independent of a drain: neither ends the other. */
+  /** A cordon is independent of a drain: neither ends the other. */
   | { readonly kind: "cordon" }
   | { readonly kind: "uncordon" }
   | { readonly kind: "drain" }
   | { readonly kind: "undrain" };
 
 /**
- * How an act ended. `too-late`: a resume whose `notAfter` passed before it was begun; nothing was asked of the hypervisor, and nothing
- * will be.
+ * The result of an action. `too-late`: a resume whose `notAfter` passed before it began, so the hypervisor was not
+ * called and will not be.
  */
 export type ActionOutcome = "done" | "failed" | "too-late";
 
-/** `disk`: another host still has its lock. `memory`: an operator saved it to a file of his own, and only he can restore it. */
+/**
+ * What a failed start waits for. `disk`: another host still holds the disk's lock. `memory`: an operator saved the
+ * guest's memory to a file, which only the operator can restore.
+ */
 export type StartAwaits = "disk" | "memory";
 
-/** A peer whose process answers over its own link to this host. */
+/** A peer whose agent responds over a direct link to this host. */
 export interface ReachablePeer {
   readonly host: HostId;
-  /** Milliseconds since anything came from it directly. */
+  /** Time since anything was last received directly from the peer. */
   readonly ageMs: number;
 }
 
-/** Everything that can happen to a host. */
 export type HostEvent =
   | StartEvent
   | ArrivalEvent
   /**
-   * Time has passed: at the latest at `nextWakeMs`, as often as the driver likes. With `aheadMs` also what would be due within so
-   * long and may come early is done now, so that it needs no wake-up of its own. @default 0
+   * Timer event, due at `nextWakeMs` at the latest; extra ones are harmless. Work that is due within `aheadMs` and may
+   * run early is done too, which saves a wake-up. @default 0
    */
   | { readonly kind: "wake"; readonly aheadMs?: number }
-  /** A message whose sender the transport has authenticated. Sends to oneself come back this way too. */
+  /**
+   * A message whose sender the transport has authenticated. Messages that this host sends to itself also arrive this
+   * way.
+   */
   | { readonly kind: "message"; readonly from: HostId; readonly message: Message }
-  /** The whole list of domains of this host; a guest that is not listed is off, and confirmed to be. */
+  /** The complete list of this host's domains. A guest that is not listed is confirmed to be off. */
   | { readonly kind: "observed"; readonly guests: readonly GuestObservation[] }
-  /** A running guest's watchdog device has acted, or its guest agent has been silent for longer than its policy allows. */
+  /**
+   * A running guest's watchdog device has fired, or its guest agent has been unresponsive for longer than policy
+   * allows.
+   */
   | {
       readonly kind: "guest-fault";
       readonly guest: GuestId;
       readonly fault: "watchdog-reset" | "watchdog-poweroff" | "agent-silent";
     }
-  /** An act ended. Its effect is believed only from the next observation, except that `failed` allows a retry. */
+  /** An action has ended. Its effect counts only once it is observed, except that `failed` allows a retry. */
   | {
       readonly kind: "act-done";
       readonly act: Action;
       readonly outcome: ActionOutcome;
       readonly reason?: string;
-      /** Of a start that failed: what it waits for. Another host would wait as well, so it is tried again soon, and here. */
+      /**
+       * For a failed start: what it waits for. Another host would have to wait too, so the start is retried soon on
+       * this host.
+       */
       readonly awaits?: StartAwaits;
-      /** With `awaits: "disk"`, if the hypervisor names it. */
+      /** The locked disk, if `awaits` is `disk` and the hypervisor names the disk. */
       readonly lockedDisk?: LockedDisk;
-      /** Of a move: what the destination gave for it. */
+      /** For a migration: the ticket that the destination issued. */
       readonly ticket?: string;
-      /** Of a move that failed: it cannot go live, however often it is tried. */
+      /** For a failed migration: retrying cannot help, so the guest can move only by restarting. */
       readonly boots?: true;
     }
   /**
-   * This host has made a new record of an owned guest's state. `blocksResume`: the guest was just started paused on other data than the
-   * record before describes, and must not write before a majority knows.
+   * This host has written a new state record for an owned guest. `blocksResume`: the guest was just started paused on
+   * other data than the previous record describes, and must not write until a majority has the new version.
    */
   | {
       readonly kind: "recorded";
       readonly guest: GuestId;
       readonly version: StateVersion;
       readonly blocksResume?: boolean;
-      /** No other host has a current replica of one of its disks. */
+      /** No other host has a current replica of one of the guest's disks. */
       readonly hasSoleReplica?: boolean;
     }
-  /** All guests that `host`, which may be this one, cannot start; replaces the list before. */
+  /** All guests that `host`, which may be this host, cannot start. Replaces the previous list. */
   | {
       readonly kind: "readiness";
       readonly host: HostId;
       readonly obstacles: readonly StartObstacle[];
     }
-  /** All stores that `host` probes; replaces the list before. This host repeats its own every second while it has `users` of one that does not respond. */
+  /**
+   * All stores that `host` probes. Replaces the previous list. This host repeats its own report every second while an
+   * unresponsive store has `users`.
+   */
   | {
       readonly kind: "stores";
       readonly host: HostId;
       readonly stores: readonly StoreReport[];
       readonly users?: readonly StoreUser[];
     }
-  /** The whole set of promised guests; replaces the one before. A guest no longer in it is left alone from then on. */
+  /** All promised guests. Replaces the previous set; a guest that is no longer listed is left alone. */
   | { readonly kind: "policy"; readonly guests: readonly PromisedGuest[] }
-  /** Whether every member that may run guests has said lately that it has the very policy of this host in force. About once a second. */
+  /**
+   * Whether every member that may run guests has recently reported the same policy as this host. Sent about once a
+   * second.
+   */
   | { readonly kind: "same-policy"; readonly everywhere: boolean }
-  /** The whole list of members, this host included; replaces the one before. No host is waited for while none was given. */
+  /**
+   * All members, including this host. Replaces the previous list. Until the first list arrives, no member is waited
+   * for.
+   */
   | { readonly kind: "members"; readonly hosts: readonly FleetHost[] }
   /** All guests of which this host has a domain, saved memory or a state record. No register is deleted before the first such list. */
   | { readonly kind: "remains"; readonly guests: readonly GuestId[] }
-  /** What this host can carry. `hypervisorUp: false` while libvirt does not answer. */
+  /** This host's capacity. `hypervisorUp` is false while libvirt does not respond. */
   | {
       readonly kind: "capacity";
       readonly weight: number;
       readonly memoryFreeKib: number;
-      /** What guests here may be promised together, whether they use it yet or not. @default no limit */
+      /** Limit on the total memory of this host's guests, whether they use it yet or not. @default no limit */
       readonly memoryForGuestsKib?: number;
       readonly hypervisorUp: boolean;
     }
-  /** The dead-man's last heartbeat was read. Without one no guest is started or resumed. */
+  /** The dead-man's heartbeat was read. Without a recent heartbeat no guest is started or resumed. */
   | {
       readonly kind: "dead-man-alive";
       readonly watchdog: boolean;
-      /** When it last had to stop guests, boot-time; absent where it does not tell. */
+      /** When the dead-man last had to stop guests (boot time); absent if it does not report that. */
       readonly stoppedMs?: number;
-      /** The guests that it has frozen. @default none */
+      /** The guests that the dead-man has frozen. @default none */
       readonly frozen?: readonly GuestId[];
-      /** Those of them that it will never thaw. @default none */
+      /** The frozen guests that the dead-man will never thaw. @default none */
       readonly surrendered?: readonly GuestId[];
     }
-  /** What the lease keeper has done since the last event. */
+  /** The extensions that the lease extender has obtained or granted since the last event. */
   | { readonly kind: "leases-extended"; readonly reports: readonly ExtenderReport[] }
-  /** A connection to a peer came up: a full gossip exchange follows. */
+  /** A connection to a peer was established. A full gossip exchange follows. */
   | { readonly kind: "peer-connected"; readonly host: HostId }
-  /** The whole list of peers to which a link stands, every two seconds or so: replaces the one before. */
+  /** All connected peers, sent about every two seconds. Replaces the previous list. */
   | { readonly kind: "peers-heard"; readonly peers: readonly ReachablePeer[] }
   | { readonly kind: "operator"; readonly command: OperatorCommand };
 
@@ -207,14 +239,14 @@ export interface StartObstacle {
   readonly guest: GuestId;
   readonly why: string;
   /**
-   * `local-data`: the host lacks only what a live migration copies. `unknown`: its check got no answer. `unchecked`: its first check
-   * is under way. @default something else is missing
+   * `local-data`: the host lacks only what a live migration copies. `unknown`: the readiness check got no response.
+   * `unchecked`: the first check is in progress. @default something else is missing
    */
   readonly kind?: "local-data" | "unknown" | "unchecked";
 }
 
 export interface LockedDisk {
   readonly path: string;
-  /** Its server keeps a dead host's lock until that host's lease there ends, as in NFSv4. */
+  /** The storage server keeps a dead host's lock until that host's lease at the server expires, as in NFSv4. */
   readonly isLeased: boolean;
 }

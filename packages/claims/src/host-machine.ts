@@ -1,6 +1,6 @@
 /**
- * The small machines of one host put together. Each event goes to those it concerns; then everything that is due is done,
- * and whatever came of it is in the outbox, in order. Nothing here decides anything about safety.
+ * Combines the state machines of one host. Each event is dispatched to the machines that it concerns, then all due work
+ * runs, and the results are collected in the outbox. No safety decision is made in this file.
  */
 
 import type { AgentRun } from "./agent-run.ts";
@@ -27,12 +27,15 @@ import type { Now } from "./time.ts";
 import type { GuestId, HostId } from "./types.ts";
 import { guestView, hostStanding, hostView } from "./view.ts";
 
-/** Far more than ten thousand guests need in portions. An agent that crashes is started again; one that spins is not. */
+/**
+ * Limit on evaluation rounds per step, far above what 10,000 guests need. Exceeding it throws, because a crashed agent
+ * is restarted and a spinning agent is not.
+ */
 const roundsMax = 10_000;
 
 type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 
-/** One agent's whole protocol machine; see `host.ts` for how it is driven. */
+/** Implements {@link Host}; see `host.ts` for usage. */
 export class HostMachine implements Host {
   readonly #init: HostInit;
   readonly #outbox: Outbox;
@@ -234,7 +237,7 @@ export class HostMachine implements Host {
     claimant.confirmDead(host, inc, now, operator);
   }
 
-  /** Everything that is due, until nothing more comes of it. */
+  /** Runs all due work, repeating until no more becomes due. */
   #finish(life: AgentRun, now: Now, aheadMs: number): void {
     const { holder, claimant, gossip, gathering, guests, change, here } = life;
     const clearing = this.#reincarnate(life, now);
@@ -258,7 +261,8 @@ export class HostMachine implements Host {
     let rounds = 0;
     do {
       if (++rounds > roundsMax) throw new TypeError("guest evaluation does not converge");
-      // First what the registers said: a look that did not know it would ask for the same again, and a claim on one's own claim looks like a loss.
+      // Apply the proposal outcomes first. An evaluation without them would repeat the proposal, and a second claim on
+      // top of this host's own claim looks like a lost claim.
       guests.onOutcomes(claimant.takeOutcomes(), now);
       guests.run(now, clearing !== "none");
       claimant.flush(now);
@@ -273,7 +277,7 @@ export class HostMachine implements Host {
     this.#nextWakeMs = this.#earliestWake(life, now);
   }
 
-  /** Step 9 of the protocol, also after a reboot: the old incarnation's guests go, then the next one begins. */
+  /** Protocol step 9, also after a reboot: stops the old incarnation's guests, then begins the next incarnation. */
   #reincarnate(life: AgentRun, now: Now): "none" | "fenced" | "reboot" {
     const { holder, guests } = life;
     if (!life.rebootPending && !holder.isFenced) return "none";

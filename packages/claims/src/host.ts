@@ -1,8 +1,8 @@
 /**
- * One agent's whole protocol machine: what the agent and the simulator drive.
+ * The interface through which the agent and the simulator drive a host's protocol state machine.
  *
- *     const host = createHost({ host: "h1", fleet: "f", seed: 7, hypervisor: true });
- *     host.step({ kind: "start", ... }, now);  const batch = host.takeReady();
+ * Create it with `createHost`, pass each event to `step`, beginning with `start`, and execute the batch from
+ * `takeReady`.
  */
 
 import type { HostEvent } from "./events.ts";
@@ -15,54 +15,58 @@ import type { StateVersion } from "./state-version.ts";
 import type { Now } from "./time.ts";
 import type { ClaimValue, Configuration, GuestId, HostId } from "./types.ts";
 
-/** What never changes during a life. */
+/** Settings that are fixed for an agent run. */
 export interface HostInit {
   readonly host: HostId;
   readonly fleet: string;
-  /** Seed of jitter and of the choice of gossip partners; any 32-bit number, different on each host. */
+  /** Seeds jitter and the choice of gossip partners. Any 32-bit number, different on each host. */
   readonly seed: number;
-  /** False for a witness: it votes and gossips and never runs a guest. */
+  /** False for a witness, which votes and gossips but never runs a guest. */
   readonly hypervisor: boolean;
-  /** For so long after its boot it leaves guests to owners that it has not heard since. @default 0 */
+  /** How long after booting this host leaves guests to owners that have not been reachable since. @default 0 */
   readonly powerUpWaitMs?: number;
-  /** It sends guests away by itself when it has too many. @default false */
+  /** Whether this host migrates guests away automatically when it has too many. @default false */
   readonly balances?: boolean;
-  /** A guest fails over when its store has been lost here, and reached by another host, for so long. @default never */
+  /**
+   * A guest fails over when its store has been lost on this host, and reachable from another host, for this long.
+   * @default never
+   */
   readonly storeFailoverMs?: number;
-  /** For tests: the longest that anything of a former guest is kept. @default a day */
+  /** For tests: the longest time that any state of a former guest is kept. @default a day */
   readonly retentionMs?: number;
 }
 
-/** A machine without timers, sockets or disks. One reading of both clocks per event. */
+/** A state machine without timers, sockets or disks. Each event comes with one reading of both clocks. */
 export interface Host {
   step(event: HostEvent, now: Now): void;
-  /** Everything that has become ready since the last call; see `ready.ts` for the order. */
+  /** Returns the output since the last call; see `ready.ts` for the order of execution. */
   takeReady(): Ready;
-  /** What `berth status` and the planner ask; a snapshot, cheap, without effect. */
+  /** Returns a snapshot for `berth status` and the planner. Cheap and free of side effects. */
   view(now: Now): HostView;
-  /** The view without its guests: what may be asked many times a second on a host with a thousand of them. */
+  /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
   standing(now: Now): HostSummary;
-  /** One guest of the view; undefined for one that nothing is known of. */
+  /** Returns the view of one guest, or undefined if this host does not track the guest. */
   guest(guest: GuestId): GuestView | undefined;
-  /** Hosts and guests as the plan sees them now; without effect. */
+  /** Returns the current input of the placement plan. Has no side effects. */
   placementSnapshot(now: Now): PlacementSnapshot;
-  /** Why this host would not take the guest live from its owner now; undefined when it would. */
+  /**
+   * Returns why this host would refuse a live migration of the guest from its owner, or undefined if it would accept.
+   */
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined;
-  /** The newest word of every host about itself and its guests, this one's included; a copy for status, without effect. */
+  /** Returns a copy of the newest adverts of all hosts, including this one, for status output. Has no side effects. */
   gossipEntries(now: Now): readonly ReceivedEntry[];
 }
 
-/** A {@link HostView} without its guests. */
 export type HostSummary = Omit<HostView, "guests">;
 
-/** One piece of gossip, and how long ago this host learnt it. */
+/** A gossip entry with the time since this host received it. */
 export interface ReceivedEntry {
   readonly entry: GossipEntry;
-  /** Milliseconds of this host's boot-time clock; 0 for its own word. */
+  /** Measured on this host's boot-time clock; 0 for its own entries. */
   readonly ageMs: number;
 }
 
-/** Where a guest stands on this host, in one word. */
+/** The status of a guest on this host. */
 export type GuestPhase =
   | "idle"
   | "claiming"
@@ -78,63 +82,83 @@ export type GuestPhase =
   | "arriving"
   | "unknown";
 
-/** One guest in a {@link HostView}. */
+/** One guest in a {@link HostView}. The agent's snapshot includes it, so the field names are fixed. */
 export interface GuestView {
   readonly guest: GuestId;
   readonly phase: GuestPhase;
-  /** A durable claim of this host's present incarnation. Running also needs the lease. */
+  /** This host has a durable claim under its current incarnation. Running the guest also requires the lease. */
   readonly owned: boolean;
-  /** Of an owned guest: the version of the state record that its claim names, and whether a majority has yet to confirm it. */
+  /**
+   * For an owned guest: the version of the state record that its claim names, and whether a majority has yet to confirm
+   * it.
+   */
   readonly record?: { readonly version: StateVersion; readonly isPending: boolean };
-  /** No record was made under this claim yet, and no start is under way that would make one: a paused copy is to be recorded as just started. */
+  /**
+   * No state record exists under this claim yet, and no start in progress will write one. The agent must record the
+   * paused copy as just started.
+   */
   readonly needsRecord?: true;
-  /** A copy from before this claim is here, and is about to be destroyed. */
+  /** A copy that predates this claim exists on this host and is about to be destroyed. */
   readonly hasStaleCopy?: true;
   /** The claim as far as this host knows. */
   readonly claim?: ClaimValue;
-  /** Of an owned guest with `acquiresDisks`, until it has started: hosts that lost it without stopping it. */
+  /**
+   * For an owned guest with `acquiresDisks`, until it has started: the hosts that lost the guest without stopping it.
+   */
   readonly formerOwners?: readonly HostId[];
-  /** The incarnations in which they lost it. */
+  /** The incarnations in which the former owners lost the guest. */
   readonly formerIncarnations?: readonly { readonly host: HostId; readonly inc: number }[];
-  /** One sentence: why it is (not) here. */
+  /** One sentence that explains why the guest does or does not run on this host. */
   readonly reason: string;
-  /** What keeps a guest that this host owns from running as policy wants; absent while nothing does, and where a single guest is asked for. */
+  /**
+   * What keeps an owned guest from running as policy promises. Absent if nothing does, and in the result of
+   * `Host.guest`.
+   */
   readonly trouble?: string;
   /** What the start of an owned guest waits for, such as another host's lock. */
   readonly startAwaits?: string;
   readonly isInGossipMode?: true;
   /** Who ordered the stop that is in force. */
   readonly stoppedBy?: string;
-  /** Why the drain of this host leaves the guest here for now. */
+  /** Why the drain of this host has not moved the guest yet. */
   readonly drainWaits?: string;
-  /** It runs here, and a store of it does not respond: which, and what becomes of the guest. */
+  /**
+   * For a guest that runs here while one of its stores is unresponsive: names the store and what will happen to the
+   * guest.
+   */
   readonly storeLoss?: string;
-  /** Runs in a row here that ended soon after their start, from the second on. */
+  /** The number of consecutive runs on this host that ended soon after starting; present from the second on. */
   readonly crashes?: number;
-  /** A copy is expected here. */
+  /** An incoming live migration is expected. */
   readonly arrival?: { readonly from: HostId; readonly ticket: string };
 }
 
-/** A host's own view, for status, the planner and tests. */
+/**
+ * A host's own state, for status, the planner and tests. The agent's snapshot includes it, so the field names are
+ * fixed. `life` is the number of the agent run, and `votersHeard` counts the reachable voters.
+ */
 export interface HostView {
   readonly config: Configuration;
   readonly inc: number;
   readonly life: number;
-  /** What is left of the lease, 0 when none. */
+  /** 0 without a lease. */
   readonly leaseRemainingMs: number;
-  /** The holds in force, where there are or were any. `isSettled`: a majority knows of them, and this host's lease is as long as they say. */
+  /**
+   * The holds in force; absent if there never were any. `isSettled`: a majority knows of them, and this host's lease
+   * has the length that they require.
+   */
   readonly holds?: { readonly orders: readonly HoldOrder[]; readonly isSettled: boolean };
-  /** Stops in force and lifted ones, where there are any. `isConfirmed`: a majority has reported the order from its disks. */
+  /** Active and lifted stop orders, if any. `isConfirmed`: a majority has reported the order as persisted. */
   readonly stops?: readonly (StopOrder & { readonly isConfirmed: boolean })[];
-  /** After `restarting`, until the long leases that the restart needs are granted. */
+  /** Set after the `restarting` command, until the long leases that the restart needs are granted. */
   readonly preparesRestart?: true;
-  /** While this host is being drained. */
+  /** Present while this host is being drained. */
   readonly drainTerms?: DrainTerms;
   readonly cordoned?: true;
   readonly votersHeard: number;
   readonly votersNeeded: number;
   readonly guests: readonly GuestView[];
-  /** Present when this host answers as a voter. */
+  /** Present if this host has a voter. */
   readonly voter?: {
     readonly active: boolean;
     readonly liveHosts: number;

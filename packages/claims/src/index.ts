@@ -1,4 +1,4 @@
-/** The ownership protocol as state machines: events and `now` go in, one ordered batch comes out. Pure. */
+/** The ownership protocol as pure state machines: events and `now` go in, and one ordered batch comes out. */
 
 export { collectSteps } from "./collection/collect-messages.ts";
 export { defaultRetentionMs } from "./collection/retention.ts";

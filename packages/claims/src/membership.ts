@@ -1,14 +1,13 @@
 /**
- * The configuration that this host lives by. A higher number always wins: configurations are chosen by the old voters
- * (protocol, step 11), at most one per number, so believing any member that shows one is safe for a *holder*. A *voter* answers
- * for a configuration only after it has been activated with a copy of the registers.
+ * Tracks the voter configuration that this host uses. A higher number always wins: the old voters choose at most one
+ * configuration per number (protocol, step 11), so a *holder* can safely accept one from any member. A *voter* serves a
+ * configuration only after it has been activated with a copy of the registers.
  */
 import type { ConfigNotice } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 import { majority } from "./quorum.ts";
 import type { Configuration, HostId, VoterId } from "./types.ts";
 
-/** The configuration in force and the fleet it belongs to. */
 export class Membership {
   readonly fleet: string;
   readonly #outbox: Outbox;
@@ -28,19 +27,18 @@ export class Membership {
     return this.#config;
   }
 
-  /** Voter ids of the current set. */
   get voterIds(): readonly VoterId[] {
     return this.#config.voters.map((v) => v.voter);
   }
 
-  /** Whether `voter` is in the set and `host` is the one that answers for it. */
+  /** Whether `voter` is in the current set and belongs to `host`. */
   isVoter(voter: VoterId, host: HostId): boolean {
     return this.#config.voters.some((v) => v.voter === voter && v.host === host);
   }
 
   /**
-   * An old voter says that it is sealed for `next`. Only a majority of them ends the old set: a change that stopped half-way
-   * must not draw hosts away from voters that still grant. True when the new configuration was taken.
+   * Records that an old voter is sealed for `next`. Only a sealed majority ends the old set, because an interrupted
+   * change must not make hosts leave voters that still grant leases. Returns true if `next` was adopted.
    */
   noteSealed(from: HostId, next: Configuration): boolean {
     if (next.number !== this.#config.number + 1) return false;
@@ -49,12 +47,12 @@ export class Membership {
     return sealed.length >= majority(this.#config.voters.length) && this.adopt(next);
   }
 
-  /** A change that was begun and is not known to be complete. */
+  /** The target of a voter change that has begun and is not known to be complete. */
   get begun(): Configuration | undefined {
     return this.#sealedBy.values().next().value;
   }
 
-  /** Takes a newer configuration; true when it was newer. */
+  /** Adopts the configuration if it is newer, and returns whether it was. */
   adopt(config: Configuration): boolean {
     if (config.number <= this.#config.number) return false;
     this.#config = config;
@@ -68,7 +66,7 @@ export class Membership {
     return true;
   }
 
-  /** What is said to a member that asks under an older configuration. */
+  /** Builds the notice for a member that still uses an older configuration. */
   notice(config: Configuration, sealed: boolean): ConfigNotice {
     return { kind: "config-notice", fleet: this.fleet, cfg: this.#config.number, config, sealed };
   }

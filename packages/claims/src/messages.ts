@@ -1,20 +1,23 @@
 /**
- * What travels between agents.
+ * The messages between agents. Their field names are part of the wire format.
  *
- * A request names the fleet, the configuration number and the asking agent's life; a reply repeats the life, so that
- * answers to an earlier life can be dropped, and names its voter *disk*, so that a quorum is a set of voters and never
- * a count of messages. One PREPARE or ACCEPT carries many guests under one ballot and one FENCE covers all guests of a
- * host, so that a takeover of a thousand guests costs a handful of messages (`voter/`).
+ * A request names the fleet, the configuration number and the sender's agent run (`life`). A reply repeats the agent
+ * run, so that replies to an earlier run can be dropped, and names its voter *disk*, so that a quorum is a set of
+ * voters and never a count of messages. One PREPARE or ACCEPT carries many guests under one ballot, and one FENCE
+ * covers all guests of a host, so a failover of a thousand guests takes only a few messages (`voter/`).
  */
 import type { Collect, CollectReply } from "./collection/collect-messages.ts";
 import type { Hold, HoldReply, WithStops } from "./hold/hold-messages.ts";
 import type { Ballot, ClaimValue, Configuration, GuestId, HostId, KnownHost, Register, VoterId } from "./types.ts";
 
-/** Guests per message: 96 answers of at most 530 bytes, owners included, stay below the 64 KiB that a peer may send. */
+/** 96 results of at most 530 bytes, including their owners, stay below the 64 KiB message limit. */
 export const guestsPerMessage = 96;
-/** Gossip entries per message: 80 signed entries of at most 750 bytes. */
+/** 80 signed entries of at most 750 bytes stay below the 64 KiB message limit. */
 export const entriesPerMessage = 80;
-/** Placement keys that one host tells others: 1,024 of at most 50 bytes. For what is beyond it, others do not count on this host. */
+/**
+ * Limit on the placement keys that a host advertises, each of at most 50 bytes. Other hosts assume that it matches no
+ * further keys.
+ */
 export const matchesMax = 1_024;
 
 interface Addressed {
@@ -24,7 +27,7 @@ interface Addressed {
 }
 
 interface Request extends Addressed {
-  /** Life number of the asking agent, repeated in the reply. */
+  /** The number of the requester's agent run, repeated in the reply. */
   readonly life: number;
 }
 
@@ -32,22 +35,21 @@ interface Reply extends Request {
   readonly voter: VoterId;
 }
 
-/** A host whose renewals stopped, as one voter sees it. */
+/** A host that has stopped renewing its lease, as seen by one voter. */
 export interface LateHost {
   readonly host: HostId;
   readonly inc: number;
-  /** Until this voter lets it be fenced; 0 when it does so now. */
+  /** Time until this voter allows the host to be fenced; 0 if it already does. */
   readonly remainingMs: number;
 }
 
-/** RENEW: may this host live on? */
+/** RENEW: requests a lease for the sender's incarnation. */
 export interface Renew extends Request {
   readonly kind: "renew";
   readonly inc: number;
   readonly nonce: string;
   readonly attempt: number;
 }
-/** Answer to RENEW, with the hosts that this voter calls late. */
 export interface RenewReply extends Reply {
   readonly kind: "renew-reply";
   readonly inc: number;
@@ -56,27 +58,27 @@ export interface RenewReply extends Reply {
     | { readonly kind: "ack" }
     /** This incarnation is fenced; `fenced` is the highest fenced one. */
     | { readonly kind: "fenced"; readonly fenced: number }
-    /** Another machine renews with this host's identity. */
+    /** Another machine is renewing with this host's identity. */
     | { readonly kind: "clone" }
-    /** The older incarnation is still live here. */
+    /** An older incarnation of the host may still have a lease from this voter. */
     | { readonly kind: "wait"; readonly remainingMs: number };
-  /** Hosts that missed renewals; empty in quiet times, at most {@link guestsPerMessage}. */
+  /** Hosts that missed renewals: normally none, and at most {@link guestsPerMessage}. */
   readonly late: readonly LateHost[];
 }
 
-/** PREPARE: a promise for these guests, please. */
+/** PREPARE: Paxos phase 1 for the registers of these guests. */
 export interface Prepare extends Request {
   readonly kind: "prepare";
   readonly ballot: Ballot;
   readonly guests: readonly GuestId[];
 }
-/** Answer to PREPARE: per guest a promise with what was accepted, or the ballot in the way. */
+/** For each guest, either a promise with the accepted value, or the higher ballot that prevents the promise. */
 export interface PrepareReply extends Reply {
   readonly kind: "prepare-reply";
   readonly ballot: Ballot;
   readonly results: readonly {
     readonly guest: GuestId;
-    /** Absent when promised; else the higher ballot that stands in the way. */
+    /** The higher ballot that the voter has already promised; absent on success. */
     readonly rejectedBy?: Ballot;
     readonly acceptedBallot?: Ballot;
     readonly value?: ClaimValue;
@@ -85,39 +87,40 @@ export interface PrepareReply extends Reply {
   readonly owners: readonly LateHost[];
 }
 
-/** FENCE: never grant this incarnation again, please. */
+/** FENCE: asks the voter to refuse this incarnation permanently. */
 export interface Fence extends Request {
   readonly kind: "fence";
   readonly host: HostId;
   readonly inc: number;
-  /** Set by `confirm-dead` only: an operator vouches that the host is off. Audited by the voter. */
+  /** Set only by `confirm-dead`: the operator who confirms that the host is off. The voter audits it. */
   readonly confirmedBy?: string;
 }
-/** Answer to FENCE. */
 export interface FenceReply extends Reply {
   readonly kind: "fence-reply";
   readonly host: HostId;
   readonly inc: number;
   readonly verdict:
     | { readonly kind: "ack" }
-    /** Live, in quarantine or held down: ask again after `remainingMs`. */
+    /** The lease is still valid, or the voter is in quarantine or hold-down. Retry after `remainingMs`. */
     | { readonly kind: "live"; readonly remainingMs: number };
 }
 
-/** ACCEPT: these values, under this ballot. */
+/** ACCEPT: Paxos phase 2, which writes these values under the ballot. */
 export interface Accept extends Request {
   readonly kind: "accept";
   readonly ballot: Ballot;
   readonly values: readonly { readonly guest: GuestId; readonly value: ClaimValue }[];
 }
-/** Answer to ACCEPT: per guest accepted, out-voted or fenced. */
+/**
+ * For each guest, whether the value was accepted, rejected by a higher ballot, or refused because its owner is fenced.
+ */
 export interface AcceptReply extends Reply {
   readonly kind: "accept-reply";
   readonly ballot: Ballot;
   readonly results: readonly { readonly guest: GuestId; readonly rejectedBy?: Ballot; readonly fenced?: boolean }[];
 }
 
-/** The choice of C+1 (protocol, step 11): a Paxos register on the old voters. */
+/** Proposes the next configuration in a Paxos register at the old voters (protocol, step 11). */
 export interface ProposeConfig extends Request {
   readonly kind: "propose-config";
   readonly phase: "prepare" | "accept";
@@ -125,7 +128,6 @@ export interface ProposeConfig extends Request {
   /** Absent in phase `prepare`. */
   readonly next?: Configuration;
 }
-/** Answer to the proposal of a configuration. */
 export interface ProposeConfigReply extends Reply {
   readonly kind: "propose-config-reply";
   readonly phase: "prepare" | "accept";
@@ -134,23 +136,21 @@ export interface ProposeConfigReply extends Reply {
   readonly acceptedBallot?: Ballot;
   readonly next?: Configuration;
 }
-/** Step 11 of the protocol: no more grants, claims or fences. Sent only for a chosen `next`. */
+/** SEAL: the voter stops granting leases, claims and fences (protocol, step 11). Sent only once `next` is chosen. */
 export interface Seal extends Request {
   readonly kind: "seal";
   readonly next: Configuration;
 }
-/** Answer to SEAL. */
 export interface SealReply extends Reply, WithStops {
   readonly kind: "seal-reply";
   readonly sealed: boolean;
 }
-/** Step 11: one page of a sealed voter's registers and hosts. */
+/** Requests one page of a voter's registers and hosts for a voter change (protocol, step 11). */
 export interface Snapshot extends Request {
   readonly kind: "snapshot";
   /** Key to start after; empty for the first page. */
   readonly cursor: string;
 }
-/** One page, and where the next one begins. */
 export interface SnapshotReply extends Reply {
   readonly kind: "snapshot-reply";
   readonly cursor: string;
@@ -158,71 +158,72 @@ export interface SnapshotReply extends Reply {
   /** Cursor of the next page; absent after the last. */
   readonly nextCursor?: string;
 }
-/** Part of what a voter remembers. */
+/** One page of a voter's durable state. */
 export interface SnapshotPage {
   readonly hosts: readonly { readonly host: HostId; readonly known: KnownHost }[];
   readonly registers: readonly { readonly guest: GuestId; readonly register: Register }[];
 }
-/** Step 11: one page of the merged state, written durably by a voter of the new set. */
+/** Writes one page of the merged state durably to a voter of the new set (protocol, step 11). */
 export interface Install extends Request {
   readonly kind: "install";
   readonly next: Configuration;
-  /** Who copies, and which page of how many: a voter activates only with all pages of one copy. */
+  /** Identifies the copy that the page belongs to. A voter activates only when it has all pages of one copy. */
   readonly copy: string;
   readonly pageNumber: number;
   readonly pageCount: number;
   readonly page: SnapshotPage;
 }
-/** One page is durable. */
+/** Confirms that the page is durable. */
 export interface InstallReply extends Reply {
   readonly kind: "install-reply";
   readonly copy: string;
   readonly pageNumber: number;
 }
-/** Step 11: all pages are there; answer for the new configuration from now on. */
+/** Makes a voter that has all pages of the copy serve the new configuration (protocol, step 11). */
 export interface Activate extends Request, WithStops {
   readonly kind: "activate";
   readonly next: Configuration;
   readonly copy: string;
   readonly pageCount: number;
 }
-/** Whether it does. */
 export interface ActivateReply extends Reply {
   readonly kind: "activate-reply";
   readonly copy: string;
   readonly active: boolean;
 }
-/** Tells a member that lags behind which configuration holds; `sealed` when the sender is a sealed old voter. */
+/**
+ * Sends the current configuration to a member that lags behind. `sealed` is true if the sender is a sealed old voter.
+ */
 export interface ConfigNotice extends Addressed {
   readonly kind: "config-notice";
   readonly config: Configuration;
   readonly sealed: boolean;
 }
 
-/** What one host says of itself. */
+/** A host's advert about itself. */
 export interface HostAdvert {
   readonly kind: "host";
   readonly inc: number;
   /** Relative share of guests. @default 1 */
   readonly weight: number;
   readonly memoryFreeKib: number;
-  /** Guests that it owns or is claiming. */
+  /** The number of guests that the host owns or is claiming. */
   readonly load: number;
   readonly draining: boolean;
   /** False for a witness. */
   readonly hypervisor: boolean;
-  /** Placement keys that hold here. */
+  /** The placement keys that the host matches. */
   readonly matches: readonly string[];
   readonly leased: boolean;
 }
-/** What one host says of one guest that it owns, runs or has defined and active, promised or not. */
+/** A host's advert about a guest that it owns or that is active on it, whether promised or not. */
 export interface GuestAdvert {
   readonly kind: "guest";
   readonly guest: GuestId;
   readonly uuid: string;
   readonly promised: boolean;
   readonly mode: "quorum" | "gossip";
-  /** What the advertising host knows of the claim: itself, another, or null when released or never claimed. */
+  /** The owner as far as the advertising host knows; null if the guest is released or was never claimed. */
   readonly owner: HostId | null;
   readonly inc: number;
   readonly epoch: number;
@@ -232,7 +233,7 @@ export interface GuestAdvert {
   readonly classMatch: boolean;
   readonly next?: HostId;
 }
-/** One signed piece of gossip. The newest (life, seq) of an origin and key wins. */
+/** One signed gossip entry. For each origin and key, the highest (`life`, `seq`) wins. */
 export interface GossipEntry {
   readonly origin: HostId;
   readonly life: number;
@@ -240,20 +241,23 @@ export interface GossipEntry {
   readonly key: string;
   /** `null` withdraws the key. */
   readonly body: HostAdvert | GuestAdvert | null;
-  /** Signature of the origin: made and checked by the agent, carried along unread by the core. */
+  /** The origin's signature. The agent creates and verifies it; this package only passes it on. */
   readonly proof?: string;
 }
-/** Entries, new or asked for. */
+/** Carries new or requested entries. */
 export interface GossipPush extends Addressed {
   readonly kind: "gossip-push";
   readonly entries: readonly GossipEntry[];
 }
-/** Bucket digests of everything the sender knows. */
+/** The bucket digests of the sender's gossip store. */
 export interface GossipDigest extends Addressed {
   readonly kind: "gossip-digest";
   readonly digests: readonly number[];
 }
-/** For buckets that differ: what the sender has. The receiver pushes what is newer and wants what is missing. */
+/**
+ * Lists the sender's entries in the buckets that differ. The receiver pushes its newer entries and requests missing
+ * ones.
+ */
 export interface GossipSummary extends Addressed {
   readonly kind: "gossip-summary";
   readonly buckets: readonly number[];
@@ -264,13 +268,12 @@ export interface GossipSummary extends Addressed {
     readonly seq: number;
   }[];
 }
-/** Please send these. */
+/** Requests the listed entries. */
 export interface GossipWant extends Addressed {
   readonly kind: "gossip-want";
   readonly want: readonly { readonly origin: HostId; readonly key: string }[];
 }
 
-/** What is asked of a voter. */
 export type VoterRequest =
   | Renew
   | Hold
@@ -282,7 +285,6 @@ export type VoterRequest =
   | Snapshot
   | Install
   | Activate;
-/** What a voter answers. */
 export type VoterReply =
   | RenewReply
   | HoldReply
@@ -294,10 +296,8 @@ export type VoterReply =
   | SnapshotReply
   | InstallReply
   | ActivateReply;
-/** What gossip consists of. */
 export type GossipMessage = GossipPush | GossipDigest | GossipSummary | GossipWant;
-/** Everything that may arrive from another agent. */
 export type Message = VoterRequest | VoterReply | ConfigNotice | Collect | CollectReply | GossipMessage;
 
-/** A request for so many registers is work: it is repeated more seldom, and lets renewals go first. */
+/** A request with at least this many registers is expensive: it is resent less often and yields to renewals. */
 export const largeRequestFrom = 8;

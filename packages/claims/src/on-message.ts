@@ -1,4 +1,4 @@
-/** A message comes in: it goes to the small machine that asked for it or that it is for, or nowhere. */
+/** Routes each incoming message to the state machine that handles it. */
 
 import type { AgentRun } from "./agent-run.ts";
 import type { ExtenderReport } from "./lease-extender/types.ts";
@@ -10,16 +10,18 @@ import type { Now } from "./time.ts";
 import type { Configuration, HostId } from "./types.ts";
 import { extendLease } from "./voter/lease-view.ts";
 
-/** What the handling of messages needs besides the life. */
 export interface MessageDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
 }
 
-/** One message whose sender the transport has authenticated. Another fleet's, and answers to an earlier life, are dropped. */
+/**
+ * Handles a message whose sender the transport has authenticated. Drops messages of other fleets and replies to earlier
+ * agent runs.
+ */
 export function onMessage(deps: MessageDependencies, life: AgentRun, from: HostId, message: Message, now: Now): void {
   if (message.fleet !== life.membership.fleet) return;
-  // Before the message itself, so that a new voter has the stops on disk when it becomes active.
+  // Merge the stop orders first, so that a new voter has them on disk when it becomes active.
   if ("stops" in message && deps.rules.learnsStopsFrom(message.kind)) life.holds.stops.merge(message.stops ?? [], now);
   if (message.kind === "config-notice") {
     onNotice(life, from, message.config, message.sealed, now);
@@ -36,7 +38,8 @@ export function onMessage(deps: MessageDependencies, life: AgentRun, from: HostI
   if (isRequest(message)) {
     if (message.kind === "fence" && message.confirmedBy !== undefined)
       life.guests.onConfirmedOff(message.host, message.inc);
-    // A guest that arrives stands still while it is claimed: the ballot of its release spares that claim a round.
+    // A migrated guest stays paused while it is claimed. Knowing the ballot of its release saves that claim a round
+    // trip.
     if (message.kind === "accept" && message.values.some(({ guest }) => life.guests.parts.all.get(guest)?.arrival))
       life.claimant.sawBallot(message.ballot);
     const before = life.membership.config.number;
@@ -49,7 +52,7 @@ export function onMessage(deps: MessageDependencies, life: AgentRun, from: HostI
   else onReply(life, from, message, now);
 }
 
-/** The keeper's extensions count like this machine's own renewals and grants. */
+/** Applies the lease extender's extensions like this machine's own renewals and grants. */
 export function onLeasesExtended(life: AgentRun, reports: readonly ExtenderReport[], now: Now): void {
   const { holder, voter, guests, membership } = life;
   const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
@@ -60,7 +63,7 @@ export function onLeasesExtended(life: AgentRun, reports: readonly ExtenderRepor
   if (wasShort && holder.isLeased(now)) guests.touchAll();
 }
 
-/** Another voter set holds: what was under way with the old one begins anew. */
+/** Restarts under the new voter set whatever was in progress under the old one. */
 export function onConfigChange(life: AgentRun, now: Now): void {
   life.holder.onConfigChange();
   life.change.watch(now);
@@ -94,7 +97,7 @@ function onNotice(life: AgentRun, from: HostId, config: Configuration, sealed: b
   if (sealed ? membership.noteSealed(from, config) : membership.adopt(config)) onConfigChange(life, now);
 }
 
-/** A member that gossips under an older configuration is told of the present one. */
+/** Also sends the current configuration to a member that gossips under an older one. */
 function onGossip(outbox: Outbox, life: AgentRun, from: HostId, message: GossipMessage, now: Now): void {
   const { membership, gossip, guests } = life;
   if (message.kind === "gossip-digest" && message.cfg < membership.config.number)

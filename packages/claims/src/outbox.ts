@@ -1,6 +1,6 @@
 /**
- * Where the small machines of one host put what is to be done. It keeps the order of `ready.ts`: every record of a batch
- * becomes durable before anything is sent, every send precedes every act.
+ * Collects the output of a host's state machines in the order of `ready.ts`: all records of a batch become durable
+ * before anything is sent, and all sends precede all actions.
  */
 import type { ExtenderCommand } from "./lease-extender/types.ts";
 import type { Message } from "./messages.ts";
@@ -11,7 +11,7 @@ import type { HostId } from "./types.ts";
 
 type ActRequest = Action extends infer A ? (A extends Action ? Omit<A, "id"> : never) : never;
 
-/** What has become ready during a step. */
+/** Accumulates the next batch. */
 export class Outbox {
   readonly #rules: Rules;
   #persist: DurableRecord[] = [];
@@ -34,7 +34,7 @@ export class Outbox {
     this.#send.push({ to, message });
   }
 
-  /** Numbers the act and returns it, so that its end can be recognised. */
+  /** Assigns an id to the action and returns the action, so that its completion can be matched to it. */
   act(request: ActRequest): Action {
     const act = { ...request, id: this.#nextAct++ } as Action;
     this.#act.push(act);
@@ -54,7 +54,7 @@ export class Outbox {
     this.#keeper.push(order);
   }
 
-  /** The batch so far; the outbox is empty afterwards. */
+  /** Returns the batch and empties the outbox. */
   take(nextWakeMs: number | undefined): Ready {
     const ready: Ready = {
       persist: this.#persist,

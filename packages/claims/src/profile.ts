@@ -1,15 +1,16 @@
 /**
- * How long everything takes, and why that is safe.
+ * The timing profiles, and the inequality that makes them safe.
  *
- * A host stops by itself T_fence after it *sent* its last good renewal, and is dead for certain K + W later. A voter that
- * granted that renewal, at the same moment or later, must not let another host in before then, even if its clock is the
- * fastest allowed and the host's the slowest. That is one inequality (protocol, step 5), and D_A is computed from it:
+ * A host fences itself T_fence after it *sent* its last successful renewal, and has certainly stopped its guests K + W
+ * later. A voter that granted that renewal, at the same time or later, must not admit another owner before then, even
+ * if its clock is the fastest allowed and the host's the slowest. D_A is computed from that inequality (protocol, step
+ * 5):
  *
- *     D_A >= (T_fence + K + W) * (1 + rho) / (1 - rho) + clock resolution + dead-man poll
+ * D_A >= (T_fence + K + W) * (1 + rho) / (1 - rho) + clock resolution + dead-man poll
  */
 import type { Profile } from "./types.ts";
 
-/** Relative clock rate error assumed of each machine: 1 in 1000, twenty times what a quartz shows. */
+/** Assumed bound on each machine's clock drift: 0.1%, twenty times that of a typical quartz oscillator. */
 const rho = 0.001;
 /** `os.uptime()` ticks every 10 ms; both ends of an interval are read. */
 const clockResolutionMs = 20;
@@ -26,7 +27,7 @@ function profile(
   return { name, renewMs, fenceMs, killMs, stopMs, watchdogMs, rho, pollMs, clockResolutionMs };
 }
 
-/** The table of profiles. `lan` is the default: losing a lease costs a pause, so it can be short. */
+/** `lan` is the default. Losing a lease only pauses the guests, so the lease can be short. */
 export const profiles = {
   fast: profile("fast", 350, 1_600, 500, 1_000, 0),
   lan: profile("lan", 1_000, 4_000, 500, 1_000, 0),
@@ -41,12 +42,14 @@ export function grantMs(p: Profile): number {
   return Math.ceil(stopped + p.clockResolutionMs + p.pollMs);
 }
 
-/** What is left of a lease for a claim to be begun: a quarter, so that every profile can claim. */
+/**
+ * The lease time that must remain for a claim to begin. It is a quarter of the lease, so that claims are possible under
+ * every profile.
+ */
 export function claimLeaseMs(p: Profile): number {
   return p.fenceMs / 4;
 }
 
-/** One reason why a profile is refused. */
 export interface ProfileFault {
   readonly code:
     | "PROFILE_NOT_FINITE"
@@ -59,8 +62,8 @@ export interface ProfileFault {
 }
 
 /**
- * Refuses a set of times that breaks the inequality or cannot work. Empty when all is well.
- * @param grant a D_A given by hand, in milliseconds. @default the computed one
+ * Returns the reasons why a profile violates the safety inequality or cannot work; empty if it is valid.
+ * @param grant a manually chosen D_A, in milliseconds. @default the computed one
  */
 export function checkProfile(p: Profile, grant: number = grantMs(p)): readonly ProfileFault[] {
   const faults: ProfileFault[] = [];

@@ -1,17 +1,16 @@
 /**
  * A quorum is a set of voters, never a count of messages (protocol, step 1).
  *
- * Any two majorities of one voter set share a voter; the whole safety argument hangs on that voter's memory. So answers
- * are counted by voter id, answers of strangers are not counted, and the same voter twice is one voter.
+ * Any two majorities of one voter set share a voter, and the safety argument depends on that voter's memory. So replies
+ * are counted by voter id; duplicates and replies from outside the set are ignored.
  */
 import type { VoterId } from "./types.ts";
 
-/** How many voters make a majority of `size`. For 0 voters it is 1, which cannot be reached: an empty set never decides. */
+/** The size of a majority of `size` voters. For 0 voters it is 1, so an empty set never decides anything. */
 export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
 
-/** Whether the answers come from a majority of the voter set. */
 export function isQuorum(voters: readonly VoterId[], answers: readonly VoterId[]): boolean {
   const needed = majority(voters.length);
   if (answers.length < needed) return false;
@@ -21,24 +20,20 @@ export function isQuorum(voters: readonly VoterId[], answers: readonly VoterId[]
 }
 
 /**
- * The value that a majority has reached: the `majority`-th smallest of one number per voter, with those who did not
- * answer at infinity. Used for "from when on do enough voters let this host be fenced".
+ * Returns the `majority`-th smallest of one value per voter, counting missing values as infinity. Used to find the time
+ * from which a majority allows a host to be fenced.
  */
 export function reachedByMajority(size: number, values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[majority(size) - 1] ?? Number.POSITIVE_INFINITY;
 }
 
-/**
- * How many voters a fleet should have: one for a single host, 3 up to 9 hosts, 5 from 10 on.
- * Two hosts need a third agent without hypervisor, the witness, to have 3.
- */
+/** 1 voter for up to two agents, 3 for up to nine, and 5 from ten on. Two hosts need a witness to have 3 voters. */
 export function recommendedVoters(agents: number): 1 | 3 | 5 {
   if (agents >= 10) return 5;
   return agents >= 3 ? 3 : 1;
 }
 
-/** Never even, never above 7. */
 export function isVoterCountAllowed(count: number): boolean {
   return Number.isInteger(count) && count >= 1 && count <= 7 && count % 2 === 1;
 }

@@ -1,6 +1,6 @@
 /**
- * Jitter from a seed: mulberry32 (Tommy Ettinger, public domain algorithm), 32 bits of state. Good enough to keep two
- * claimants from colliding for ever; never used for anything that must be unguessable (nonces come in with `start`).
+ * Seeded jitter: mulberry32 (Tommy Ettinger, public domain algorithm), with 32 bits of state. It keeps two claimants
+ * from colliding repeatedly. It is never used where values must be unpredictable; nonces come with the `start` event.
  */
 export class Random {
   #state: number;

@@ -1,10 +1,10 @@
 /**
- * What comes out of a host's machine: one batch, carried out strictly in order.
+ * The output of a host's state machine: a batch that is executed strictly in this order.
  *
- *   persist (all on the disk)  ->  feed (the dead-man's file replaced)  ->  send  ->  act
+ * persist (write to disk) -> feed (replace the dead-man's file) -> send -> act
  *
- * Nothing of a batch is sent before all of its records are durable, and no guest is started or resumed before the
- * dead-man knows of it. Batches are carried out in the order in which they were taken; only what concerns the lease may pass
+ * No message of a batch is sent before all its records are durable, and no guest is started or resumed before the
+ * dead-man knows of it. Batches are executed in the order in which they were taken; only lease traffic may overtake
  * unrelated writes (`loop/host-loop.ts`).
  */
 
@@ -15,64 +15,82 @@ import type { StateVersion } from "./state-version.ts";
 import type { Deadline } from "./time.ts";
 import type { GuestId, HostId, OnIsolated, ProcessIdentity } from "./types.ts";
 
-/** `to: "*"` goes to every peer (published once), never back to the sender. `to` oneself is delivered locally. */
+/**
+ * `to: "*"` is published once to all peers and not to the sender. A message addressed to this host is delivered
+ * locally.
+ */
 export interface Send {
   readonly to: HostId | "*";
   readonly message: Message;
 }
 
-/** Something to do with a guest. `id` grows by one within a life; one act per guest is under way, force apart. */
+/**
+ * An operation on a guest. `id` counts up within an agent run. A guest has at most one action in progress, apart from a
+ * forced suspend or destroy.
+ */
 export type Action = {
   readonly id: number;
   readonly guest: GuestId;
   readonly why: string;
-} /** `restores`: memory that was saved here is as new as the disks and is used; otherwise it is dropped. @default false */ & (
+} /** `restores`: the memory saved on this host is as recent as the disks and is restored; otherwise it is discarded. @default false */ & (
   | {
       readonly kind: "start-paused";
       readonly restores?: true;
       /** The start must fail unless this host has this state record or a newer one. */
       readonly requires?: StateVersion;
     }
-  /** Not to be begun once `notAfter` has passed on either clock: report it as `too-late` instead. */
+  /** Must not begin once `notAfter` has passed on either clock; report `too-late` instead. */
   | { readonly kind: "resume"; readonly notAfter: Deadline }
   | { readonly kind: "suspend" }
-  /** Ask the guest to stop; the machine follows with `destroy` when it does not. */
+  /** Asks the guest to shut down. The state machine follows with `destroy` if it does not. */
   | { readonly kind: "shutdown" }
   | { readonly kind: "destroy" }
-  /** Have the operator's command keep `host` from the guest's disks. */
+  /** Runs the configured disk fence command to cut `host` off from the guest's disks. */
   | { readonly kind: "fence-disk"; readonly host: HostId; readonly inc: number }
   | { readonly kind: "clear-autostart" }
-  /** Get a ticket from `to` and send the guest there, to arrive paused. `done` only when that copy is whole and this one is stopped for good. It has no time limit. */
+  /**
+   * Gets a ticket from `to` and live-migrates the guest there, to arrive paused. The outcome is `done` only if the
+   * destination's copy is complete and the local copy has stopped permanently. There is no timeout.
+   */
   | { readonly kind: "move"; readonly to: HostId; readonly pausedByHand?: boolean; readonly liveOnly?: true }
-  /** Make the move under way fail. */
+  /** Aborts the migration in progress. */
   | { readonly kind: "cancel-move" }
 );
 
-/** One guest that the dead-man must stop. */
+/** A guest that the dead-man must stop when the lease expires. Stored in the dead-man's file. */
 export interface FeedGuest {
   readonly guest: GuestId;
   readonly uuid: string;
   readonly process?: ProcessIdentity;
-  /** A resume was ordered and its end not seen: it may still land, so a suspend proves nothing and only a kill does. */
+  /**
+   * A resume was issued and its effect has not been observed. It may still take effect, so a suspend proves nothing;
+   * only a freeze or the process's exit does.
+   */
   readonly resumeInFlight: boolean;
   readonly onIsolated: OnIsolated;
-  /** Owned here, and it is not resumed under the lease: policy, an operator or its hypervisor keeps it paused. @default false */
+  /**
+   * The guest is owned here but is not resumed under the lease: policy, an operator or the hypervisor keeps it paused.
+   * @default false
+   */
   readonly staysPaused?: true;
   /**
-   * The incarnation whose lease this file carries has its claim. Only such a guest is frozen and thawed; a frozen one without it is killed.
-   * Earlier releases never set it. @default false
+   * The incarnation whose lease is in this file owns the guest. Only such a guest is frozen and thawed; any other
+   * frozen guest is killed. Earlier releases never set this field. @default false
    */
   readonly owned?: true;
-  /** Freeze it although the lease is valid, and once that is confirmed never thaw it. @default false */
+  /**
+   * Asks the dead-man to freeze the guest despite a valid lease, and never to thaw it once the freeze is confirmed.
+   * @default false
+   */
   readonly surrender?: true;
 }
 
-/** The dead-man's tmpfs file, replaced as a whole (write, rename). */
+/** The content of the dead-man's tmpfs file, which is replaced atomically (write, then rename). */
 export interface DeadManFeed {
   readonly bootId: string;
-  /** The incarnation whose lease this is; releases up to 0.2.0 do not write it. */
+  /** The incarnation that holds the lease. Releases up to 0.2.0 do not write it. */
   readonly inc?: number;
-  /** The lease's end: the one absolute deadline. */
+  /** When the lease expires, as an absolute time. */
   readonly deadline: Deadline;
   readonly killMs: number;
   readonly stopMs: number;
@@ -82,7 +100,7 @@ export interface DeadManFeed {
 
 export type DeadManTimes = Pick<DeadManFeed, "killMs" | "stopMs" | "pollMs">;
 
-/** For the log, `berth events` and alarms. `code` is stable, `text` is free to change. */
+/** An entry for the log, `berth events` and alarms. `code` is stable; `text` may change. */
 export interface LogEvent {
   readonly level: "info" | "warning" | "alarm";
   readonly code: string;
@@ -91,7 +109,10 @@ export interface LogEvent {
   readonly host?: HostId;
 }
 
-/** One batch, in the order above. */
+/**
+ * One batch of output; the top of this file gives the order of execution. `keeper` holds the commands for the lease
+ * extender, and `notes` the log events.
+ */
 export interface Ready {
   readonly persist: readonly DurableRecord[];
   /** Present when the dead-man's file must be replaced. */
@@ -100,6 +121,6 @@ export interface Ready {
   readonly act: readonly Action[];
   readonly keeper?: readonly ExtenderCommand[] | undefined;
   readonly notes: readonly LogEvent[];
-  /** Boot-time moment of the next `wake` at the latest; absent before `start`. */
+  /** The latest time (boot time) for the next `wake` event; absent before `start`. */
   readonly nextWakeMs?: number | undefined;
 }

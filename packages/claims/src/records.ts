@@ -1,9 +1,9 @@
 /**
- * What must survive a crash, as key-value records.
+ * The state that must survive a crash, as key-value records. They are stored as they are, so their field names are
+ * fixed.
  *
- * The store is a plain map from {@link recordKey} to record; a record whose `value` is null deletes its key. At start the
- * driver hands back every record that is left. Persisting means: on the disk (fsync), before anything of the same batch
- * is sent or done.
+ * The store maps {@link recordKey} to a record; a record whose `value` is null deletes its key. The `start` event
+ * passes all remaining records back. A record is persisted (fsync) before any message or action of the same batch.
  */
 
 import type { HoldOrder, StopOrder, StoredLease } from "./hold/hold-messages.ts";
@@ -12,80 +12,102 @@ import type { DrainTerms } from "./move/move-state.ts";
 import type { StateVersion } from "./state-version.ts";
 import type { Ballot, Configuration, GuestId, HostId, KnownHost, Mode, Register, VoterId } from "./types.ts";
 
-/** Who this host is to the voters. */
+/** This host's identity at the voters. */
 export interface Identity {
   readonly inc: number;
-  /** Drawn anew with every incarnation: two machines with one identity differ in it. */
+  /** Random, and new with each incarnation. It distinguishes two machines that have the same identity. */
   readonly nonce: string;
   /** Kernel's boot id when this incarnation began. */
   readonly bootId: string;
-  /** Grows by one with every start of the agent. */
+  /** The number of the agent run. It grows by a random amount at each start (`rules.nextLife`). */
   readonly life: number;
 }
 
-/** The host's own note that it owns a guest. */
+/** The host's local record that it owns a guest. */
 export interface OwnedClaim {
   readonly inc: number;
   readonly epoch: number;
   readonly runId: string;
-  /** Who granted it: a majority of voters, or this host itself alone. */
+  /** Who granted the claim: a majority of voters (`quorum`), or this host alone (`gossip`). */
   readonly by: Mode;
-  /** An operator suspended it, and it is not resumed without one. */
+  /** An operator suspended the guest, and only an operator resumes it. */
   readonly pausedByHand?: true;
-  /** Its memory was saved under this very claim: the next start may go on from there. */
+  /** The guest's memory was saved under this claim, so the next start may restore it. */
   readonly saved?: true;
-  /** It was claimed with a copy that another host may have run past meanwhile: that copy must not be resumed. */
+  /**
+   * The guest was claimed while a local copy existed, and may have run on another host since. That copy must not be
+   * resumed.
+   */
   readonly staleCopy?: true;
-  /** It was started paused on other data than its last confirmed record describes, and stays paused until a majority has the new version. */
+  /**
+   * The guest was started paused on other data than its last confirmed record describes. It stays paused until a
+   * majority has the new version.
+   */
   readonly blocksResume?: true;
-  /** In gossip mode: the claim that the voters had granted before, by its epoch. Their register names this host until it tells them otherwise. */
+  /**
+   * In gossip mode: the epoch of the claim that the voters had granted earlier. Their register names this host until it
+   * sends them a release.
+   */
   readonly registered?: number;
 }
 
-/** A guest given up: already forgotten, still to be told to the voters. */
+/** A claim that this host has already dropped locally, and whose release has yet to reach a majority. */
 export interface ReleasedClaim {
   readonly inc: number;
   readonly epoch: number;
   readonly next?: HostId;
-  /** For the next owner, in place of a run's name: the ticket of a move that is complete, or that the guest crashes. */
+  /**
+   * A note for the next owner, written in place of the run id: the ticket of a completed migration, or that the guest
+   * is crashing or has lost its store.
+   */
   readonly word?: string;
-  /** Of the last state record made under the claim, which the voters may not have yet. */
+  /** The version of the last state record written under the claim, which the voters may not have yet. */
   readonly version?: StateVersion;
   /** As in {@link OwnedClaim}. */
   readonly registered?: number;
 }
 
-/** Everything that is ever written to the store. */
 export type DurableRecord =
   | { readonly kind: "identity"; readonly value: Identity }
   | { readonly kind: "config"; readonly value: Configuration }
   | { readonly kind: "owned"; readonly guest: GuestId; readonly value: OwnedClaim | null }
   | { readonly kind: "released"; readonly guest: GuestId; readonly value: ReleasedClaim | null }
-  /** A guest found running that is to be claimed before it is touched: still so after a restart of the agent. */
+  /**
+   * A running guest that is being adopted: it must be claimed before anything is done to it, even after an agent
+   * restart.
+   */
   | { readonly kind: "adopting"; readonly guest: GuestId; readonly value: true | null }
-  /** Names of guests that policy promised here until now, the last promised last: one that is not among them is new to Berth. */
+  /**
+   * The names of the guests that policy has promised on this host, most recent last. Any other guest is new to Berth.
+   */
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
-  /** Drain state survives a restart: a drained host must not take guests because its agent was restarted. Releases up to 0.2.0 ignore `terms`. */
+  /** Persisted so that a drained host takes no guests after an agent restart. Releases up to 0.2.0 ignore `terms`. */
   | {
       readonly kind: "draining";
       readonly value: true | null;
       readonly terms?: DrainTerms;
-      /** Until when (boot-time) the host would take back each guest that it has handed over. */
+      /** For each guest that the drain has handed over: until when (boot time) this host would take it back. */
       readonly handedOver?: readonly (readonly [GuestId, number])[];
-      /** The boot whose clock those moments are of. */
+      /** The boot to which the times in `handedOver` refer. */
       readonly bootId?: string;
     }
-  /** The guests that a cordoned host counts as its own. Not part of `draining`: releases up to 0.2.0 ignore this, but would evacuate for that. */
+  /**
+   * The guests that a cordoned host counts as its own. Separate from `draining`, because releases up to 0.2.0 ignore
+   * this record but would evacuate the host for that one.
+   */
   | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
-  /** Releases up to 0.2.0 ignore it. */
+  /** Releases up to 0.2.0 ignore this record. */
   | { readonly kind: "stops"; readonly value: readonly StopOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
-  /** Written once by the command that founds the voter (`berth init`), never by the machine: see `voter.ts`. */
+  /** Written once by the command that creates the voter, never by the state machine; see `voter.ts`. */
   | { readonly kind: "voter-disk"; readonly value: { readonly voter: VoterId } }
-  /** The configuration that this voter answers for; absent until it is activated. */
+  /** The configuration that this voter serves; absent until the voter is activated. */
   | { readonly kind: "voter-active"; readonly value: { readonly cfg: number } }
-  /** The configuration whose quarantine for a longer profile before it has been served. Releases up to 0.2.0 ignore it. */
+  /**
+   * The configuration for which this voter has completed the quarantine of a previous, longer profile. Releases up to
+   * 0.2.0 ignore this record.
+   */
   | { readonly kind: "voter-quarantine-served"; readonly value: { readonly cfg: number } }
   | { readonly kind: "voter-host"; readonly host: HostId; readonly value: KnownHost }
   | { readonly kind: "voter-register"; readonly guest: GuestId; readonly value: Register | null }
@@ -98,7 +120,7 @@ export type DurableRecord =
       } | null;
     }
   | { readonly kind: "voter-sealed"; readonly value: Configuration | null }
-  /** One page of a copy that is on its way in; deleted when it is activated. */
+  /** A staged page of an incoming copy of the voter state; deleted on activation. */
   | {
       readonly kind: "voter-page";
       readonly copy: string;
@@ -106,7 +128,7 @@ export type DurableRecord =
       readonly value: SnapshotPage | null;
     };
 
-/** The store's key of a record: one key, one latest value. */
+/** Returns the record's key in the store, which keeps only the latest record for each key. */
 export function recordKey(record: DurableRecord): string {
   switch (record.kind) {
     case "owned":

@@ -1,21 +1,35 @@
 /** The decisions of `replicas.ts` that safety depends on: protocol, step 20. */
 export const replicaRules = {
-  /** A guest starts only on a replica that the record counts as current. */
+  /** A guest starts only on a replica that its state record lists as current. */
   mayStart: (isCurrent: boolean): boolean => isCurrent,
-  /** Only the owner, under a lease, says which replica is current. */
+  /** Only the owner, under a lease, records which replica is current. */
   mayRecord: (isEntitled: boolean): boolean => isEntitled,
-  /** Writes continue without the peer only when a majority has the version of the mark. */
+  /** Writes continue without the peer only when a majority has the version of the record that marks the peer stale. */
   answersHandler: (isChosen: boolean): boolean => isChosen,
-  /** A mark of an earlier claim does not count: an owner in between may have cleared it in a record that no majority got. */
+  /**
+   * A stale mark from an earlier claim does not count: an intermediate owner may have cleared it in a record that
+   * reached no majority.
+   */
   isOwnMark: (isOfThisClaim: boolean): boolean => isOfThisClaim,
-  /** The storage calls no handler for a disk that fails while it is connected, so the owner marks what it sees. */
+  /**
+   * DRBD calls no handler for a disk that fails while connected, so the owner also marks the failures that it observes.
+   */
   marksObserved: (): boolean => true,
-  /** Only a replica that the latest record calls stale gives way after a split brain. */
+  /** After a split brain, a replica is discarded only if the latest record marks it stale. */
   discards: (isStale: boolean, isLatest: boolean): boolean => isStale && isLatest,
-  /** `reset-quorum` may have lost the version of a mark. */
+  /**
+   * A record from before a `reset-quorum` is not trusted, because the reset may have lost the version of a later stale
+   * mark.
+   */
   survivesReset: (mayBeReset: boolean): boolean => !mayBeReset,
-  /** Releases up to 0.2.0 drop the version when they write the register. */
+  /**
+   * A record is not trusted if the register has no version, because releases up to 0.2.0 drop the version when they
+   * write.
+   */
   trustsWithoutVersion: (): boolean => false,
-  /** A migration's destination may lack writes, and not know it yet, once the source has marked its replica. */
+  /**
+   * No live migration once the source has marked the peer stale: the destination may lack writes without knowing it
+   * yet.
+   */
   migrates: (hasSoleReplica: boolean): boolean => !hasSoleReplica,
 };

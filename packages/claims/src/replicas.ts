@@ -1,6 +1,7 @@
 /**
- * Which replica of a mirrored disk is current (protocol, step 20). The answer is part of the guest's state record, so a majority has it
- * once it has the record's version. The agent and the simulator gather the facts, and both decide here.
+ * Decides which replica of a mirrored disk is current (protocol, step 20). The result is part of the guest's state
+ * record, so a majority has it once it has the record's version. The agent and the simulator collect the facts and
+ * share this logic.
  */
 import type { GuestView } from "./host.ts";
 import { productionRules, type Rules } from "./rules.ts";
@@ -10,13 +11,13 @@ import type { Configuration, HostId } from "./types.ts";
 /** One pair of replicas in a state record. Without `only` and `stale`, both are current. */
 export interface RecordedReplicas {
   readonly resource: string;
-  /** The number of the voter set under which this was found. */
+  /** The configuration number under which this state was recorded. */
   readonly config: number;
-  /** The guest may have written without the other replica. */
+  /** The only host with a current replica: the guest may have written without the other one. */
   readonly only?: HostId;
-  /** This host's disk failed, and the guest wrote to the other replica alone. */
+  /** The host whose disk failed, so that the guest wrote only to the other replica. */
   readonly stale?: HostId;
-  /** No majority vouches for it: a later mark may have been lost. */
+  /** No majority confirms this state, so a later stale mark may have been lost. */
   readonly isUnverified?: true;
 }
 
@@ -36,15 +37,15 @@ export interface ReplicaContext {
   readonly held: (StateVersion & { readonly replicas?: readonly RecordedReplicas[] }) | undefined;
 }
 
-/** Why this host may count its replica as current although the record does not. */
+/** Evidence that this host's replica is current even if the state record does not list it as current. */
 export interface ReplicaGrounds {
   /** The guest has a process here that this claim started, adopted or received. */
   readonly isRunning: boolean;
-  /** The start under way has found both replicas in sync after its promotion, or may use other data. */
+  /** The start in progress found both replicas in sync after its promotion, or is allowed to use other data. */
   readonly isCleared: boolean;
 }
 
-/** The decisions about one guest's replicas, at one moment. */
+/** Decisions about one guest's replicas, based on a fixed snapshot of its state. */
 export class Replicas {
   readonly #context: ReplicaContext;
   readonly #rules: Rules["replicas"];
@@ -54,14 +55,17 @@ export class Replicas {
     this.#rules = rules;
   }
 
-  /** What the record says, as far as it can be relied on. This is also what the next record takes over. */
+  /** The replica pairs of the state record, flagged where they cannot be trusted. The next record inherits them. */
   get recorded(): readonly RecordedReplicas[] {
     return (this.#context.held?.replicas ?? []).map((pair) =>
       this.#isVerified(pair) ? pair : { ...pair, isUnverified: true },
     );
   }
 
-  /** The replicas of the record that has these findings; undefined if the record held says the same under this claim. */
+  /**
+   * Returns the replica pairs for a new record that includes `found`, or undefined if the current record already has
+   * them under this claim.
+   */
   amended(
     found: readonly RecordedReplicas[],
     isRetained = (_resource: string) => true,
@@ -74,7 +78,10 @@ export class Replicas {
     return isSame && this.#isOwnRecord() && isRecordCurrent(view?.record?.version, held) ? undefined : next;
   }
 
-  /** Why the guest may not start on this host's replica. A pair that looks in sync is checked again by {@link promoted}. */
+  /**
+   * Why the guest may not start on this host's replica. A pair that appears to be in sync is checked again by
+   * {@link promoted}.
+   */
   startObstacle(resource: string, observed: ObservedReplicas | undefined): string | undefined {
     const pair = this.#pair(resource);
     if (this.#rules.mayStart(this.#isCurrent(pair))) return undefined;
@@ -100,14 +107,17 @@ export class Replicas {
     return observed.isPrimary && isInSync(observed);
   }
 
-  /** Whether this host may say which replica is current. */
+  /** Whether this host may record which replica is current. */
   get mayRecord(): boolean {
     const { self, view, hasLease } = this.#context;
-    // A fenced owner may have heard of its successor's claim.
+    // A fenced owner may already know its successor's claim.
     return this.#rules.mayRecord(view?.owned === true && view.claim?.owner === self && hasLease);
   }
 
-  /** What to record for an observation that was made in the guest's queue. Undefined where the record stands as it is. */
+  /**
+   * Returns what to record for an observation that was made inside the guest's queue, or undefined if the record needs
+   * no change.
+   */
   observe(resource: string, observed: ObservedReplicas, grounds: ReplicaGrounds): RecordedReplicas | undefined {
     if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
     const { self, config } = this.#context;
@@ -119,14 +129,14 @@ export class Replicas {
     return this.#pair(resource)?.only === self ? undefined : { ...both, stale: self };
   }
 
-  /** What to record before the guest writes without the peer. Undefined if this host may not. */
+  /** Returns what to record before the guest writes without the peer, or undefined if this host may not write alone. */
   mark(resource: string, grounds: ReplicaGrounds): RecordedReplicas | undefined {
     const { self, config } = this.#context;
     if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
     return { resource, config: config.number, only: self };
   }
 
-  /** The record names this host alone, under its present claim. */
+  /** Whether the record, under this host's current claim, names this host as the only current replica. */
   isMarked(resource: string): boolean {
     const pair = this.#pair(resource);
     return pair?.only === this.#context.self && pair.isUnverified !== true && this.#isOwnRecord();
@@ -145,7 +155,8 @@ export class Replicas {
     const pair = this.#pair(resource);
     const claim = view?.claim;
     if (held === undefined || pair === undefined || claim === undefined) return false;
-    // A later owner may have made a record that this host lacks, or has lost with its state disk. A release counts one epoch.
+    // A later owner may have written a record that this host never received or lost with its state disk. A release adds
+    // one epoch.
     const isLatest = claim.epoch <= held.epoch + (claim.owner === null ? 1 : 0);
     return this.#rules.discards(pair.isUnverified !== true && excludes(pair, self), isLatest);
   }
@@ -171,20 +182,20 @@ export class Replicas {
 
   #isVerified(pair: RecordedReplicas): boolean {
     const { self, config, view, held } = this.#context;
-    // A configuration tells only whether it came from a reset itself, so any earlier one may have.
+    // A configuration shows only whether it came from a reset itself, so assume that any earlier one did.
     const mayBeReset = pair.config < config.number - (config.reset === undefined ? 1 : 0);
     if (!this.#rules.survivesReset(mayBeReset)) return false;
     if (view?.owned !== true || held === undefined) return true;
     const claimed = view.record?.version;
     if (claimed === undefined) return this.#rules.trustsWithoutVersion();
     const order = compareStateVersions(held, claimed);
-    // A former owner's last mark that no majority got: it acknowledged nothing under it.
+    // A former owner's last stale mark never reached a majority, so no write was acknowledged under it.
     const isAbandoned = order > 0 && held.host !== versionHost(self) && excludes(pair, self);
     return order >= 0 && !isAbandoned;
   }
 }
 
-/** Whether a guest with these replicas must stay where it is. */
+/** Whether only one host has a current replica of some disk, so that the guest cannot move. */
 export function hasSoleReplica(replicas: readonly RecordedReplicas[] | undefined): boolean {
   return replicas?.some(({ only, isUnverified }) => only !== undefined && isUnverified !== true) === true;
 }

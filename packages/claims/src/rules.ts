@@ -1,9 +1,9 @@
 /**
- * Every decision that safety hangs on, as one small pure function each.
+ * Every decision that safety depends on, each as a small pure function.
  *
- * The machines ask these and decide nothing by themselves, so that a reader finds each rule of the protocol by its name
- * and the simulator can weaken exactly one of them at a time. Production builds have only the frozen
- * {@link productionRules}: the entry that takes others (`@berth/claims/testing`) is not imported by any product package.
+ * The state machines call these rules and make no such decision themselves, so a reader finds each rule of the protocol
+ * by name, and the simulator can weaken exactly one at a time. Production builds use only the frozen
+ * {@link productionRules}: no product package imports `@berth/claims/testing`, which accepts other rules.
  */
 
 import { ballotFloor, compareBallots } from "./ballot.ts";
@@ -33,27 +33,26 @@ import type {
   VoterId,
 } from "./types.ts";
 
-/** The voter's view of a lease when a claimant wants it ended. */
+/** A voter's view of a host's lease, for deciding on a fence or a new incarnation. */
 export interface LeaseView {
-  /** A grant of this voter has not run out on both clocks. */
+  /** This voter's grant has not yet expired on both clocks. */
   readonly live: boolean;
   /** The voter started less than D_A ago and does not know what it granted before. */
   readonly quarantined: boolean;
-  /** The voter was deaf to most hosts and hears them again since less than 5 s. */
+  /** The voter lost contact with most hosts, and regained it less than 5 s ago. */
   readonly heldDown: boolean;
-  /** An operator holds the host: its guests wait for it, lease or not. */
+  /** The host is on hold: its guests do not fail over, whether it has a lease or not. */
   readonly onHold: boolean;
 }
 
-/** What stands before a resume. */
+/** The preconditions of a resume. */
 export interface ResumeView {
   readonly leased: boolean;
-  /** The claim is this host's, under its present incarnation. */
+  /** This host has the claim, under its current incarnation. */
   readonly owned: boolean;
   readonly deadManAlive: boolean;
 }
 
-/** The only rules of the product. */
 export const productionRules = Object.freeze({
   // Clocks and times: protocol, steps 3 to 5.
 
@@ -61,113 +60,135 @@ export const productionRules = Object.freeze({
   holderPassed: eitherPassed,
   /** A voter's deadline has passed when both clocks have reached it. */
   voterPassed: bothPassed,
-  /** D_A: long enough for the slowest host to be dead on the fastest voter clock. */
+  /**
+   * D_A: long enough for the host with the slowest clock to have stopped its guests, measured on the fastest voter
+   * clock.
+   */
   grantMs,
-  /** A voter that starts knows nothing of its grants, so it waits out the longest of them (protocol, step 2). */
+  /**
+   * A restarted voter has forgotten its grants, so it waits until the longest possible one has expired (protocol, step
+   * 2).
+   */
   quarantineMs: (config: Configuration): number => Math.max(grantMs(config.profile), config.quarantineMs ?? 0),
-  /** A claim needs T_fence/4 of lease left to finish in. */
+  /** A claim needs T_fence/4 of remaining lease time to complete. */
   leaseSuffices: (remainingMs: number, config: Configuration): boolean => remainingMs >= claimLeaseMs(config.profile),
 
   // Counting: protocol, step 1.
 
   /** A quorum is a set of voter ids. */
   isQuorum,
-  /** Replies to an earlier life are dropped. */
+  /** Replies to an earlier agent run are dropped. */
   acceptsReply: (replyLife: number, life: number): boolean => replyLife === life,
   /**
-   * Every start is another life, so that no ballot and no attempt is used twice. It grows by a number drawn at the start: two
-   * machines with copies of one disk would else count on side by side, and take each other's answers for their own.
+   * Each agent run gets a new number, so that no ballot or renewal attempt is reused. The increment is random:
+   * otherwise two machines with copies of one disk would count in step and accept each other's replies.
    */
   nextLife: (previous: number, drawn: number): number => previous + 1 + (drawn % 1_048_576),
 
   // Voter: protocol, steps 2, 6 and 7.
 
-  /** Registers, hosts, seals: on the disk before any answer. */
+  /** Registers, hosts and seals are on disk before any reply is sent. */
   isDurable: (_record: DurableRecord): boolean => true,
-  /** A fenced incarnation, or one older than known, is never granted again: RENEW is refused. */
+  /** RENEW is permanently refused for an incarnation that is fenced or older than the newest known one. */
   refusesRenewal: isFenced,
-  /** The same incarnations need no further fence: FENCE is acknowledged. What is acknowledged is exactly what is refused. */
+  /** FENCE is acknowledged immediately for exactly those incarnations for which RENEW is refused. */
   isFenced,
-  /** Same incarnation, other nonce: two machines with one identity. */
+  /** The same incarnation with a different nonce means that two machines share one identity. */
   isClone: (known: KnownHost, inc: number, nonce: string): boolean => inc === known.inc && nonce !== known.nonce,
-  /** A newer incarnation only when the old one's lease is not live here. */
+  /**
+   * A newer incarnation is admitted only when the old one's lease has expired at this voter, and not during quarantine.
+   */
   mayAdvance: (lease: LeaseView): boolean => !lease.live && !lease.quarantined,
-  /** A fence only when the lease is not live here, never in quarantine, never while held down or on hold. */
+  /** A voter fences only after the lease has expired there, and never during quarantine, hold-down or a hold. */
   mayFence: (lease: LeaseView): boolean => !lease.live && !lease.quarantined && !lease.heldDown && !lease.onHold,
-  /** A fence found on the own disk says nothing in quarantine: it may be a copied one, and the host's old lease runs on. */
+  /**
+   * A stored fence does not count during quarantine: it may have been copied from a minority while the host's old lease
+   * continues.
+   */
   fenceStands: (lease: LeaseView): boolean => !lease.quarantined,
-  /** No promise and no accept below this number, whatever the register says. */
+  /** Ballots below this number are neither promised nor accepted, regardless of the register. */
   ballotFloor,
-  /** A promise for a ballot at least as high as any before. */
+  /** A ballot is promised only if it is at least as high as every earlier promise. */
   mayPromise: (promised: Ballot, ballot: Ballot): boolean => compareBallots(ballot, promised) >= 0,
-  /** An accept likewise. */
+  /** A value is accepted only if its ballot is at least as high as every earlier promise. */
   mayAccept: (promised: Ballot, ballot: Ballot): boolean => compareBallots(ballot, promised) >= 0,
-  /** A claim of a fenced incarnation is refused even if its ballot is good. */
+  /** A claim of a fenced incarnation is refused even if its ballot is high enough. */
   acceptsOwner: (known: KnownHost | undefined, value: ClaimValue): boolean =>
     value.owner === null || known === undefined || value.inc > known.fenced,
-  /** A wiped disk is another voter and must not answer under the old identity. */
+  /** A wiped disk is a different voter and must not reply under the old identity. */
   answersFor: (disk: VoterId, config: Configuration): boolean => config.voters.some((v) => v.voter === disk),
   /** A sealed voter grants, promises, accepts and fences nothing. */
   answersWhenSealed: (): boolean => false,
-  /** A voter deaf to most hosts for T_fence waits before it calls any host dead. */
+  /** A voter that lost contact with most hosts for T_fence waits this long before it fences any host. */
   holdDownMs: (): number => 5_000,
 
-  /** The copy for the new set comes from a majority of sealed voters, never from one. */
+  /** The state for the new voter set is copied from a majority of sealed voters, never from a single one. */
   copiesFrom: isQuorum,
-  /** What changed since a baseline ends a snapshot, so only a sealed voter serves it. */
+  /** The changes since a baseline complete a snapshot, so only a sealed voter serves them. */
   endsSnapshot: (isSealed: boolean): boolean => isSealed,
-  /** Registers are replaced, never modified: every one that is not the baseline's is sent after the seal. */
+  /**
+   * Registers are replaced, never modified, so any register that is not the baseline's object is sent after the seal.
+   */
   changedSinceBaseline: (then: Register | undefined, now: Register): boolean => then !== now,
-  /** Pages of two baselines do not add up to one. */
+  /** Pages of different baselines must not be combined. */
   isSameBaseline: (asked: string, kept: string): boolean => asked === kept,
-  /** Copied registers take effect before the activation only on a voter that cannot answer for the old set. */
+  /** Copied registers take effect before the activation only on a voter that is not in the old set. */
   mergesBeforeActivation: (disk: VoterId, { previous }: Configuration): boolean =>
     previous?.voters.every(({ voter }) => voter !== disk) === true,
   /** Leases of a longer profile may still run, so no configuration is accepted whose quarantine would end before this voter's. */
   coversQuarantine: (nextMs: number, remainingMs: number): boolean => nextMs >= remainingMs,
-  /** Until the quarantine for a longer profile has run out, a restart begins it again. */
+  /** A restart repeats the quarantine for a longer profile until the voter has served it in full. */
   hasServedQuarantine: (remainingMs: number): boolean => remainingMs === 0,
-  /** A lease covers the dead-man's times of the profile that granted it. So they shrink with a new profile at once, and grow with its first lease. */
+  /**
+   * A lease covers only the dead-man times of the profile that granted it. So after a profile change they shrink
+   * immediately, but grow only with the first lease under the new profile.
+   */
   deadManMs: (beforeMs: number, profileMs: number, isGranted: boolean): number =>
     isGranted ? profileMs : Math.min(beforeMs, profileMs),
-  /** A configuration that was taken and grants this host a lease is complete: the host that was completing it stops. */
+  /** A host stops driving a voter change once it has adopted the new configuration and has a lease from it. */
   needsCompleting: (taken: boolean, leased: boolean): boolean => !(taken && leased),
-  /** At a `reset-quorum` every host is fenced, the survivors too: the lost majority may have chosen claims that the founder never heard of. */
+  /**
+   * `reset-quorum` fences every host, including the survivors: the lost majority may have chosen claims that the
+   * resetting voter never received.
+   */
   fencesAtReset: (_isDead: boolean): boolean => true,
 
   // Holder: protocol, steps 3 and 9.
 
-  /** The lease counts from the moment before the request was sent. */
+  /** The lease counts from just before the request was sent. */
   leaseStart: <T>(sentAt: T, _ackedAt: T): T => sentAt,
-  /** An answer that comes after the lease it grants has run out is worth nothing. */
+  /** A reply is ignored if the lease that it grants has already expired. */
   ackInTime: eitherPassedNot,
-  /** A new incarnation only when every protected guest of the old one is confirmed off. */
+  /** A new incarnation begins only when every protected guest of the old one is confirmed off. */
   mayReincarnate: (notConfirmedOff: number): boolean => notConfirmedOff === 0,
 
-  // Lease keeper: protocol, step 17.
+  // Lease extender: protocol, step 17.
 
   /** Only a grant that has not expired is extended: after that the voter may have fenced the host. */
   extendsGrant: (expires: Deadline, now: Now): boolean => !bothPassed(expires, now),
 
   // Claimant: protocol, step 7.
 
-  /** Of two accepted values the one with the higher ballot counts. */
+  /** Of two accepted values, the one with the higher ballot wins. */
   isHigher: (a: Ballot, b: Ballot): boolean => compareBallots(a, b) > 0,
   /** Another owner, or this host in an earlier incarnation, is fenced at a majority before it is replaced. */
   needsFence: (value: ClaimValue, me: HostId, inc: number): boolean =>
     value.owner !== null && (value.owner !== me || value.inc !== inc),
-  /** A host that speaks as a newer incarnation owns nothing of the older one: its guests need not be left to it. The fence is asked for all the same. */
+  /**
+   * A host that advertises a newer incarnation owns nothing of its older one, so others need not leave those guests to
+   * it. The fence is still required.
+   */
   isOutlived: (value: ClaimValue, presentInc: number): boolean => value.owner !== null && presentInc > value.inc,
-  /** A claim holds the guest's UUID and disks as well, whatever the guest is called. */
+  /** A claim also takes the guest's UUID and disks as resource claims, regardless of the guest's name. */
   takesMark: (_mark: string): boolean => true,
-  /** What one run of a guest holds is free once the guest's register names another run, or none. */
+  /** A resource claim is free once the register of the guest that holds it names another run, or none. */
   isMarkFree: (runId: string, guest: ClaimValue | undefined): boolean =>
     guest === undefined || guest.owner === null || runName(guest.runId) !== runId,
-  /** A disk's old hosts are kept from it also where they had it for a guest of another name. */
+  /** A disk's former hosts are fenced from it even if they used it for a guest of another name. */
   remembersFormerName: (fencesDisks: boolean): boolean => fencesDisks,
-  /** A takeover keeps the hosts in mind that the owner before it had not fenced yet. */
+  /** A failover inherits the list of hosts that the previous owner had not yet fenced from the disks. */
   remembersUnfenced: (): boolean => true,
-  /** Epochs grow with every change and never fall. */
+  /** The epoch grows with every change of ownership and never decreases. */
   nextEpoch: (current: number): number => current + 1,
 
   // A guest starts from the state it last wrote: protocol, step 16.
@@ -185,9 +206,12 @@ export const productionRules = Object.freeze({
   claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
   /** No running guest is stopped for a host that cannot start it. */
   stopsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
-  /** A drain does no worse to a guest than the operator allowed, whatever fails meanwhile. */
+  /** A drain never disrupts a guest more than the operator allowed, whatever fails meanwhile. */
   drainLimit: (allowed: DrainLimit): DrainLimit => allowed,
-  /** Having just started, a host takes no silence for absence: in gossip mode it listens for `freshMs` to members that it has not heard. */
+  /**
+   * In gossip mode, a host that has just started waits `freshMs` for adverts from other members before it treats them
+   * as absent.
+   */
   listensAtStartMs: (freshMs: number): number => freshMs,
   /** In gossip mode, no host claims a guest that an outage may merely have paused on its owner. */
   sparesPausedCopy: (mayBePaused: boolean): boolean => mayBePaused,
@@ -196,78 +220,102 @@ export const productionRules = Object.freeze({
 
   // Guests on this host: protocol, steps 8, 10 and 12.
 
-  /** With a `disk_fence` no guest is started while a host that had it may still reach its disks. */
+  /** With `disk_fence`, a guest is not started while a former owner may still reach its disks. */
   startsUnfenced: (unfenced: number): boolean => unfenced === 0,
 
-  /** Start paused, look again, then resume. */
+  /** A guest is started paused, and these conditions are checked again just before it is resumed. */
   mayResume: (view: ResumeView): boolean => view.leased && view.owned && view.deadManAlive,
   /** A running guest without a lease is suspended by the agent too, not by the dead-man alone. */
   mustSuspend: (leased: boolean): boolean => !leased,
-  /** Release: durably forgotten before the voters are told. */
+  /** A released claim is deleted from disk before the release is sent to the voters. */
   forgetsBeforeTelling: (): boolean => true,
-  /** A guest that policy no longer names goes on after a pause like any other, for policy may have dropped it by mistake. */
+  /**
+   * A guest that was removed from policy resumes after a pause like any other, because the removal may be a mistake.
+   */
   resumesDropped: (): boolean => true,
-  /** A running guest is given up when all hosts have had one policy without it for so long. @default 10 min: a policy that was changed by mistake is back by then */
+  /**
+   * A running guest becomes unmanaged once all hosts have had the same policy without it for this long. @default 10
+   * min, enough to revert an accidental change
+   */
   mayLeaveRunning: (agreedMs: number): boolean => agreedMs >= 600_000,
-  /** A guest that this host's policy does not promise, and that another host owns, is stopped here: an operator started a second copy. */
+  /**
+   * A local copy of a guest that is not promised here and that another host owns is stopped: it was started manually as
+   * a second copy.
+   */
   stopsStray: (ownedElsewhere: boolean): boolean => ownedElsewhere,
-  /** Saved memory is used only under the claim under which it was saved: else another host may have written to the disks since. */
+  /**
+   * Saved memory is restored only under the claim that saved it. Otherwise another host may have written to the disks
+   * since.
+   */
   restoresSaved: (underThisClaim: boolean): boolean => underThisClaim,
   /**
-   * A pause is an operator's when neither agent nor dead-man ordered one since the guest was last seen running, nor so shortly before that theirs
-   * could have landed late. In doubt it is Berth's own, and resumed: no guest stays off by a mistake.
+   * A pause counts as manual if neither agent nor dead-man ordered one since the guest was last observed running, or so
+   * shortly before that it could have taken effect late. An uncertain pause counts as Berth's own and is resumed, so
+   * that no guest stays paused by accident.
    */
   isPausedByHand: (stoppedMs: number, runningMs: number): boolean => stoppedMs < runningMs - 5_000,
-  /** A copy that is being claimed stops with the lease if it ran under Berth before, in gossip mode; production from before Berth does not. */
+  /**
+   * A copy that is being adopted stops with the lease if it ran under Berth before, in gossip mode. A guest that
+   * predates Berth does not.
+   */
   protectsAdopted: (ours: boolean): boolean => ours,
-  /** So does any copy once its claim is proposed: the claim may be chosen, and taken over, without this host ever learning of it. */
+  /**
+   * Any copy stops with the lease once its claim is proposed: the claim may be chosen, and then fail over, without this
+   * host learning of it.
+   */
   protectsFromProposal: (): boolean => true,
-  /** A copy found paused is kept for a first claim only: later ones may have been run past it elsewhere, disks and all. */
+  /**
+   * A copy that was found paused is kept only under the first claim. Under a later one, another host may have run the
+   * guest and written to its disks since.
+   */
   keepsFoundCopy: (epoch: number): boolean => epoch <= 1,
-  /** Release: told only when the process is confirmed gone. */
+  /** A release is sent only when the guest's process is confirmed gone. */
   confirmedGone: (state: "running" | "paused" | "off"): boolean => state === "off",
 
-  // Moves: protocol, step 14.
+  // Live migration: protocol, step 14.
 
-  /** The owner's word is given for a move that the hypervisor calls complete: after any other end the guest may have run on here. */
+  /**
+   * The owner confirms the destination's copy only if the hypervisor reports the migration complete. After any other
+   * outcome the guest may have continued on the source.
+   */
   vouchesForCopy: (outcome: ActionOutcome): boolean => outcome === "done",
-  /** A copy that has arrived is resumed only by a claim that follows directly on that word. */
+  /** A migrated copy is resumed only under the claim that directly follows the release with its ticket. */
   resumesArrived: (ticket: string, before: ClaimValue | undefined): boolean => runName(before?.runId ?? "") === ticket,
-  /** Without the word it is dropped after a while. */
+  /** A migrated copy that the owner does not confirm is destroyed after a timeout. */
   dropsUnvouched: (): boolean => true,
-  /** A move is called off while there is still time to pause the guest in order. */
+  /** A migration is canceled while enough of the lease remains to pause the guest cleanly. */
   goesOnMoving: (spareLeaseMs: number): boolean => spareLeaseMs > 0,
 
   // Holds: protocol, step 15.
 
-  /** A hold is a lease, and comes from a majority like any other: the word of it alone keeps no guest running. */
+  /** A hold is a long lease, granted by a majority like any other. The hold order alone keeps no guest running. */
   isHoldGranted: isQuorum,
-  /** D_A for that time, with its share of the clocks' drift. */
+  /** D_A for a long lease of `leaseMs`, including the clock drift over that time. */
   longGrantMs: (profile: Profile, leaseMs: number): number =>
     grantMs({ ...profile, fenceMs: Math.max(leaseMs, profile.fenceMs) }),
-  /** The host's lease is cut before the voters are asked to cut theirs. */
+  /** The host shortens its own lease before it asks the voters to shorten their grants. */
   cutsBeforeAsking: (): boolean => true,
-  /** A request that comes late does not cut the lease that a later one got. */
+  /** A delayed request does not shorten the lease that a later request obtained. */
   isLaterHold: (asked: Pick<Hold, "life" | "attempt">, before: Pick<Hold, "life" | "attempt">): boolean =>
     asked.life > before.life || (asked.life === before.life && asked.attempt >= before.attempt),
-  /** New voters wait D_A and no longer, so the old ones are not sealed while a long lease runs. */
+  /** New voters wait only D_A, so an old voter is not sealed while it has a long lease outstanding. */
   maySeal: (longLeases: number): boolean => longLeases === 0,
-  /** A held guest is claimed by the host that had it, or not at all. */
+  /** Only the host that owned a held guest can claim it. */
   mayClaimHeld: (hold: Pick<HoldOrder, "owner"> | undefined, host: HostId | null): boolean =>
     hold === undefined || host === null || host === hold.owner,
-  /** Berth neither starts nor stops it. */
+  /** Berth neither starts nor stops a held guest. */
   leavesHeldAlone: (isHeld: boolean): boolean => isHeld,
   /** A stop overrides policy. */
   obeysStop: (): boolean => true,
   /** Every majority has a voter that knows of a confirmed stop, so a host that missed the stop cannot win the guest. */
   mayClaimStopped: (isStopped: boolean, host: HostId | null): boolean => !isStopped || host === null,
-  /** Only a shutdown that Berth has not asked for is the guest's own wish to stay off. */
+  /** A shutdown counts as the guest's own request to stay off only if Berth did not ask for it. */
   isOwnShutdown: (cause: string | undefined, wasAsked: boolean): boolean => cause === "shutdown" && !wasAsked,
-  /** Stops travel with holds, and from the old voters to the new ones with the registers. */
+  /** Stop orders spread with hold messages, and from the old voters to the new ones during a voter change. */
   learnsStopsFrom: (_kind: string): boolean => true,
   /** A stop or its end is reported as done only when a majority has it on disk. */
   isStopConfirmed: isQuorum,
-  /** The guests of a held host wait for it also when it has begun anew. */
+  /** The guests of a held host wait for that host, even if it has begun a new incarnation. */
   awaitsHeldHost: (isHeld: boolean): boolean => isHeld,
   /** A drained host takes back a guest that it has just handed over, if no other host can run it. */
   takesBack: (isRecent: boolean): boolean => isRecent,
@@ -278,7 +326,10 @@ export const productionRules = Object.freeze({
 
   // Registers of former guests: protocol, step 18.
 
-  /** Each step needs everyone who was asked: a silent member may have a copy, and a silent voter an old claim. */
+  /**
+   * Each step needs a reply from everyone who was asked: an unreachable member may have a copy, and an unreachable
+   * voter an old claim.
+   */
   isUnanimous: (asked: readonly HostId[], answered: readonly HostId[]): boolean =>
     asked.every((host) => answered.includes(host)),
   /** The collector asks every member that this host knows of. */
@@ -287,7 +338,7 @@ export const productionRules = Object.freeze({
   hasForgotten: (isTracked: boolean, hasRemains: boolean): boolean => !isTracked && !hasRemains,
   /** A claim that was never released grants nothing once its incarnation is fenced. */
   isClaimObsolete: (isFenced: boolean): boolean => isFenced,
-  /** A UUID or disk is held through its guest's register. */
+  /** The register of a UUID or disk is obsolete once the guest that held it has no register. */
   isMarkObsolete: (guestHasRegister: boolean): boolean => !guestHasRegister,
   /** A register is erased or deleted only while the collector's ballot is its last promise. */
   mayErase: (promised: Ballot, ballot: Ballot): boolean => compareBallots(promised, ballot) === 0,
@@ -300,45 +351,69 @@ export const productionRules = Object.freeze({
 
   // Lost stores: protocol, step 19.
 
-  /** Only while another host reaches the store, and has done so for the whole time: hosts recover from one outage minutes apart. */
+  /**
+   * A guest leaves a lost store only if another host has reached the store for the whole time, because hosts recover
+   * from a shared outage minutes apart.
+   */
   leavesLostStore: (overlapMs: number | undefined, afterMs: number): boolean =>
     overlapMs !== undefined && overlapMs >= afterMs,
-  /** Writes in flight must end with the connections, or be refused by the storage's locks or a fence. `wait` would keep the guest off for a host that is alive. */
+  /**
+   * A guest is released only if its writes in flight end with the connections, or are refused by storage locks or a
+   * fence. `disk_fence: wait` does not qualify, because it would keep the guest off while this host is alive.
+   */
   outrunsLateWrites: (lateWrites: LateWrites, fence: PromisedGuest["diskFence"]): boolean =>
     lateWrites === "none" || (lateWrites !== "possible" && fence !== "confirmed"),
   /** The claim is released only when the dead-man has confirmed the freeze. */
   awaitsFreeze: (): boolean => true,
-  /** The next owner fences this host where its kernel may still write. Elsewhere a power fence would end its other guests for nothing. */
+  /**
+   * The next owner fences this host only if its kernel may still write. Otherwise a power fence would needlessly end
+   * its other guests.
+   */
   releasesUnfenced: (lateWrites: LateWrites): boolean => lateWrites !== "none",
-  /** The agent may be releasing the claim on that confirmation, whatever the dead-man's file says by now. */
+  /**
+   * A surrendered guest is never thawed, whatever the dead-man's file contains: the agent may already be releasing the
+   * claim.
+   */
   staysSurrendered: (wasSurrendered: boolean): boolean => wasSurrendered,
 
-  // Where guests go and when they start: docs/placement.md. No second copy comes of weakening these, and each has its story in the simulator.
+  // Placement and start order: docs/placement.md. Weakening these rules cannot cause split brain; each has its own
+  // simulator scenario.
 
   placement: placementRules,
-  /** Whatever the plan says, a host looks in its own books: old news then costs time, never memory. */
+  /**
+   * A host checks its own free memory regardless of the plan, so stale adverts can delay a start but never overcommit
+   * memory.
+   */
   fitsOwnBooks: (leftKib: number, memoryKib: number): boolean => leftKib >= memoryKib,
   /** A host that is late with a renewal gets no guests. */
   shunsLateHost: (isLate: boolean): boolean => isLate,
-  /** What no host has taken is planned again. */
+  /** A guest that no host has claimed is planned again. */
   plansAgain: (): boolean => true,
-  /** Claims that a host has just begun are not held against it when those guests are planned. */
+  /** A host's newly begun claims do not count as its load while the same guests are being planned. */
   countsClaimsOnce: (): boolean => true,
-  /** New guests wait for the hosts that their policy has yet to reach. */
+  /** New guests are not placed while their policy is still spreading to other hosts. */
   awaitsPolicy: (isSpreading: boolean): boolean => isSpreading,
-  /** Until this time after its own boot a host leaves guests to an owner that it has not heard since. */
+  /** How long after its own boot a host leaves guests to an owner that has not been reachable since. */
   powerUpMs: (settingMs: number): number => settingMs,
   /** A start waits for the guests that it depends on, two minutes at most. */
   startWaits: (waitedMs: number): boolean => waitedMs < 120_000,
-  /** To run is not yet to be up, where the promise says what is. */
+  /** If the promise defines when a guest is up, merely running is not enough. */
   isUp: (asPromised: boolean): boolean => asPromised,
-  /** After the second short run in a row 10 s, doubled up to 5 min. After the first none: a guest may reboot by powering off. */
+  /**
+   * Restart backoff: 10 s after the second consecutive short run, doubling up to 5 min. There is none after the first,
+   * because a guest may reboot by powering off.
+   */
   crashPauseMs: (shortRuns: number): number => (shortRuns < 2 ? 0 : Math.min(300_000, 10_000 * 2 ** (shortRuns - 2))),
-  /** The hypervisor lists a guest while it starts. If the start then fails, that was no run, and its end is no crash. */
+  /**
+   * The hypervisor lists a guest while it starts. If the start then fails, that counts neither as a run nor as a crash.
+   */
   countsFailedStartAsRun: (): boolean => false,
-  /** After the third another host gets it, once: what crashes on two hosts is the guest. */
+  /**
+   * After three short runs the guest moves to another host, but only once: if it crashes on two hosts, the guest is at
+   * fault.
+   */
   triesAnotherHost: (shortRuns: number, hasTried: boolean): boolean => shortRuns >= 3 && !hasTried,
-  /** Guests move by themselves only in a fleet that is whole and still. */
+  /** Automatic balancing runs only while the fleet is healthy and steady. */
   mayBalance: (isCalm: boolean): boolean => isCalm,
 
   // Dead-man: protocol, step 4.
@@ -346,30 +421,45 @@ export const productionRules = Object.freeze({
   /** At boot, and with the file of another boot, the deadline counts as passed. */
   feedCounts: (feed: DeadManFeed | undefined, bootId: string): feed is DeadManFeed =>
     feed !== undefined && feed.bootId === bootId,
-  /** Only a gone process, or a suspended one that no pending resume can wake, counts as stopped. */
+  /** A guest counts as stopped only if its process is gone, or is suspended with no resume in flight. */
   isStopped: (guest: Pick<FeedGuest, "resumeInFlight">, state: DeadManObservation["state"]): boolean =>
     state === "off" || (state === "paused" && !guest.resumeInFlight),
-  /** "Paused" is told while requests are still under way: that none is left is proven by the suspend's return alone. */
+  /**
+   * A hypervisor reports "paused" while disk requests are still in flight. Only the return of the suspend proves that
+   * none is left.
+   */
   isDrained: (suspendReturned: boolean, _state: DeadManObservation["state"] | undefined): boolean => suspendReturned,
-  /** A suspended copy gives up its disks' locks: the guest could else start nowhere while its old host is cut off. */
+  /**
+   * A suspended copy releases its disk locks. Otherwise the guest could start nowhere while its old host is
+   * partitioned.
+   */
   letsGoOfDisks: (): boolean => true,
-  /** Requests that hang are destroyed with their connection: the kernel would else send them later, over newer data. */
+  /**
+   * Hung requests are destroyed with their connection. Otherwise the kernel would send them later, overwriting newer
+   * data.
+   */
   seversConnections: (): boolean => true,
-  /** Where this kernel is the storage's client, what was under way outlives the process: then only a reset ends it. */
+  /**
+   * If this host's kernel is the storage client, requests in flight outlive the process, and only a host reset ends
+   * them.
+   */
   endsWithProcess: (kernelStorage: boolean, drained: boolean): boolean => drained || !kernelStorage,
   /** At +K1 whatever is not confirmed stopped is frozen or killed. */
   killsUnconfirmed: (): boolean => true,
-  /** A guest that could continue here keeps its memory. */
+  /** A guest that could resume on this host is frozen instead of killed, which preserves its memory. */
   freezes: (owned: boolean): boolean => owned,
-  /** A signal that was sent proves nothing: only the kernel's view of the process counts. */
+  /** Sending the signal proves nothing: only the process state that the kernel reports counts. */
   frozenState: (seen: FrozenState): FrozenState => seen,
-  /** A frozen process repeats its pending writes when it continues, paused or not: so a thaw needs what a resume needs. */
+  /**
+   * A frozen process repeats its pending writes when it continues, even if paused. So a thaw has the same preconditions
+   * as a resume.
+   */
   mayThaw: (leased: boolean, owned: boolean): boolean => leased && owned,
   /** An NFSv4 client refuses writes under a lost lock only while the process that held the lock exists. */
   mayKillFrozen: (storage: Extract<FrozenState, { kind: "frozen" }>["storage"]): boolean => storage === "responds",
-  /** A frozen process cannot release its locks, and storage that responds honors them for ever. */
+  /** A frozen process cannot release its locks, and responsive storage honors them indefinitely. */
   blocksSuccessor: (holdsLocks: boolean): boolean => holdsLocks,
-  /** At +K a host with anything still alive must reset. */
+  /** At +K the host must reset if any guest is still not stopped. */
   feedsWatchdog: (unstopped: number, pastStop: boolean): boolean => !(pastStop && unstopped > 0),
 });
 

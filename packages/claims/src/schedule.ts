@@ -1,9 +1,9 @@
-/** When each name is due: a binary heap with lazy deletion, so that ten thousand guests cost a step nothing. */
+/** Due times by name: a binary heap with lazy deletion, so that a step stays cheap with 10,000 guests. */
 export class Schedule {
   readonly #due = new Map<string, number>();
   readonly #heap: { readonly atMs: number; readonly name: string }[] = [];
 
-  /** Sets the moment (boot-time) of a name; the earlier one is forgotten. Infinity takes it off. */
+  /** Sets or replaces the due time (boot time) of a name. Infinity removes the name. */
   set(name: string, atMs: number): void {
     if (this.#due.get(name) === atMs) return;
     if (!Number.isFinite(atMs)) {
@@ -14,13 +14,13 @@ export class Schedule {
     this.#push({ atMs, name });
   }
 
-  /** The earliest moment, infinity when nothing is due. */
+  /** The earliest due time; infinity if the schedule is empty. */
   get nextMs(): number {
     this.#dropStale();
     return this.#heap[0]?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Takes off and returns every name that is due. */
+  /** Removes and returns every name that is due. */
   take(nowMs: number): readonly string[] {
     const names: string[] = [];
     for (;;) {

@@ -1,4 +1,6 @@
-/** The first event of a life: everything that an agent's machine consists of, made from what the last life left on the disk. */
+/**
+ * Handles the `start` event: builds a host's state machines from the records that the previous agent run left on disk.
+ */
 
 import type { AgentRun } from "./agent-run.ts";
 import { Claimant } from "./claimant/claimant.ts";
@@ -28,14 +30,13 @@ import { after, earlier, type Now } from "./time.ts";
 import { Voter } from "./voter/voter.ts";
 import { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
-/** What outlasts a life, or is shared by all of it. */
 export interface LifeDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly random: Random;
 }
 
-/** Begins a life: another life number, durable before anything is asked under it. */
+/** Begins an agent run. Its new number is persisted before any request that carries it is sent. */
 export function startAgentRun(deps: LifeDependencies, init: HostInit, event: StartEvent, now: Now): AgentRun {
   const { rules, outbox, random } = deps;
   const { host, fleet, hypervisor } = init;
@@ -45,12 +46,13 @@ export function startAgentRun(deps: LifeDependencies, init: HostInit, event: Sta
   const membership = new Membership({ outbox }, { fleet, config });
   const before = durable.find((r) => r.kind === "identity")?.value;
   const earlierFeed = event.feed?.bootId === bootId ? event.feed : undefined;
-  // A file of this boot without a store: the disk was wiped under running guests, and what they are is lost.
+  // A dead-man file from this boot with an empty store means that the disk was wiped while guests ran, and their claims
+  // are lost.
   const isWiped = before === undefined && (earlierFeed?.guests.length ?? 0) > 0;
   const identity = nextIdentity(rules, before, isWiped ? { ...event, bootId: noBoot } : event);
   outbox.persist({ kind: "identity", value: identity });
   const holds = new HoldOrders({ outbox }, durable, now);
-  // What the last life had beyond an ordinary lease was a hold's, and can be cut.
+  // Anything beyond an ordinary lease in the previous run's deadline came from a hold, and can be shortened.
   const validUntil = earlierFeed && earlier(earlierFeed.deadline, after(now, config.profile.fenceMs));
   const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });
   if (earlierFeed !== undefined && !holds.isEmpty) holder.hold(earlierFeed.deadline);
@@ -99,8 +101,8 @@ export function startAgentRun(deps: LifeDependencies, init: HostInit, event: Sta
 }
 
 /**
- * The boot of an incarnation that a wiped disk brought back: none, so that its guests are cleared away as after a reboot, also when
- * the agent is restarted before that is done.
+ * Placeholder boot id for the first incarnation after a wiped disk. It matches no boot, so the guests are stopped as
+ * after a reboot, even if the agent restarts before that is done.
  */
 const noBoot = "none: the disk was empty";
 
@@ -110,8 +112,8 @@ function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootI
 }
 
 /**
- * The first life of an empty store, from the nonce: 48 bits, so that a host whose disk was wiped does not begin again
- * with numbers that ballots and attempts of its earlier self already carry.
+ * Derives the first run number of an empty store from 48 bits of the nonce, so that a host whose disk was wiped does
+ * not reuse the numbers in its earlier ballots and renewals.
  */
 function firstLife(nonce: string): number {
   return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);

@@ -9,7 +9,7 @@ export interface StateVersion {
   /** The claim under which the record was made. Never lower than its predecessor's, even after `reset-quorum`. */
   readonly epoch: number;
   readonly serial: number;
-  /** The host that made it, cut to {@link hostLengthMax}. */
+  /** The host that wrote the record, truncated to {@link hostLengthMax}. */
   readonly host: HostId;
 }
 

@@ -1,17 +1,20 @@
-/** What a host has found out about one store: a mount, a cluster or a device that disks are lost together with. */
+/** The result of probing one store: a mount, cluster or device whose disks fail together. */
 import type { GuestId } from "./types.ts";
 
 export interface ProbeResult {
-  /** `hangs`: I/O to it blocks or fails. `lacks`: it is not set up here, which need not disturb a guest that has it open. `unknown`: it cannot be probed. */
+  /**
+   * `hangs`: I/O to the store blocks or fails. `lacks`: the store is not set up on this host, which need not affect a
+   * guest that has it open. `unknown`: the store cannot be probed.
+   */
   readonly is: "responds" | "hangs" | "lacks" | "unknown";
   readonly why?: string;
 }
 
 export interface StoreReport extends ProbeResult {
   readonly store: string;
-  /** From the first to the last of the consecutive probes with this result. */
+  /** Time from the first to the last of the consecutive probes with this result. */
   readonly forMs: number;
-  /** Since the last probe. */
+  /** Time since the last probe. */
   readonly ageMs: number;
 }
 
@@ -23,18 +26,20 @@ export type LateWrites = "none" | "locked" | "fenced" | "possible";
 
 export interface StoreUser {
   readonly guest: GuestId;
-  /** The fence devices miss one of its disks, and `disk_fence` is `wait`. */
+  /** The fence devices do not cover one of the guest's disks, and `disk_fence` is `wait`. */
   readonly needsOperator?: boolean;
   /** `store` is absent where a disk has none that can be probed. */
   readonly disks: readonly { readonly store?: string; readonly lateWrites: LateWrites }[];
 }
 
-/** At least three probes fit into the time after which a guest moves. */
+/** The probe interval, chosen so that at least three probes run before a guest fails over. */
 export function probePeriodMs(failoverMs: number | undefined): number {
   return Math.min(10_000, (failoverMs ?? Number.POSITIVE_INFINITY) / 3);
 }
 
-/** A longer gap between two results means that the agent stood still, and nothing is known of that time. */
+/**
+ * A longer gap between two results means that the agent was stalled, so the store's state during the gap is unknown.
+ */
 const gapMaxMs = 45_000;
 
 /** The results of one store's probes. */

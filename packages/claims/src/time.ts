@@ -1,11 +1,11 @@
 /**
- * Two clocks, and what "passed" means on each side.
+ * Deadlines on two clocks.
  *
- * A lease is safe when its holder believes it shorter than its voters do. A machine has two clocks that can disagree:
- * boot-time (goes on while the machine sleeps) and monotonic (stands still). The holder takes whichever says that
- * more time has gone by, the voter whichever says less. With a deadline kept as a pair of readings this needs no
- * arithmetic: for the holder a deadline has passed when *either* clock has reached it, for the voter only when *both*
- * have. No wall clock anywhere (protocol, step 3).
+ * A lease is safe if it ends at its holder before it ends at the voters. A machine has two clocks that can disagree:
+ * boot time, which continues while the machine sleeps, and monotonic time, which does not. The holder uses whichever
+ * shows more elapsed time, and the voter whichever shows less. A deadline is a pair of readings: it has passed for the
+ * holder when *either* clock has reached it, and for the voter only when *both* have. The wall clock is never used
+ * (protocol, step 3).
  */
 
 /** One reading of both clocks, taken once at the beginning of a handler. Milliseconds, fractions allowed. */
@@ -16,52 +16,51 @@ export interface Now {
   readonly monoMs: number;
 }
 
-/** A moment on both clocks of one machine during one boot. Means nothing on another machine or after a reboot. */
+/** A point in time on both clocks of one machine. It is meaningless on another machine or after a reboot. */
 export type Deadline = Now;
 
-/** The moment `ms` after `now` on both clocks. */
 export function after(now: Now, ms: number): Deadline {
   return { bootMs: now.bootMs + ms, monoMs: now.monoMs + ms };
 }
 
-/** The earlier of two moments, on each clock. */
+/** The earlier of two times, on each clock separately. */
 export function earlier(a: Deadline, b: Deadline): Deadline {
   return { bootMs: Math.min(a.bootMs, b.bootMs), monoMs: Math.min(a.monoMs, b.monoMs) };
 }
 
-/** The later of two moments, on each clock. */
+/** The later of two times, on each clock separately. */
 export function later(a: Deadline, b: Deadline): Deadline {
   return { bootMs: Math.max(a.bootMs, b.bootMs), monoMs: Math.max(a.monoMs, b.monoMs) };
 }
 
-/** The holder's reading: elapsed = max of the two clocks, so one clock at the deadline is enough. */
+/** The holder's test: one clock at the deadline is enough. */
 export function eitherPassed(deadline: Deadline, now: Now): boolean {
   return now.bootMs >= deadline.bootMs || now.monoMs >= deadline.monoMs;
 }
 
-/** The voter's reading: elapsed = min of the two clocks, so both must have reached the deadline. */
+/** The voter's test: both clocks must have reached the deadline. */
 export function bothPassed(deadline: Deadline, now: Now): boolean {
   return now.bootMs >= deadline.bootMs && now.monoMs >= deadline.monoMs;
 }
 
-/** What the holder still has until the deadline, in milliseconds; negative when it has passed. */
+/** Time until the deadline passes for the holder; negative once it has. */
 export function holderRemainingMs(deadline: Deadline, now: Now): number {
   return Math.min(deadline.bootMs - now.bootMs, deadline.monoMs - now.monoMs);
 }
 
-/** What a voter still waits until the deadline, in milliseconds; negative when it has passed. */
+/** Time until the deadline passes for a voter; negative once it has. */
 export function voterRemainingMs(deadline: Deadline, now: Now): number {
   return Math.max(deadline.bootMs - now.bootMs, deadline.monoMs - now.monoMs);
 }
 
-/** Elapsed since an earlier reading as the holder counts it: the larger of the two, in milliseconds. */
+/** Elapsed time as the holder counts it: the larger value of the two clocks. */
 export function holderElapsedMs(since: Now, now: Now): number {
   return Math.max(now.bootMs - since.bootMs, now.monoMs - since.monoMs);
 }
 
 /**
- * Whether the two clocks of this machine may be used together (protocol, step 3: refuse to start where they disagree).
- * Sleep makes boot-time run ahead, never behind; before the first sleep they must agree.
+ * Whether two readings show that this machine's clocks agree; the agent refuses to start otherwise (protocol, step 3).
+ * Sleep makes boot time run ahead of monotonic time, never behind.
  * @param toleranceMs resolution of the coarser clock. @default 20 (two ticks of `os.uptime()`)
  */
 export function clocksUsable(first: Now, second: Now, toleranceMs = 20): boolean {

@@ -1,17 +1,18 @@
 /**
- * The words of the protocol: who, what and which value. Shapes only.
+ * The basic types of the protocol. Ballots, claims, registers and configurations are stored and sent, so their field
+ * names are fixed.
  */
 
 /** A host's peer id. */
 export type HostId = string;
 /** The id of one voter *disk*. A wiped disk is another voter (protocol, step 2), so this is never the host's id. */
 export type VoterId = string;
-/** The fleet-wide key of a guest: the promiser's name. Its UUID travels beside it. */
+/** The fleet-wide key of a guest: its name in policy. The UUID is a separate field. */
 export type GuestId = string;
 
 /**
- * Number of a proposal, ordered by `n`, then `host`, then `life`. `life` makes it unique across restarts without a
- * write: a restarted proposer can never repeat a ballot with another value.
+ * A Paxos ballot, ordered by `n`, then `host`, then `life`. `life` is the number of the agent run, which makes ballots
+ * unique across restarts without a write per proposal: a restarted proposer cannot reuse a ballot with another value.
  */
 export interface Ballot {
   readonly n: number;
@@ -19,16 +20,19 @@ export interface Ballot {
   readonly life: number;
 }
 
-/** What a register says of one guest. `owner: null` is a released guest. */
+/** The value of a guest's register. `owner: null` means that the guest is released. */
 export interface ClaimValue {
   readonly owner: HostId | null;
   /** Incarnation of the owner that this claim belongs to; 0 when released. */
   readonly inc: number;
   /** Grows by one with every change of ownership; starts again only with a deleted register (protocol, step 18). */
   readonly epoch: number;
-  /** Names the run: `host/life/count` of the claimant; behind it the hosts that may still reach the guest's disks (`claimant/unfenced.ts`). */
+  /**
+   * Names the guest's run as `host/life/count` of the claimant, followed by the hosts that may still reach the guest's
+   * disks (`claimant/unfenced.ts`).
+   */
   readonly runId: string;
-  /** After a hand-over: who may claim at once, while the others wait 5 s for it (protocol, step 10). */
+  /** After a handover: the host that may claim immediately, while the others wait 5 s (protocol, step 10). */
   readonly next?: HostId;
 }
 
@@ -39,7 +43,7 @@ export interface Register {
   readonly value?: ClaimValue;
 }
 
-/** What a voter knows durably of a host. */
+/** A voter's durable state for one host. */
 export interface KnownHost {
   readonly inc: number;
   readonly nonce: string;
@@ -47,23 +51,22 @@ export interface KnownHost {
   readonly fenced: number;
 }
 
-/** One member of the voter set. */
 export interface Voter {
   readonly voter: VoterId;
-  /** The host whose agent answers for this voter. */
+  /** The host whose agent serves this voter. */
   readonly host: HostId;
 }
 
 /** Timing of a fleet; see `profile.ts`. All milliseconds. */
 export interface Profile {
   readonly name: string;
-  /** R: between two renewals. */
+  /** R: the interval between renewals. */
   readonly renewMs: number;
-  /** T_fence: how long a renewal is good for, counted from before it was sent. */
+  /** T_fence: the length of a lease at the host, counted from before the renewal was sent. */
   readonly fenceMs: number;
-  /** K1: from the deadline to the kill of what is not confirmed suspended. */
+  /** K1: time from the deadline until a guest that is not confirmed stopped is frozen or killed. */
   readonly killMs: number;
-  /** K: from the deadline to the stop of the watchdog feed. */
+  /** K: time from the deadline until the dead-man stops feeding the watchdog. */
   readonly stopMs: number;
   /** W: how long the watchdog device needs to reset the host; 0 without one. */
   readonly watchdogMs: number;
@@ -75,55 +78,57 @@ export interface Profile {
   readonly clockResolutionMs: number;
 }
 
-/** The configuration number `cfg` and everything that all members must agree on. */
+/** The voter set and timing profile that all members must agree on. Messages carry its `number` as `cfg`. */
 export interface Configuration {
   readonly number: number;
   readonly voters: readonly Voter[];
   readonly profile: Profile;
-  /** The set before this one, so that every host that knows this one can complete the change (protocol, step 11). */
+  /**
+   * The previous voter set, so that any host that knows this configuration can complete the change (protocol, step 11).
+   */
   readonly previous?: { readonly number: number; readonly voters: readonly Voter[] };
-  /** Lower bound of the quarantine of new voters: D_A of the profile before, when that was longer. */
+  /** Minimum quarantine of the new voters: D_A of the previous profile, if that was longer. */
   readonly quarantineMs?: number;
   /** Hosts that an operator declared dead in a `reset-quorum`, with the reason; absent for ordinary changes. */
   readonly reset?: { readonly deadHosts: readonly HostId[]; readonly operator: string; readonly reason: string };
 }
 
-/** One member of the fleet, as its list of members has it. */
+/** An entry of the fleet's member list. */
 export interface FleetHost {
   readonly host: HostId;
-  /** False for a witness, and for one that only reads: neither ever runs a guest. */
+  /** False for witnesses and observers, which never run guests. */
   readonly hypervisor: boolean;
-  /** It only reads: it stores nothing of guests and answers no request. */
+  /** A read-only member: it stores no guest state and serves no requests. */
   readonly observer?: boolean;
-  /** Placement keys that are this host's own names: where one of them is asked for, no other host is meant. */
+  /** The placement keys that are this host's own names, and so match no other host. */
   readonly classes: readonly string[];
 }
 
-/** `quorum`: never two executing. `gossip`: always one where a matching host lives. */
+/** `quorum`: a guest never executes on two hosts. `gossip`: a guest always runs if a matching host is alive. */
 export type Mode = "quorum" | "gossip";
 
 /** What a host does with a guest when its lease runs out. `run` is for gossip mode only. */
 export type OnIsolated =
   | { readonly kind: "pause" }
-  /** As pause, but a copy that cannot let go of its disks is not killed for it: the guest waits for this host. */
+  /** Like `pause`, but a copy that cannot release its disks is not killed, so the guest waits for this host. */
   | { readonly kind: "hold" }
   | { readonly kind: "down" }
   | { readonly kind: "pause-then-down"; readonly afterMs: number }
   | { readonly kind: "run" };
 
-/** What a promise says of a guest's place beside its class. */
+/** The placement constraints of a promise, in addition to its class. */
 export interface AffinityRules {
-  /** 0 to 99: the higher one is placed and started first, and 0 gives way to others. @default 50 */
+  /** 0 to 99. Guests with a higher priority are placed and started first, and 0 yields to all others. @default 50 */
   readonly priority?: number;
-  /** Groups whose guests go to different hosts. */
+  /** Anti-affinity groups, whose guests are placed on different hosts. */
   readonly apart?: readonly string[];
-  /** Groups whose guests go to one host. */
+  /** Affinity groups, whose guests are placed on the same host. */
   readonly with?: readonly string[];
-  /** Placement keys of the hosts on which it would rather be. */
+  /** Placement keys of the preferred hosts. */
   readonly prefer?: readonly string[];
 }
 
-/** One guest as policy wants it, seen from this host. */
+/** A guest's promise, as evaluated on this host. */
 export interface PromisedGuest {
   readonly guest: GuestId;
   readonly uuid: string;
@@ -131,49 +136,58 @@ export interface PromisedGuest {
   readonly onIsolated: OnIsolated;
   /** `running` and `suspended` need a claim; `down` keeps it stopped everywhere. */
   readonly wanted: "running" | "suspended" | "down";
-  /** A shutdown from inside counts as a stop. */
+  /** A shutdown from inside the guest counts as a stop order. */
   readonly staysOff?: true;
-  /** Set by the protocol where `wanted` is `down` because of a stop. */
+  /** Who ordered the stop. Set by the protocol when `wanted` is `down` because of a stop order. */
   readonly stoppedBy?: string;
-  /** Third rule of the survivor order (`guests/survivor-order.ts`). */
+  /** The third criterion of the survivor order (`guests/survivor-order.ts`). */
   readonly keep: "longest_running" | "newest_epoch";
   /** What eligibility depends on, usually the text of `environment_host`. Hosts gossip which keys they match. */
   readonly placementKey: string;
   /** The `environment_host` class holds here. */
   readonly classMatch: boolean;
-  /** Class holds, hypervisor and image are present: this host may run the guest. */
+  /** This host may run the guest: the class holds, and the hypervisor and image are present. */
   readonly eligible: boolean;
   /**
-   * Promised on other hosts only, behind a class guard or a condition: known here, so that no second copy starts, and never wanted here. A copy that this
-   * host owns all the same stays where it is. @default false
+   * The guest is promised only on other hosts, behind a class guard or a condition. This host tracks it so that no
+   * second copy starts, but never claims it. If this host already owns the guest, it stays here. @default false
    */
   readonly guarded?: boolean;
   readonly memoryKib: number;
   readonly wishes?: AffinityRules;
-  /** Those of `wishes.prefer` that hold here. */
+  /** The preferred placement keys of the affinity rules (`wishes.prefer`) that this host matches. */
   readonly preferred?: readonly string[];
-  /** Guests that are to be up before it is started; they form no circle. */
+  /** Guests that must be up before this guest starts. The dependencies contain no cycle. */
   readonly after?: readonly GuestId[];
-  /** When it counts as up for others: once its guest agent has answered, or after so many ms. @default when it runs */
+  /**
+   * When the guest counts as up for its dependents: once its guest agent has responded, or after this many
+   * milliseconds. @default when it runs
+   */
   readonly up?: "agent" | number;
-  /** Changes with its promised definition: another one may not crash. */
+  /** Changes whenever the promised definition does, which resets the crash backoff. */
   readonly definition?: string;
-  /** Its hypervisor can move guests while they run. @default false */
+  /** The guest's hypervisor supports live migration. @default false */
   readonly movable?: boolean;
-  /** Names of the disks that only it may write on, the same on every host that reaches them. @default none is known */
+  /**
+   * Names of the disks that only this guest may write to, identical on every host that reaches them. @default none is
+   * known
+   */
   readonly disks?: readonly string[];
   /**
-   * What keeps a host that is cut off from the guest's disks, before another one starts it: a command of the operator's, or his word for the host's end.
-   * @default nothing does
+   * How a former owner is cut off from the guest's disks before another host starts it: by a configured command, or by
+   * an operator's confirmation that the host is off.
+   * @default no disk fencing
    */
   readonly diskFence?: "command" | "confirmed";
-  /** Its start may have to take its disks from former owners, so its claim names them even without `diskFence`. */
+  /**
+   * The guest's start may have to take its disks from former owners, so its claim names them even without `diskFence`.
+   */
   readonly acquiresDisks?: true;
-  /** How long it may take to shut down by itself before it is destroyed, ms. @default 60 s, a database's time to flush */
+  /** How long the guest may take to shut down before it is destroyed. @default 60 s, enough for a database to flush */
   readonly shutdownMs?: number;
 }
 
-/** A hypervisor process: pid alone is reused, pid with start time is not. */
+/** Identifies a hypervisor process. A pid is reused, but the pair of pid and start time is not. */
 export interface ProcessIdentity {
   readonly pid: number;
   /** Start time in the kernel's ticks (field 22 of `/proc/PID/stat`). */
@@ -181,23 +195,31 @@ export interface ProcessIdentity {
   readonly cgroup?: string;
 }
 
-/** What the hypervisor says of one guest, promised or not. */
+/** The hypervisor's report on one guest, whether promised or not. */
 export interface GuestObservation {
   readonly guest: GuestId;
   readonly uuid: string;
   /** `off` means that no process exists, and that was confirmed. */
   readonly state: "running" | "paused" | "off";
-  /** Why the hypervisor cannot tell the state. `state` is then `running`, so that every rule of fencing assumes the worst. */
+  /**
+   * Why the hypervisor cannot determine the state. `state` is then `running`, so that every fencing rule assumes the
+   * worst.
+   */
   readonly unknownReason?: string;
   readonly process?: ProcessIdentity;
-  /** Signed start by the host's wall clock, as data for the survivor order; never compared with a local clock. */
+  /**
+   * The start time on the host's wall clock. It is advertised for the survivor order and never compared with a local
+   * clock.
+   */
   readonly startedAtMs?: number;
   readonly autostart?: boolean;
-  /** Its guest agent has answered since it started; asked only where a promise waits for that. */
+  /** The guest agent has responded since the guest started. Checked only if a promise waits for that. */
   readonly agentUp?: boolean;
   /**
-   * Why it is paused or off, where the hypervisor says so and it matters. Paused: `io-error`, `crashed` (and kept), `watchdog` (the guest's own), `job` (a save,
-   * snapshot or migration is under way), `halted` (for good, by KVM). Off: `crashed`, `destroyed`, `shutdown` (it powered itself off), or `saved`, its memory being in a file.
+   * Why the guest is paused or off, if the hypervisor reports a relevant reason.
+   * Paused: `io-error`, `crashed` (and preserved), `watchdog` (the guest's own), `job` (a save, snapshot or migration
+   * is in progress), `halted` (permanently, by KVM).
+   * Off: `crashed`, `destroyed`, `shutdown` (it powered itself off), `saved` (its memory is in a file).
    */
   readonly cause?: "io-error" | "crashed" | "watchdog" | "job" | "halted" | "destroyed" | "saved" | "shutdown";
 }

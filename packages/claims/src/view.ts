@@ -1,4 +1,4 @@
-/** What status and the planner see of a host's machine: a copy, made on demand. */
+/** Builds on-demand snapshots of a host's state machine for status and the planner. */
 
 import type { AgentRun } from "./agent-run.ts";
 import { shutdownMsOf } from "./guests/actions.ts";
@@ -16,7 +16,6 @@ import { majority } from "./quorum.ts";
 import type { Now } from "./time.ts";
 import { bothPassed } from "./time.ts";
 
-/** What is shown of one guest. */
 export function guestView(context: ControllerContext, g: GuestState): GuestView {
   const { guest, phase, known, claim, startProblem, arrival } = g;
   const failed = startProblem !== undefined && !isActive(g);
@@ -49,7 +48,6 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
   return known === undefined ? view : { ...view, claim: known };
 }
 
-/** A snapshot of one life. */
 export function hostView(life: AgentRun, now: Now): HostView {
   const guests = [...life.guests.parts.all.values()].map((g) => {
     const trouble = troubleOf(g);
@@ -62,13 +60,12 @@ export function hostView(life: AgentRun, now: Now): HostView {
   return { ...hostStanding(life, now), guests };
 }
 
-/** Of a guest that was asked to shut down; undefined for any other. */
+/** Seconds until a guest that was asked to shut down is destroyed; undefined for any other guest. */
 function secondsToDestroy(g: GuestState, now: Now): number | undefined {
   if (g.phase !== "stopping" || g.stoppingSinceMs === undefined || !isActive(g)) return undefined;
   return Math.ceil(Math.max(0, g.stoppingSinceMs + shutdownMsOf(g) - now.bootMs) / 1_000);
 }
 
-/** The same without its guests. */
 export function hostStanding(life: AgentRun, now: Now): HostSummary {
   const { holder, membership, voter, holds, longLease } = life;
   const { config } = membership;

@@ -1,13 +1,13 @@
 /**
- * Schedules thought out by an enemy who wants the protocol to fail: a guest that is down for ever, or one that executes twice.
- * Those of this file once succeeded; each shows the rule that stopped it.
+ * Adversarial schedules that try to leave a guest down forever or make it execute twice. Each exercises the rule that
+ * prevents it.
  */
 import { expect, test } from "vitest";
 import { type HostId, type Message, profiles } from "../src/index.ts";
 import { SmallFleet, type SmallFleetInit } from "./support/small-fleet.ts";
 import { promised } from "./support/small-machine.ts";
 
-/** A fleet whose one guest runs; and where. */
+/** Returns a fleet whose only guest is running, and the guest's owner. */
 function settled(init: SmallFleetInit): { fleet: SmallFleet; owner: HostId } {
   const fleet = new SmallFleet(init);
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
@@ -15,7 +15,7 @@ function settled(init: SmallFleetInit): { fleet: SmallFleet; owner: HostId } {
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
-/** Renewals of hosts that exist only in the memory of the voters. */
+/** Sends renewals from fake hosts, so that the voters track them. */
 function renewAsOthers(fleet: SmallFleet, count: number): void {
   for (const { host: voter } of fleet.config.voters)
     for (let n = 0; n < count; n += 1)
@@ -26,7 +26,7 @@ function renewAsOthers(fleet: SmallFleet, count: number): void {
       });
 }
 
-/** Two hosts and a witness; the owner is fenced by the other host's voter alone, and has come back. */
+/** Returns two hosts and a witness. Only the other host's voter has fenced the owner, which has since reconnected. */
 function halfFenced(): { fleet: SmallFleet; owner: HostId; other: HostId } {
   const { fleet, owner } = settled({
     ...{ hosts: ["h1", "h2"], witnesses: ["w"], voters: ["h1", "h2", "w"], guests: [promised("g")] },
@@ -42,7 +42,7 @@ function halfFenced(): { fleet: SmallFleet; owner: HostId; other: HostId } {
   return { fleet, owner, other };
 }
 
-test("a host that one voter has fenced is not stuck for ever when another voter is lost: it gives the incarnation up", () => {
+test("a host that one voter has fenced gives up its incarnation when another voter is lost", () => {
   const { fleet, owner } = halfFenced();
   fleet.powerOff("w");
   fleet.passUntil(() => fleet.running("g").length === 0, 5_000);
@@ -56,7 +56,7 @@ test("a host that one voter has fenced is not stuck for ever when another voter 
   expect(fleet.machine(owner).notes.map((n) => n.code)).toContain("INCARNATION_GIVEN_UP");
 });
 
-test("a host that one voter has fenced keeps its incarnation, and the memory of its guest, when the other voter is back in time", () => {
+test("a host that one voter has fenced keeps its incarnation and its guest's memory if the lost voter returns in time", () => {
   const { fleet, owner, other } = halfFenced();
   fleet.setPolicy([promised("g", { eligible: false })], other);
   const { process } = fleet.machine(owner).domains.get("g") ?? {};
@@ -70,7 +70,7 @@ test("a host that one voter has fenced keeps its incarnation, and the memory of 
   expect(fleet.machine(owner).domains.get("g")?.process).toEqual(process);
 });
 
-test("hosts that left the fleet long ago do not hide one that dies now", () => {
+test("hosts that left the fleet long ago do not delay the failover from a host that dies now", () => {
   const fleet = new SmallFleet({
     ...{ hosts: ["h1", "h2", "h3", "z1", "z2"], voters: ["h1", "h2", "h3"], off: ["z1", "z2"] },
     guests: [promised("g", { eligible: false })],
@@ -87,7 +87,7 @@ test("hosts that left the fleet long ago do not hide one that dies now", () => {
   expect(fleet.passUntil(() => fleet.running("g").length === 1, 6_500)).toBeLessThan(6_500);
 });
 
-test("an owner that is not heard of for half a minute is asked for at the voters, although their lists have no room for it", () => {
+test("a guest fails over after its owner is silent for 30 s, even if the voters' lists of late hosts are full", () => {
   const { fleet, owner } = settled({
     ...{ hosts: ["h1", "h2", "h3", "h4"], voters: ["h1", "h2", "h3"], guests: [promised("g")] },
   });
@@ -97,7 +97,7 @@ test("an owner that is not heard of for half a minute is asked for at the voters
   expect(fleet.passUntil(() => fleet.running("g").length === 1, 45_000)).toBeGreaterThan(20_000);
 });
 
-test("a live owner of whom no gossip comes is asked for at the voters now and then, and is not disturbed", () => {
+test("a live owner whose gossip is lost is checked at the voters occasionally, and keeps its guest", () => {
   const { fleet, owner } = settled({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
   fleet.drop = (from, _to, message) => message.kind.startsWith("gossip-") && from === owner;
   fleet.messages = [];
@@ -111,7 +111,7 @@ test("a live owner of whom no gossip comes is asked for at the voters now and th
   expect(asked.length).toBeLessThan(60);
 });
 
-test("a confirm-dead whose messages were lost is repeated until a majority knows it, and counts at once even in quarantine", () => {
+test("a confirm-dead whose messages were lost is resent until a majority has it, and counts immediately even during quarantine", () => {
   const { fleet, owner } = settled({
     ...{ hosts: ["h1", "h2", "h3", "h4"], guests: [promised("g")], profile: profiles.wan },
   });
@@ -125,7 +125,7 @@ test("a confirm-dead whose messages were lost is repeated until a majority knows
   expect(fleet.passUntil(() => fleet.running("g").length === 1, 10_000)).toBeLessThan(10_000);
 });
 
-test("a confirm-dead that no majority acknowledges within half a minute is given up, and says so", () => {
+test("a confirm-dead that no majority acknowledges within 30 s is abandoned with an alarm", () => {
   const { fleet, owner } = settled({
     hosts: ["h1", "h2", "h3", "h4"],
     voters: ["h1", "h2", "h3"],
@@ -142,7 +142,7 @@ test("a confirm-dead that no majority acknowledges within half a minute is given
   expect(fleet.messages.slice(before).filter((m) => m.message.kind === "fence" && m.from === asks)).toEqual([]);
 });
 
-test("a guest that is promised no more goes on after an isolation, although the agent was restarted before it", () => {
+test("a guest removed from policy resumes after a partition, even if its agent restarted before the partition", () => {
   const { fleet, owner } = settled({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
   fleet.setPolicy([]);
   fleet.pass(1_000);
@@ -157,7 +157,7 @@ test("a guest that is promised no more goes on after an isolation, although the 
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("a copy that gossip mode left paused is not resumed on newer disks when policy turns to quorum", () => {
+test("a copy left paused in gossip mode is not resumed on newer disks after a change to quorum mode", () => {
   const { fleet, owner } = settled({ hosts: ["h1", "h2", "h3"], guests: [promised("g", { mode: "gossip" })] });
   fleet.machine(owner).cut = true;
   fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 40_000);

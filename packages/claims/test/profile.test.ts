@@ -23,7 +23,7 @@ const times = fc.record({
   voterRate: fc.double({ min: -1, max: 1, noNaN: true }),
 });
 
-test("the slowest host is dead before the fastest voter lets another host in, whatever the rates within rho", () => {
+test("the slowest host has stopped its guests before the fastest voter admits another owner, for all clock rates within rho", () => {
   fc.assert(
     fc.property(times, ({ fenceMs, stopMs, watchdogMs, rho, hostRate, voterRate }) => {
       const p: Profile = { ...profiles.lan, fenceMs, stopMs, watchdogMs, rho };
@@ -34,11 +34,11 @@ test("the slowest host is dead before the fastest voter lets another host in, wh
   );
 });
 
-test("a D_A that breaks the inequality is refused", () => {
+test("a D_A that violates the safety inequality is refused", () => {
   expect(checkProfile(profiles.lan, profiles.lan.fenceMs).map((f) => f.code)).toEqual(["PROFILE_GRANT_TOO_SHORT"]);
 });
 
-test("times that cannot work are refused, each by its name", () => {
+test("refuses each unworkable timing with its own error code", () => {
   const codes = (change: Partial<Profile>) => checkProfile({ ...profiles.lan, ...change }).map((f) => f.code);
   expect(codes({ renewMs: 3_000 })).toEqual(["PROFILE_RENEW_TOO_SLOW"]);
   expect(codes({ killMs: 2_000 })).toEqual(["PROFILE_KILL_AFTER_STOP"]);
@@ -48,6 +48,6 @@ test("times that cannot work are refused, each by its name", () => {
   expect(codes({ watchdogMs: -1 })).toEqual(["PROFILE_NOT_FINITE"]);
 });
 
-test("a claim needs a quarter of the lease, so that every profile has room between two renewals", () => {
+test("every profile leaves enough lease time for a claim just before a renewal", () => {
   for (const p of Object.values(profiles)) expect(p.fenceMs - p.renewMs).toBeGreaterThan(claimLeaseMs(p));
 });

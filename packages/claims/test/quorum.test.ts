@@ -4,7 +4,7 @@ import { compareBallots } from "../src/ballot.ts";
 import { isQuorum, isVoterCountAllowed, majority, reachedByMajority, recommendedVoters } from "../src/quorum.ts";
 import type { Ballot } from "../src/types.ts";
 
-/** The dumb second implementation: strike voters off a list, one by one, and look which side is larger. */
+/** Naive reference implementation: removes each replying voter from a list, and compares the two sides. */
 function isQuorumDumb(voters: readonly string[], answers: readonly string[]): boolean {
   const silent = [...voters];
   const heard: string[] = [];
@@ -15,7 +15,7 @@ function isQuorumDumb(voters: readonly string[], answers: readonly string[]): bo
   return heard.length > silent.length;
 }
 
-/** The dumb second implementation: walk along the moments and ask at each whether more than half are there. */
+/** Naive reference implementation: returns the first time at which more than half of the voters are counted. */
 function reachedDumb(size: number, moments: readonly number[]): number {
   for (const at of [...moments].sort((a, b) => a - b)) {
     let there = 0;
@@ -28,7 +28,7 @@ function reachedDumb(size: number, moments: readonly number[]): number {
 const voterSet = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d", "e", "f", "g"), { minLength: 0, maxLength: 7 });
 const answers = fc.array(fc.constantFrom("a", "b", "c", "d", "e", "f", "g", "stranger"), { maxLength: 20 });
 
-test("a quorum is a set of voters: strangers and repetitions never help", () => {
+test("unknown voters and duplicate replies never count toward a quorum", () => {
   fc.assert(
     fc.property(voterSet, answers, (v, a) => {
       expect(isQuorum(v, a)).toBe(isQuorumDumb(v, a));
@@ -50,7 +50,7 @@ test("an empty voter set never decides", () => {
   expect(majority(0)).toBe(1);
 });
 
-test("the moment a majority is reached is the first at which more than half are there", () => {
+test("a majority is reached at the first time at which more than half of the voters are counted", () => {
   fc.assert(
     fc.property(voterSet, fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 7 }), (v, moments) => {
       const few = moments.slice(0, v.length);

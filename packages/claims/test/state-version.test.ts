@@ -8,7 +8,7 @@ import { promised } from "./support/small-machine.ts";
 const version = { epoch: 3, serial: 7, host: "h1.example.org" };
 const unfenced = [{ host: "h2", inc: 4 }];
 
-test("a run's name, its unfenced hosts and its version do not disturb each other", () => {
+test("a run id encodes its name, unfenced hosts and state version independently", () => {
   const runId = withStateVersion(withUnfenced("h1/5/1", unfenced), version);
   expect([runName(runId), unfencedOf(runId), stateVersionOf(runId)]).toEqual(["h1/5/1", unfenced, version]);
   expect(withUnfenced(withStateVersion("h1/5/1", version), unfenced)).toBe(runId);
@@ -18,14 +18,17 @@ test("a run's name, its unfenced hosts and its version do not disturb each other
   expect(stateVersionOf("h1/5/1\th2@4")).toBeUndefined();
 });
 
-test("a new version is above all that are known, even when epochs begin again after reset-quorum", () => {
+test("a new state version is above all known ones, even when epochs restart after reset-quorum", () => {
   const next = nextStateVersion("h2", 1, version, undefined, { epoch: 2, serial: 9, host: "h3" });
   expect(next).toEqual({ epoch: 3, serial: 10, host: "h2" });
   expect([isRecordCurrent(next, version), isRecordCurrent(version, next)]).toEqual([true, false]);
   expect([isRecordCurrent(undefined, version), isRecordCurrent(undefined, undefined)]).toEqual([false, true]);
 });
 
-/** How release 500fbbe reads a `runId`, and whom it fences when no host has been confirmed dead or has begun a new incarnation. */
+/**
+ * Parses a `runId` as release 500fbbe does, and returns the hosts that it would fence if none is confirmed dead or has
+ * reincarnated.
+ */
 function fencedByRelease(runId: string): string[] {
   const [, ...entries] = runId.split("\t");
   const hosts = entries.map((text) => {
@@ -36,7 +39,7 @@ function fencedByRelease(runId: string): string[] {
   return hosts.filter(({ inc }) => !(confirmedOffInc >= inc)).map(({ host }) => host);
 }
 
-test("an agent of a release without state records fences nobody for the version", () => {
+test("a release without state records does not mistake the state version for a host to fence", () => {
   expect(fencedByRelease(withStateVersion("h1/5/1", { ...version, host: "odd@9" }))).toEqual([]);
   expect(fencedByRelease(withStateVersion(withUnfenced("h1/5/1", unfenced), version))).toEqual(["h2"]);
 });
@@ -56,7 +59,7 @@ test("the longest runId stays within the 512 characters that released agents acc
   expect(withStateVersion(withUnfenced(`${self}/${most}/${most}`, hosts), longest).length).toBeLessThanOrEqual(512);
 });
 
-/** One guest that its owner has just started paused, while no voter on another host accepts anything. */
+/** Returns a fleet whose owner has just started its guest paused, while ACCEPT messages to other hosts are dropped. */
 function startedPaused() {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
   const starting = () => [...fleet.machines.values()].find(({ acts }) => acts.includes("start-paused g"))?.name;
@@ -83,7 +86,7 @@ test("a guest that was started on other data stays paused until a majority has t
   expect(view()?.record).toEqual({ version: recorded, isPending: false });
 });
 
-test("an agent that finds a claim without a record of it is asked for one", () => {
+test("a restarted agent is asked for a state record if its claim has none", () => {
   const { fleet, owner, recorded, view } = startedPaused();
   expect(view()?.needsRecord).toBeUndefined();
   fleet.stopAgent(owner);
@@ -94,7 +97,7 @@ test("an agent that finds a claim without a record of it is asked for one", () =
   expect(view()?.needsRecord).toBeUndefined();
 });
 
-test("the next owner's start requires the version", () => {
+test("the next owner's start requires the recorded state version", () => {
   const { fleet, owner, recorded } = startedPaused();
   fleet.drop = () => false;
   fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });

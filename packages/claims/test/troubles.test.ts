@@ -1,4 +1,4 @@
-/** What operators do beside Berth, and guests that do not stay up: who starts or resumes them again, and when. */
+/** Manual actions outside Berth, and guests that crash: whether and when Berth restarts or resumes them. */
 import { expect, test } from "vitest";
 import type { GuestObservation } from "../src/index.ts";
 import { SmallFleet } from "./support/small-fleet.ts";
@@ -6,7 +6,7 @@ import { promised } from "./support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3"];
 
-/** One guest that has run for a while, and its owner. */
+/** Returns a fleet in which one guest has run for a while, and the guest's owner. */
 function steady() {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
@@ -18,7 +18,7 @@ function steady() {
   return { fleet, owner, seen, notes };
 }
 
-/** The domain is in another state by another hand than Berth's. */
+/** Changes the domain's state from outside Berth. */
 function turn(fleet: SmallFleet, host: string, state: "running" | "paused", cause?: GuestObservation["cause"]): void {
   const { domains } = fleet.machine(host);
   const { cause: _, ...domain } = domains.get("g") ?? { guest: "g", uuid: "uuid-g", state };
@@ -26,7 +26,7 @@ function turn(fleet: SmallFleet, host: string, state: "running" | "paused", caus
   fleet.look(host);
 }
 
-/** Its process ends, and the hypervisor says why. */
+/** Ends the guest's process, with the cause that the hypervisor reports. */
 function end(fleet: SmallFleet, host: string, cause: GuestObservation["cause"]): void {
   fleet.machine(host).domains.delete("g");
   fleet.give(host, {
@@ -35,7 +35,7 @@ function end(fleet: SmallFleet, host: string, cause: GuestObservation["cause"]):
   });
 }
 
-test("a guest that an operator suspended stays so, also after its agent was away, until he resumes it", () => {
+test("a manually suspended guest stays paused until the operator resumes it, even across an agent outage", () => {
   const { fleet, owner, seen, notes } = steady();
   for (const host of hosts) if (host !== owner) fleet.setPolicy([], host);
   fleet.pass(60_000);
@@ -49,7 +49,7 @@ test("a guest that an operator suspended stays so, also after its agent was away
   fleet.pass(20_000);
   expect(fleet.state(owner, "g")).toBe("paused");
   expect(seen()?.phase).toBe("suspended");
-  // So that the dead-man gives it its disks back after an outage, and it can be saved.
+  // With this flag the dead-man gives the guest its disks back after an outage, so that it can be saved.
   const listed = () => fleet.machine(owner).feed?.guests.find(({ guest }) => guest === "g");
   expect(listed()?.staysPaused).toBe(true);
   turn(fleet, owner, "running");
@@ -59,11 +59,11 @@ test("a guest that an operator suspended stays so, also after its agent was away
   expect(fleet.machine(owner).acts).not.toContain("resume g");
 });
 
-test("a suspend that the agent's life before this one ordered is not taken for an operator's", () => {
+test("a late suspend from the previous agent run is not mistaken for a manual pause", () => {
   const { fleet, owner, notes } = steady();
   fleet.stopAgent(owner);
   fleet.startAgent(owner);
-  // It hung with the guest's QEMU.
+  // The suspend was hung in the guest's QEMU.
   fleet.pass(40_000);
   turn(fleet, owner, "paused");
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
@@ -81,7 +81,7 @@ test("a guest that was killed while an operator had it suspended runs again afte
   fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
 });
 
-test("a pause of the dead-man is never taken for an operator's, however late it is seen", () => {
+test("a pause by the dead-man is never mistaken for a manual pause, however late it is observed", () => {
   const { fleet, owner, notes } = steady();
   fleet.machine(owner).cut = true;
   fleet.passUntil(() => fleet.state(owner, "g") === "paused", 6_000);
@@ -101,10 +101,10 @@ test("a guest that libvirt pauses for a save, a snapshot or a migration is left 
   expect(fleet.machine(owner).acts).toEqual([]);
 });
 
-test("a guest that KVM has halted starts anew like one that crashed: at once the first time, then after a pause", () => {
+test("a guest that KVM halted restarts like a crashed one: immediately the first time, then after a delay", () => {
   const { fleet, owner, notes } = steady();
   fleet.pass(60_000);
-  // QEMU's answer may come late, when the pause has been taken for an operator's.
+  // QEMU may report the cause late, after the pause has been classified as manual.
   turn(fleet, owner, "paused");
   fleet.pass(5_000);
   turn(fleet, owner, "paused", "halted");
@@ -133,7 +133,7 @@ test("resets by a guest's watchdog count as crashes, stop nothing, and are forgo
   expect(seen()?.crashes).toBeUndefined();
 });
 
-test("a guest that its watchdog powers off has crashed", () => {
+test("a power-off by the guest's watchdog counts as a crash", () => {
   const { fleet, owner, notes } = steady();
   fleet.give(owner, { kind: "guest-fault", guest: "g", fault: "watchdog-poweroff" });
   end(fleet, owner, undefined);
@@ -143,7 +143,7 @@ test("a guest that its watchdog powers off has crashed", () => {
 
 const silence = { kind: "guest-fault", guest: "g", fault: "agent-silent" } as const;
 
-test("a guest whose agent is silent restarts like one that crashed: at once the first time, then after a pause", () => {
+test("a guest whose guest agent is unresponsive restarts like a crashed one: immediately the first time, then after a delay", () => {
   const { fleet, owner, notes } = steady();
   fleet.give(owner, silence);
   fleet.pass(3_000);
@@ -169,7 +169,7 @@ test.each<[string, (fleet: SmallFleet, owner: string) => void]>([
     "could not be started again",
     (fleet, owner) => fleet.give(owner, { kind: "capacity", weight: 1, memoryFreeKib: 1e9, hypervisorUp: false }),
   ],
-])("a silent agent does not end a guest that %s", (_title, arrange) => {
+])("an unresponsive guest agent does not cause the restart of a guest that %s", (_title, arrange) => {
   const { fleet, owner } = steady();
   arrange(fleet, owner);
   fleet.give(owner, silence);
@@ -177,7 +177,7 @@ test.each<[string, (fleet: SmallFleet, owner: string) => void]>([
   expect(fleet.machine(owner).acts).not.toContain("destroy g");
 });
 
-test("memory that was saved on the owner is used by its next start, and only by that", () => {
+test("memory saved on the owner is restored by the next start only", () => {
   const { fleet, owner } = steady();
   end(fleet, owner, "saved");
   expect(fleet.lastAct(owner)).toMatchObject({ kind: "start-paused", restores: true });
@@ -189,7 +189,7 @@ test("memory that was saved on the owner is used by its next start, and only by 
   expect(fleet.lastAct(owner)).not.toHaveProperty("restores");
 });
 
-test("a guest that comes back paused from its saved memory is resumed, although libvirt calls that a migration", () => {
+test("a guest restored paused from saved memory is resumed, although libvirt reports a migration as the cause", () => {
   const { fleet, owner } = steady();
   fleet.machine(owner).hanging.add("start-paused");
   end(fleet, owner, "saved");
@@ -201,7 +201,7 @@ test("a guest that comes back paused from its saved memory is resumed, although 
   fleet.passUntil(() => fleet.running("g").length === 1, 1_000);
 });
 
-test("memory that was saved before another host had the guest is not used", () => {
+test("memory that was saved before another host had the guest is not restored", () => {
   const { fleet, owner } = steady();
   fleet.machine(owner).failing.add("start-paused");
   end(fleet, owner, "saved");
@@ -217,7 +217,10 @@ test("memory that was saved before another host had the guest is not used", () =
   expect(fleet.lastAct(owner)).not.toHaveProperty("restores");
 });
 
-/** Crashes the guest so often, each time just after its start. Where it ran next, and after how many seconds. */
+/**
+ * Crashes the guest `times` times, each just after its start. Returns where it restarted each time, and after how many
+ * seconds.
+ */
 function crashed(fleet: SmallFleet, times: number) {
   return Array.from({ length: times }, () => {
     end(fleet, fleet.running("g")[0] ?? "", "crashed");
@@ -227,7 +230,7 @@ function crashed(fleet: SmallFleet, times: number) {
   });
 }
 
-test("a guest that crashes after each start waits twice as long each time, tries one other host, and is shown as what it is", () => {
+test("a guest that crashes after each start is restarted with doubling delays, moves to another host once, and is reported as crashing", () => {
   const { fleet, owner, notes } = steady();
   const runs = crashed(fleet, 8);
   const other = runs[2]?.host ?? "";
@@ -253,7 +256,7 @@ test.each<[string, (fleet: SmallFleet, owner: string) => void]>([
   expect(crashed(fleet, 1)).toEqual([{ afterS: 0, host: owner }]);
 });
 
-test("a guest that crashed and is to be kept is left as it is", () => {
+test("a crashed guest with on_crash=preserve is left as it is", () => {
   const { fleet, owner, seen } = steady();
   turn(fleet, owner, "paused", "crashed");
   fleet.pass(30_000);
@@ -261,7 +264,7 @@ test("a guest that crashed and is to be kept is left as it is", () => {
   expect(seen()).toMatchObject({ phase: "suspended", reason: expect.stringContaining("on_crash=preserve") });
 });
 
-test("a guest whose disk is full is tried four times in forty seconds at most, and goes on when there is room", () => {
+test("a guest whose disk is full is resumed at most four times in 40 s, and continues once there is space", () => {
   const { fleet, owner, seen, notes } = steady();
   let errors = 0;
   let isFull = true;
@@ -280,7 +283,7 @@ test("a guest whose disk is full is tried four times in forty seconds at most, a
   expect(seen()?.phase).toBe("running");
 });
 
-test("a disk that the old owner still holds is no failed start: the claim is kept, and the guest starts within 2 s of the lock's end", () => {
+test("a disk locked by the former owner is not a failed start: the claim is kept, and the guest starts within 2 s of the unlock", () => {
   const { fleet, owner } = steady();
   for (const host of hosts) fleet.machine(host).awaits = "disk";
   fleet.machine(owner).cut = true;
@@ -294,9 +297,9 @@ test("a disk that the old owner still holds is no failed start: the claim is kep
 });
 
 test.each([
-  { title: "is no crash, and causes no pause", rules: {}, isCrash: false },
+  { title: "is not a crash, and causes no restart delay", rules: {}, isCrash: false },
   { title: "delays the failover if it counts as a run", rules: { countsFailedStartAsRun: () => true }, isCrash: true },
-])("a refused start that was seen half-way $title", ({ rules, isCrash }) => {
+])("a refused start whose domain was briefly listed $title", ({ rules, isCrash }) => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], rules });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   fleet.pass(10_000);
@@ -314,7 +317,7 @@ test.each([
   });
 });
 
-test("a guest that can start nowhere says why on each host that tried", () => {
+test("every host that failed to start a guest reports the reason", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   for (const host of hosts) fleet.machine(host).failing.add("start-paused");
   fleet.pass(60_000);
@@ -329,7 +332,7 @@ test("a guest that no host could start for a while runs soon after one can", () 
   fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
 });
 
-test("a copy that its storage has shut out goes after two minutes of failed resumes, and the guest starts anew", () => {
+test("a copy that fails to resume for two minutes is destroyed, and the guest restarts", () => {
   const { fleet, owner, notes } = steady();
   const { process } = fleet.machine(owner).domains.get("g") ?? {};
   fleet.machine(owner).failing.add("resume");

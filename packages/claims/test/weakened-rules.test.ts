@@ -1,6 +1,6 @@
 /**
- * Rules that a fleet under ordinary faults survives without, so that random schedules hardly ever show what they are for.
- * Each is weakened here in the one story that needs it; the same story under the production rules goes well.
+ * Rules that ordinary faults rarely need, so that random schedules seldom exercise them. Each is weakened here in a
+ * scenario that needs it, and the same scenario passes under the production rules.
  */
 import { describe, expect, test } from "vitest";
 import type { Message } from "../src/messages.ts";
@@ -19,15 +19,18 @@ function settled(rules: Partial<Rules>): { fleet: SmallFleet; owner: string } {
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
-/** The story, told twice. `unsafe` says whether the promise broke. */
+/**
+ * Runs a scenario under the production rules and under the weakened ones. `unsafe` returns whether a guarantee was
+ * violated.
+ */
 function twice(name: string, rules: Partial<Rules>, unsafe: (rules: Partial<Rules>) => boolean): void {
   describe(name, () => {
-    test("holds under the production rules", () => expect(unsafe({})).toBe(false));
-    test("breaks when the rule is weakened", () => expect(unsafe(rules)).toBe(true));
+    test("is safe under the production rules", () => expect(unsafe({})).toBe(false));
+    test("is unsafe when the rule is weakened", () => expect(unsafe(rules)).toBe(true));
   });
 }
 
-twice("replies to an earlier life accepted", { acceptsReply: () => true, nextLife: (life) => life }, (rules) => {
+twice("accepting replies to an earlier agent run", { acceptsReply: () => true, nextLife: (life) => life }, (rules) => {
   const { fleet, owner } = settled(rules);
   const held: { readonly from: string; readonly message: Message }[] = [];
   fleet.stopAgent(owner);
@@ -40,13 +43,13 @@ twice("replies to an earlier life accepted", { acceptsReply: () => true, nextLif
   fleet.pass(100);
   fleet.stopAgent(owner);
   fleet.pass(20_000);
-  // Answers to attempt 1 of the earlier life arrive while attempt 1 of this one is under way.
+  // Replies to attempt 1 of the earlier agent run arrive while attempt 1 of this run is in progress.
   fleet.startAgent(owner);
   for (const { from, message } of held.splice(0)) fleet.give(owner, { kind: "message", from, message });
   return (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0;
 });
 
-twice("a new incarnation before the old one is confirmed off", { mayReincarnate: () => true }, (rules) => {
+twice("beginning a new incarnation before the old one's guests are confirmed off", { mayReincarnate: () => true }, (rules) => {
   const { fleet, owner } = settled(rules);
   const m = fleet.machine(owner);
   m.cut = true;
@@ -57,7 +60,7 @@ twice("a new incarnation before the old one is confirmed off", { mayReincarnate:
   return (fleet.view(owner)?.inc ?? 0) > 1 && fleet.state(owner, "g") !== "off";
 });
 
-test("drift beyond rho: with a voter clock 40 % fast and D_A computed for 0.1 %, a fence comes before the slow host is dead", () => {
+test("a voter clock that is 40 % fast, with D_A computed for 0.1 %, allows a fence before the host has stopped its guests", () => {
   const { lan } = profiles;
   const deadMs = lan.fenceMs + lan.stopMs;
   const fenceAtMs = (voterRate: number) => grantMs(lan) / voterRate;
@@ -66,7 +69,7 @@ test("drift beyond rho: with a voter clock 40 % fast and D_A computed for 0.1 %,
 });
 
 twice(
-  "a resume under way taken for a suspended guest",
+  "treating a paused guest with a resume in flight as stopped",
   { isStopped: (_guest, state) => state !== "running" && state !== "unknown" },
   (rules) => {
     const deadMan = createDeadManWith({ ...productionRules, ...rules });
@@ -91,12 +94,12 @@ twice(
       }
       if (!killed) deadMan.step({ kind: "observed", guests: [{ guest: "g", state: "paused" }] }, at(ms));
     }
-    // At 3 s libvirtd wakes up and carries out the resume that it was given before the deadline.
+    // At 3 s libvirtd would recover and execute the resume that it received before the deadline.
     return !killed;
   },
 );
 
-twice("a lease timed from the answer", { leaseStart: (_sentAt, ackedAt) => ackedAt }, (rules) => {
+twice("counting a lease from the reply", { leaseStart: (_sentAt, ackedAt) => ackedAt }, (rules) => {
   const { fleet, owner } = settled(rules);
   fleet.drop = (from, to, message) => {
     if (to !== owner || message.kind !== "renew-reply" || from === owner) return false;
@@ -117,7 +120,7 @@ twice("a lease timed from the answer", { leaseStart: (_sentAt, ackedAt) => acked
   return unsafe;
 });
 
-twice("a takeover without the incarnation fence", { needsFence: () => false }, (rules) => {
+twice("failing over without fencing the owner's incarnation", { needsFence: () => false }, (rules) => {
   const { fleet, owner } = settled(rules);
   fleet.drop = (from, _to, message) => from === owner && message.kind === "gossip-push";
   for (const host of hosts)
@@ -134,10 +137,10 @@ twice("a takeover without the incarnation fence", { needsFence: () => false }, (
   return unsafe;
 });
 
-twice("a found copy resumed although others ran past it", { keepsFoundCopy: () => true }, (rules) => {
+twice("resuming a found copy after another host has run the guest", { keepsFoundCopy: () => true }, (rules) => {
   const { fleet, owner } = settled(rules);
   const other = hosts.find((h) => h !== owner) ?? "";
-  // An old copy, paused, on a host that is cut off from everything for a while.
+  // A stale paused copy on a host that is partitioned for a while.
   fleet.machine(other).cut = true;
   fleet.place(other, "g", "paused", 1);
   const old = fleet.machine(other).domains.get("g")?.process?.pid;
@@ -150,7 +153,7 @@ twice("a found copy resumed although others ran past it", { keepsFoundCopy: () =
   return fleet.machine(now).domains.get("g")?.process?.pid === old;
 });
 
-twice("a pause of the dead-man taken for an operator's", { isPausedByHand: () => true }, (rules) => {
+twice("mistaking a pause by the dead-man for a manual pause", { isPausedByHand: () => true }, (rules) => {
   const { fleet } = settled(rules);
   for (const m of fleet.machines.values()) m.cut = true;
   fleet.pass(8_000);
@@ -160,7 +163,7 @@ twice("a pause of the dead-man taken for an operator's", { isPausedByHand: () =>
 });
 
 twice(
-  "a copy of gossip mode off the dead-man's list while it is claimed",
+  "omitting a copy from gossip mode from the dead-man's list while it is being claimed",
   { protectsAdopted: () => false },
   (rules) => {
     const fleet = new SmallFleet({ hosts, guests: [promised("g", { mode: "gossip" })], rules });
@@ -177,7 +180,7 @@ twice(
   },
 );
 
-twice("memory restored that was saved before another host had the guest", { restoresSaved: () => true }, (rules) => {
+twice("restoring memory that was saved before another host had the guest", { restoresSaved: () => true }, (rules) => {
   const { fleet, owner } = settled(rules);
   fleet.powerOff(owner);
   const starts = () => hosts.map((host) => fleet.lastAct(host)).filter((act) => act?.kind === "start-paused");
@@ -186,7 +189,7 @@ twice("memory restored that was saved before another host had the guest", { rest
 });
 
 twice(
-  "a hold-down of nothing: the host that is heard first after an outage calls the others dead",
+  "no hold-down, so that the first host to reconnect after an outage fences the others",
   { holdDownMs: () => 0 },
   (rules) => {
     const { fleet } = settled(rules);
@@ -195,7 +198,7 @@ twice(
     };
     cut(hosts, true);
     fleet.pass(30_000);
-    // The owner's cable is plugged in 2 s after the others'.
+    // The owner reconnects 2 s after the other hosts.
     const owner = [...fleet.machines.keys()].find((h) => fleet.state(h, "g") === "paused") ?? "";
     cut(
       hosts.filter((h) => h !== owner),
@@ -208,7 +211,7 @@ twice(
   },
 );
 
-test("a deadline on two clocks: the later reading of the holder never outlives the earlier reading of the voter", () => {
+test("a deadline that has passed for the voter has always passed for the holder, on any two clock readings", () => {
   const now: Now = { bootMs: 0, monoMs: 0 };
   const until = after(now, 1_000);
   for (const [bootMs, monoMs] of [

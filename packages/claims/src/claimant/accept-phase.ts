@@ -1,4 +1,7 @@
-/** What may be written: the owner before is gone for good, and all that belongs to a claim goes out together. */
+/**
+ * The accept phase of a proposal: the previous owner is fenced first, and a claim is written together with its resource
+ * claims.
+ */
 
 import { reachedByMajority } from "../quorum.ts";
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
@@ -10,10 +13,10 @@ import type { Proposal } from "./proposal.ts";
 import { heldBy, markHolder } from "./resource-claims.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
-/** A reason why a claim cannot be written. */
+/** The failure reason when the list of unfenced hosts does not fit into a claim. */
 export const tooManyUnfenced = "too many hosts may still reach its disks";
 
-/** The owner is gone for good before its claim, or its mark, is replaced. */
+/** Fences the current owner before its claim or resource claim is replaced. */
 export function fenceFirst(
   claimant: Claiming,
   attempt: Attempt,
@@ -33,7 +36,8 @@ export function fenceFirst(
     return;
   }
   if (!fences.isAsked(owner, current.inc)) {
-    // This host's own past harms no other host: voters that lag may not know that incarnation, and would never call it late.
+    // Fencing this host's own older incarnation harms no other host. Lagging voters may not know that incarnation, and
+    // would never report it late.
     const own = owner === claimant.parts.self && current.inc < claimant.parts.holder.identity.inc;
     const fromMs = own ? now.bootMs : fenceableFromMs(claimant, t, owner, current.inc);
     if (fromMs > now.bootMs) {
@@ -49,8 +53,8 @@ export function fenceFirst(
 }
 
 /**
- * A voter that never met the owner, which died soon after its first claim, calls it neither late nor alive. Asked for its fence it does one or the other,
- * and names the owner as late from then on.
+ * If an owner died soon after its first claim, a voter that never received its renewal reports it as neither late nor
+ * alive. A FENCE request makes that voter decide, and list the owner as late from then on.
  */
 function askSilentVoters({ parts, fences }: Claiming, owner: string, inc: number, now: Now): void {
   const silent = parts.holder.late.silentOn(parts.membership.voterIds, owner, inc, now);
@@ -58,8 +62,8 @@ function askSilentVoters({ parts, fences }: Claiming, owner: string, inc: number
 }
 
 /**
- * From when on a majority would fence the owner, by what came with the promises and by what came with renewals. Asking
- * first keeps a minority of voters from fencing a host that lives: such a host could never again count on them.
+ * Returns the time from which a majority would fence the owner, according to the PREPARE and RENEW replies. Checking
+ * this first keeps a minority from fencing a live host, which would lose those voters permanently.
  */
 export function fenceableFromMs(claimant: Claiming, t: Proposal, host: string, inc: number): number {
   const { membership, holder } = claimant.parts;
@@ -68,12 +72,15 @@ export function fenceableFromMs(claimant: Claiming, t: Proposal, host: string, i
   return Math.min(byPromises, holder.late.fenceableFromMs(membership.voterIds, host, inc));
 }
 
-/** The voters that named the highest accepted value are no majority. */
+/** Whether fewer than a majority of voters returned the highest accepted value. */
 export function isLeftOver({ parts: { rules, membership } }: Claiming, { best }: Proposal): boolean {
   return !rules.isQuorum(membership.voterIds, best?.at ?? []);
 }
 
-/** The value may be written once that of every mark may: with the next flush, in one message with the others of its ballot. */
+/**
+ * Marks a proposal as ready. Once a claim and all its resource claims are ready, the next flush sends them in one
+ * ACCEPT.
+ */
 export function accept(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
   const { holder, rules, membership } = claimant.parts;
   t.phase = "ready";
@@ -97,13 +104,13 @@ export function accept(claimant: Claiming, attempt: Attempt, t: Proposal, now: N
   write(claimant, attempt, group);
 }
 
-/** A guest of another name has had its UUID or a disk since the move. */
+/** Whether a guest of another name has held this guest's UUID or one of its disks since the migration. */
 function isTicketVoid({ intent, guest }: Proposal, marks: readonly Proposal[]): boolean {
   if (intent.kind !== "claim" || intent.ticket === undefined) return false;
   return marks.some(({ best }) => (markHolder(best?.value)?.guest ?? guest) !== guest);
 }
 
-/** A whole group is ready: its values go out together. */
+/** Queues the values of a group for one ACCEPT, if all its proposals are ready. */
 export function write(claimant: Claiming, attempt: Attempt, group: readonly Proposal[]): void {
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;

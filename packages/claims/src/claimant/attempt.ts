@@ -1,4 +1,4 @@
-/** One ballot and the guests that share it: up to {@link guestsPerMessage}, so that one message holds them. */
+/** One ballot and the guests that share it: at most {@link guestsPerMessage}, so that they fit into one message. */
 import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId, VoterId } from "../types.ts";
@@ -6,10 +6,9 @@ import type { ClaimantDependencies } from "./parts.ts";
 import type { Intent, Proposal, SideIntent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
 
-/** A large request is first repeated after so long. */
+/** Minimum delay before a large request is resent. */
 const largeResendMs = 1_000;
 
-/** One ballot under way. */
 export class Attempt {
   static readonly guestsMax = guestsPerMessage;
 
@@ -27,7 +26,7 @@ export class Attempt {
     this.startedAt = startedAt;
   }
 
-  /** A guest with its marks. */
+  /** Adds a guest together with its resource claims. */
   addClaim(guest: GuestId, intent: Intent, marks: readonly ResourceId[]): void {
     this.add(guest, intent, marks);
     for (const mark of marks) this.add(mark, { kind: "hold", leader: guest });
@@ -50,13 +49,13 @@ export class Attempt {
     });
   }
 
-  /** The guest that a try is for, first, and its marks; empty where that is over. */
+  /** Returns the guest's own proposal followed by its resource claims; empty if the guest's proposal has ended. */
   groupOf({ guest, intent }: Proposal): readonly Proposal[] {
     const leader = this.tries.get("leader" in intent ? intent.leader : guest);
     return leader === undefined ? [] : [leader, ...leader.marks.flatMap((mark) => this.tries.get(mark) ?? [])];
   }
 
-  /** Takes out a guest with all that was asked for it. @returns their names */
+  /** Removes a guest's proposal and all proposals made on its behalf. @returns their register names */
   remove(guest: GuestId): readonly GuestId[] {
     const names: GuestId[] = [];
     this.tries.forEach(({ intent }, name) => {
@@ -66,7 +65,7 @@ export class Attempt {
     return names;
   }
 
-  /** This guest's value goes out with the next flush. */
+  /** Queues the guest's value for the next flush. */
   readyToAccept(guest: GuestId): void {
     this.#toAccept.add(guest);
   }
@@ -83,7 +82,7 @@ export class Attempt {
     }
   }
 
-  /** Sends what was added or became ready since the last time. */
+  /** Sends the proposals that were added or became ready since the last flush. */
   flush(deps: ClaimantDependencies): void {
     if (this.#toPrepare.size > 0) this.#sendPrepare(deps, (t) => this.#toPrepare.has(t.guest));
     this.#toPrepare.clear();
@@ -92,7 +91,10 @@ export class Attempt {
     this.#toAccept.clear();
   }
 
-  /** Repeats to each voter what it has not answered; a large request ever more rarely, since it may be what keeps the voter busy. */
+  /**
+   * Resends to each voter what it has not answered. Large requests back off, because they may be what keeps the voter
+   * busy.
+   */
   resend(deps: ClaimantDependencies, afterMs: number): void {
     if (
       this.tries.size >= largeRequestFrom &&
@@ -116,7 +118,6 @@ export class Attempt {
   }
 }
 
-/** Ballots are unique, so their text is a key. */
 export function attemptKey(ballot: Ballot): string {
   return `${ballot.n}/${ballot.host}/${ballot.life}`;
 }

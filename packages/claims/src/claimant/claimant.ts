@@ -1,9 +1,9 @@
 /**
- * Claims, releases and repairs of registers: Paxos over a majority of voters, with a fence in the middle.
+ * Claims, releases and repairs registers: Paxos at a majority of voters, with a fence between the two phases.
  *
- * Three round trips of the textbook become two: the FENCE of an owner that a majority already calls dead travels together
- * with the PREPARE, because a fence holds for ever and its place before the ACCEPT is all that matters. Many guests share
- * one ballot and one message. Nothing here decides *whether* a guest should be claimed; that is `guests/`.
+ * This takes two round trips instead of three. If a majority already reports the owner as expired, FENCE is sent
+ * together with PREPARE, because a fence is permanent and only has to precede the ACCEPT. Many guests share one ballot
+ * and one message. `guests/` decides *whether* a guest should be claimed.
  */
 import { ballotAbove } from "../ballot.ts";
 import type { AcceptReply, FenceReply, PrepareReply } from "../messages.ts";
@@ -21,10 +21,10 @@ import type { ClaimantDependencies } from "./parts.ts";
 import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
 import { markHolder, markText, type ResourceId } from "./resource-claims.ts";
 
-/** Repeat a request after this long without enough answers. @default 400 ms: several round trips of any LAN */
+/** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
 
-/** The claims, releases and repairs of one host that are under way. */
+/** Runs one host's claims, releases and repairs. */
 export class Claimant implements Claiming {
   readonly parts: ClaimantDependencies;
   readonly fences: Fences;
@@ -44,24 +44,26 @@ export class Claimant implements Claiming {
     this.fences = new Fences(deps);
   }
 
-  /** Boot-time moment of the next {@link tick}. */
+  /** When the next {@link tick} is due (boot time). */
   get nextResendMs(): number {
     return this.attempts.size === 0 ? this.#nextResendMs : Math.min(this.#nextResendMs, this.fences.nextAskMs);
   }
 
-  /** Whether a try for this guest is under way. */
   isTrying(guest: GuestId): boolean {
     return this.#under.has(guest);
   }
 
-  /** Wants something of a register. `owner` is who is believed to hold it, so that its fence can travel along. */
+  /**
+   * Queues a proposal for the guest's register. `owner` is the presumed owner, whose FENCE can then be sent with the
+   * PREPARE.
+   */
   propose(guest: GuestId, intent: Intent, owner?: Owner): void {
     if (this.isTrying(guest)) return;
     this.#under.set(guest, undefined);
     this.#waiting.push({ guest, intent, owner });
   }
 
-  /** Stops trying; answers that still come are ignored. */
+  /** Abandons the guest's proposal. Later replies are ignored. */
   abandon(guest: GuestId): void {
     this.#waiting = this.#waiting.filter((w) => w.guest !== guest);
     const attempt = this.#under.get(guest);
@@ -71,26 +73,29 @@ export class Claimant implements Claiming {
     this.#taken.delete(guest);
   }
 
-  /** An operator vouches that a host is off: fenced whatever its lease says, and repeated until a majority knows. */
+  /**
+   * Fences a host that an operator confirms to be off, regardless of its lease. The request is resent until a majority
+   * acknowledges it or it times out.
+   */
   confirmDead(host: HostId, inc: number, now: Now, operator: string): void {
     this.fences.ask(host, inc, now, operator);
     this.#nextResendMs = Math.min(this.#nextResendMs, now.bootMs + resendMs);
   }
 
-  /** Ends of tries since the last call. */
+  /** Returns the outcomes of the proposals that ended since the last call. */
   takeOutcomes(): readonly Outcome[] {
     const outcomes = this.#outcomes;
     this.#outcomes = [];
     return outcomes;
   }
 
-  /** A name for a new run of a guest, unique for ever. */
+  /** Returns a globally unique id for a new run of a guest. */
   newRunId(): string {
     this.#runs += 1;
     return `${this.parts.self}/${this.parts.holder.identity.life}/${this.#runs}`;
   }
 
-  /** Sends what was proposed and what became ready during this step, gathered into as few messages as possible. */
+  /** Sends the proposals that were queued or became ready during this step, in as few messages as possible. */
   flush(now: Now): void {
     while (this.#waiting.length > 0) {
       const batch = this.#nextBatch(now);
@@ -99,7 +104,7 @@ export class Claimant implements Claiming {
     for (const attempt of this.attempts.values()) attempt.flush(this.parts);
   }
 
-  /** As many as fit into one message with their marks. */
+  /** Takes as many queued proposals as fit into one message with their resource claims. */
   #nextBatch(now: Now): readonly Begun[] {
     const batch: Begun[] = [];
     const busy = new Set<ResourceId>();
@@ -111,7 +116,7 @@ export class Claimant implements Claiming {
       if (size + 1 + marks.length > Attempt.guestsMax) break;
       this.#waiting.shift();
       if (marks.length < wanted.length && next.intent.kind === "claim") {
-        // Two guests of this host with one UUID or disk, both being claimed: one after the other.
+        // Two guests on this host share a UUID or disk, so they are claimed one after the other.
         this.#under.delete(next.guest);
         const reason = "another guest with its UUID or disk is being claimed";
         const retryAtMs = now.bootMs + resendMs;
@@ -125,7 +130,7 @@ export class Claimant implements Claiming {
     return batch;
   }
 
-  /** Above every ballot that this host has used or seen. */
+  /** Returns a ballot above every ballot that this host has used or seen. */
   newBallot(): Ballot {
     const { holder, self, membership, rules } = this.parts;
     const floor = rules.ballotFloor(membership.config.number);
@@ -180,7 +185,7 @@ export class Claimant implements Claiming {
     this.#under.delete(guest);
   }
 
-  /** Why the guest cannot be had although it is free: another one has its UUID or disk. */
+  /** Why a free guest cannot be claimed: describes the other guest that holds its UUID or disk. */
   takenBy(guest: GuestId): string | undefined {
     return this.#taken.get(guest);
   }
@@ -190,17 +195,17 @@ export class Claimant implements Claiming {
     if (attempt.tries.size === 0) this.attempts.delete(attempt.key);
   }
 
-  /** Ends one try, and all that was asked with it. */
+  /** Ends a proposal and all proposals of its group. */
   finish(attempt: Attempt, done: Proposal, outcome: Ended): void {
     const { guest, intent } = done;
-    // It ended with another one of its group.
+    // The proposal has already ended with another member of its group.
     if (attempt.tries.get(guest) !== done) return;
     if (intent.kind === "hold" || intent.kind === "look") {
       const leader = attempt.tries.get(intent.leader);
       if (leader === undefined) return;
       if (outcome.kind === "elsewhere") this.#noteTaken(leader, done.guest, outcome.value);
       if (outcome.kind === "elsewhere" && leader.intent.kind === "refresh") {
-        // The guest is this host's all the same: it keeps what it has without the mark.
+        // This host still owns the guest, so the refresh continues without this resource claim.
         leader.marks = leader.marks.filter((mark) => mark !== guest);
         this.endLook(attempt, done);
         write(this, attempt, attempt.groupOf(leader));
@@ -215,7 +220,7 @@ export class Claimant implements Claiming {
     this.#outcomes.push({ ...outcome, guest, intent: intent.kind });
   }
 
-  /** Told once for each holder. */
+  /** Logs the conflict once for each holder of the resource. */
   #noteTaken({ guest }: Proposal, mark: ResourceId, held: ClaimValue | undefined): void {
     const holder = markHolder(held);
     const text = `${markText(mark)} is in use by ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
@@ -224,7 +229,10 @@ export class Claimant implements Claiming {
     this.parts.outbox.note({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });
   }
 
-  /** Ends one try to be made again: at once the first time (the ballot was merely old), then with growing, random pauses. */
+  /**
+   * Ends a proposal for a retry: immediately the first time, when the ballot was probably just outdated, then with
+   * randomized exponential backoff.
+   */
   fail(attempt: Attempt, failed: Proposal, reason: string, now: Now): void {
     const leader = "leader" in failed.intent ? attempt.tries.get(failed.intent.leader) : failed;
     if (leader === undefined || attempt.tries.get(failed.guest) !== failed) return;
@@ -238,7 +246,7 @@ export class Claimant implements Claiming {
     this.finish(attempt, failed, { kind: "failed", retryAtMs: now.bootMs + pauseMs, reason });
   }
 
-  /** Repeats what was not answered, ends what takes too long. */
+  /** Resends unanswered requests and fails proposals that have timed out. */
   tick(now: Now): void {
     this.lateAccepts.expire(now);
     if (this.attempts.size > 0) this.fences.askAgain(now);
@@ -256,7 +264,7 @@ export class Claimant implements Claiming {
     this.#nextResendMs = isDone ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
   }
 
-  /** Claims that were repeated at a majority and wait for the others: those had their time. */
+  /** Ends the refreshes that a majority has accepted, because the remaining voters have had enough time to reply. */
   #endRefreshed(attempt: Attempt): void {
     const { rules, membership } = this.parts;
     for (const t of [...attempt.tries.values()]) {
@@ -266,14 +274,14 @@ export class Claimant implements Claiming {
     }
   }
 
-  /** One voter has promised a higher ballot, and those that could outvote it are silent: only another ballot can win. */
+  /** Fails proposals that one voter rejected while the others do not reply: only a higher ballot can succeed. */
   #giveUpRejected(attempt: Attempt, now: Now): void {
     for (const t of [...attempt.tries.values()])
       if (t.rejections.length > 0 && t.phase !== "fencing")
         this.fail(attempt, t, "a competing claim has a higher ballot, and the other voters are unreachable", now);
   }
 
-  /** Another voter set: everything under way starts again there. */
+  /** Fails all proposals in progress, so that they are retried under the new voter set. */
   onConfigChange(now: Now): void {
     this.fences.onConfigChange();
     this.lateAccepts.clear();
@@ -282,19 +290,19 @@ export class Claimant implements Claiming {
   }
 }
 
-/** What waits for the next flush. */
+/** A proposal that waits for the next flush. */
 interface Wanted {
   readonly guest: GuestId;
   readonly intent: Intent;
   readonly owner: Owner | undefined;
 }
 
-/** The same with the marks that it takes. */
+/** A queued proposal with the resource claims that it takes. */
 interface Begun extends Wanted {
   readonly marks: readonly ResourceId[];
 }
 
-/** Who is believed to hold a register. */
+/** The presumed owner of a register. */
 export interface Owner {
   readonly host: HostId;
   readonly inc: number;

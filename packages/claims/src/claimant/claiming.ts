@@ -6,7 +6,7 @@ import type { LateAccepts } from "./late-accepts.ts";
 import type { ClaimantDependencies } from "./parts.ts";
 import type { Ended, Proposal, SideIntent } from "./proposal.ts";
 
-/** What the handlers of the single answers need of the claimant. */
+/** The part of the claimant that the reply handlers use. */
 export interface Claiming {
   readonly parts: ClaimantDependencies;
   readonly fences: Fences;
@@ -15,7 +15,7 @@ export interface Claiming {
   sawBallot(ballot: Ballot): void;
   newRunId(): string;
   isTrying(guest: GuestId): boolean;
-  /** Looks at another guest's register, in the same ballot. */
+  /** Reads another guest's register under the same ballot. */
   look(attempt: Attempt, guest: GuestId, intent: SideIntent): void;
   endLook(attempt: Attempt, look: Proposal): void;
   finish(attempt: Attempt, done: Proposal, outcome: Ended): void;

@@ -1,6 +1,6 @@
 /**
- * FENCE rounds: one per host and incarnation, however many of its guests are being taken over. A fence that a majority
- * has acknowledged holds for ever and is remembered, so the next guest of the same dead host needs none.
+ * FENCE rounds: one per host and incarnation, however many of its guests fail over. A fence that a majority has
+ * acknowledged is permanent and is cached, so further guests of the same host need no round.
  */
 
 import type { Fence, FenceReply } from "../messages.ts";
@@ -13,26 +13,26 @@ interface Round {
   readonly host: HostId;
   readonly inc: number;
   readonly acks: VoterId[];
-  /** Voters that call it alive, and from when on (boot-time) they may be asked again. */
+  /** The voters that report the host as alive, each with the time (boot time) from which it may be asked again. */
   readonly live: Map<VoterId, number>;
   readonly confirmedBy: string | undefined;
   sentMs: number;
   readonly askedMs: number;
 }
 
-/** An operator's word is repeated for this long where voters do not answer: later the host may have been switched on again. */
+/** How long `confirm-dead` is resent to unresponsive voters. After that, the host may have been switched on again. */
 const confirmMs = 30_000;
-/** A voter that calls a host alive is not asked again sooner than this, milliseconds: its clock may be a tick behind. */
+/** Minimum delay before a voter that reported the host as alive is asked again; its clock may be a tick behind. */
 const againLeastMs = 5;
 
-/** How a round stands after an answer. */
+/** The state of a FENCE round after a reply. */
 export type FenceStand =
   | { readonly kind: "open" }
   | { readonly kind: "fenced" }
-  /** Too many voters say that it lives; from `retryAtMs` (boot-time) on it can be asked again. */
+  /** Too many voters report the host as alive. The fence can be retried from `retryAtMs` (boot time). */
   | { readonly kind: "live"; readonly retryAtMs: number };
 
-/** The FENCE rounds of one host, and the fences it has seen complete. */
+/** This host's FENCE rounds, and the fences that it has seen complete. */
 export class Fences {
   readonly #deps: ClaimantDependencies;
   readonly #rounds = new Map<string, Round>();
@@ -42,7 +42,7 @@ export class Fences {
     this.#deps = deps;
   }
 
-  /** A majority has fenced this incarnation, and this host saw it. */
+  /** Whether this host has seen a majority fence the incarnation. */
   isFenced(host: HostId, inc: number): boolean {
     return (this.#fenced.get(host) ?? 0) >= inc;
   }
@@ -51,7 +51,7 @@ export class Fences {
     return this.#rounds.has(key(host, inc));
   }
 
-  /** Asks every voter, unless that is under way. `confirmedBy` is the operator of a `confirm-dead`. */
+  /** Sends FENCE to every voter, unless a round is in progress. `confirmedBy` is the operator of a `confirm-dead`. */
   ask(host: HostId, inc: number, now: Now, confirmedBy?: string): void {
     if (this.isAsked(host, inc) && confirmedBy === undefined) return;
     const round: Round = { host, inc, acks: [], live: new Map(), confirmedBy, sentMs: now.bootMs, askedMs: now.bootMs };
@@ -59,7 +59,7 @@ export class Fences {
     this.#send(round);
   }
 
-  /** Asks these voters alone, and waits for no answer: what they did stands in their lists of late hosts. */
+  /** Sends FENCE to these voters only, without tracking replies. The result appears in their lists of late hosts. */
   askOnce(host: HostId, inc: number, voters: readonly VoterId[]): void {
     const { membership } = this.#deps;
     const request = this.#request(host, inc);
@@ -67,7 +67,7 @@ export class Fences {
       if (voters.includes(voter)) this.#deps.outbox.send(at, request);
   }
 
-  /** An operator's `confirm-dead` that a majority has not acknowledged yet. */
+  /** Whether a `confirm-dead` still awaits acknowledgment by a majority. */
   get isConfirming(): boolean {
     for (const round of this.#rounds.values()) if (round.confirmedBy !== undefined) return true;
     return false;
@@ -87,14 +87,17 @@ export class Fences {
     }
   }
 
-  /** Boot-time moment at which a "not yet" is over; infinity when no voter said so. */
+  /** The earliest time (boot time) at which a voter that refused may be asked again; infinity if none refused. */
   get nextAskMs(): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { live } of this.#rounds.values()) for (const atMs of live.values()) nextMs = Math.min(nextMs, atMs);
     return nextMs;
   }
 
-  /** Asks those again whose "not yet" is over: one that was asked a moment too early must not cost a whole pause. */
+  /**
+   * Retries each voter as soon as its stated delay is over, so that a slightly early request does not cost a full
+   * resend interval.
+   */
   askAgain(now: Now): void {
     for (const round of this.#rounds.values()) {
       const ready = [...round.live].filter(([, atMs]) => atMs <= now.bootMs).map(([voter]) => voter);
@@ -111,7 +114,7 @@ export class Fences {
   #send(round: Round, only?: readonly VoterId[]): void {
     const { outbox, membership } = this.#deps;
     const request = this.#request(round.host, round.inc, round.confirmedBy);
-    // Every host hears an operator's word: guests may wait for it there.
+    // Broadcast `confirm-dead`, because guests on any host may be waiting for it.
     if (round.confirmedBy !== undefined && only === undefined) outbox.send("*", request);
     for (const { voter, host } of membership.config.voters)
       if (!round.acks.includes(voter) && only?.includes(voter) !== false) outbox.send(host, request);
@@ -154,7 +157,10 @@ export class Fences {
     return { kind: "live", retryAtMs: Math.min(...round.live.values()) };
   }
 
-  /** Another voter set: answers of the old one do not count there; complete fences were copied and stay. */
+  /**
+   * Drops open rounds, because replies of the old voter set do not count in the new one. Completed fences were copied
+   * and stay valid.
+   */
   onConfigChange(): void {
     this.#rounds.clear();
   }

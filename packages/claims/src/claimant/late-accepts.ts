@@ -1,6 +1,7 @@
 /**
- * An urgent refresh ends as soon as a majority has accepted it. The other voters usually answer a moment later. Counting their answers
- * saves repeating every such claim within the next minute, which after a mass start is a write per guest at each voter.
+ * An urgent refresh ends as soon as a majority has accepted it, and the other voters usually reply shortly afterwards.
+ * Counting those replies avoids repeating each such claim within the next minute, which after a mass start would cost
+ * each voter a write per guest.
  */
 import type { AcceptReply } from "../messages.ts";
 import type { Now } from "../time.ts";
@@ -8,17 +9,17 @@ import type { GuestId, VoterId } from "../types.ts";
 import { attemptKey } from "./attempt.ts";
 import type { Proposal } from "./proposal.ts";
 
-/** A voter that answers later than this lags, and gets the claim again. */
+/** A voter that takes longer than this to reply is lagging, and is sent the claim again. */
 const awaitedMs = 10_000;
 
 interface Awaited {
   readonly untilMs: number;
-  /** A guest and its marks, under each of their names. */
+  /** Each guest's proposal with its resource claims, indexed by each of their register names. */
   readonly groups: Map<GuestId, readonly Proposal[]>;
 }
 
 export class LateAccepts {
-  /** By attempt, oldest first. */
+  /** Keyed by attempt, oldest first. */
   readonly #awaited = new Map<string, Awaited>();
 
   expect(key: string, group: readonly Proposal[], now: Now): void {
@@ -27,7 +28,7 @@ export class LateAccepts {
     for (const { guest } of group) awaited.groups.set(guest, group);
   }
 
-  /** The guests whose claims and marks all voters have now accepted. */
+  /** Counts a reply, and returns the guests whose claim and resource claims all voters have accepted. */
   take({ ballot, voter, results }: AcceptReply, voters: readonly VoterId[]): readonly Proposal[] {
     const groups = this.#awaited.get(attemptKey(ballot))?.groups;
     if (groups === undefined) return [];

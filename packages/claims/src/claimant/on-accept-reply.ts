@@ -5,7 +5,10 @@ import type { Claiming } from "./claiming.ts";
 import { isAcceptedByAll } from "./late-accepts.ts";
 import { onRejected } from "./on-prepare-reply.ts";
 
-/** Accepts come in (protocol, step 7): a majority makes the value chosen, and nothing can undo that but a fence or a release. */
+/**
+ * Handles an ACCEPT reply (protocol, step 7). A value that a majority accepts is chosen, and only a fence or a release
+ * can replace it.
+ */
 export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now): void {
   const { rules, membership } = claimant.parts;
   const attempt = claimant.attempts.get(attemptKey(reply.ballot));
@@ -19,7 +22,7 @@ export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now):
       continue;
     }
     t.accepts.push(reply.voter);
-    // All or none: a guest is this host's when its UUID and its disks are.
+    // All or nothing: this host owns the guest only if it also holds the UUID and the disks.
     const group = attempt.groupOf(t);
     const [leader] = group;
     const everywhere = isAcceptedByAll(group, membership.voterIds);

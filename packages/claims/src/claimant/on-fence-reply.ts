@@ -4,7 +4,10 @@ import { accept } from "./accept-phase.ts";
 import type { Claiming } from "./claiming.ts";
 import type { FenceStand } from "./fences.ts";
 
-/** A fence round moved (protocol, step 7): complete, every try that waited for it may write; called live, they all back off. */
+/**
+ * Handles the result of a FENCE round (protocol, step 7). The proposals that wait for it proceed if the owner is
+ * fenced, and back off if it is alive.
+ */
 export function onFenceStand(claimant: Claiming, reply: FenceReply, stand: FenceStand, now: Now): void {
   if (stand.kind === "open") return;
   for (const attempt of [...claimant.attempts.values()]) {

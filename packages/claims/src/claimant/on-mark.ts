@@ -1,4 +1,7 @@
-/** A mark's register answered: free, this guest's already, or another guest's, whose own register then tells whether that still holds. */
+/**
+ * Decides on a resource claim after PREPARE. The resource is free, held by this guest, or held by another guest, whose
+ * own register shows whether that is still valid.
+ */
 import type { Now } from "../time.ts";
 import type { ClaimValue, GuestId } from "../types.ts";
 import { accept, fenceableFromMs, fenceFirst } from "./accept-phase.ts";
@@ -9,32 +12,38 @@ import type { Proposal } from "./proposal.ts";
 import { markHolder, markText } from "./resource-claims.ts";
 import { unfencedAfter, unfencedOf } from "./unfenced.ts";
 
-/** A mark that a guest on a living host holds is asked for again after this long. @default 10 s: it is free when that guest stops, which a person decides */
+/**
+ * Retry interval for a resource that a guest on a live host holds. @default 10 s: it becomes free only when an operator
+ * stops that guest
+ */
 const heldAgainMs = 10_000;
 
-/** A majority promised a mark. */
+/** Decides on a resource claim whose ballot a majority has promised. */
 export function decideHold(claimant: Claiming, attempt: Attempt, t: Proposal, leader: GuestId, now: Now): void {
   const current = t.best?.value;
   const holder = markHolder(current);
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
-  // Where old hosts are to be kept from the disks, that guest's register tells which ones had them.
+  // With disk fencing, the holding guest's register must still be read, because it names the hosts that had the disks.
   if (holder === undefined || holder.guest === leader || (isFenced && !asksWhoHadIt(claimant, leader))) {
     accept(claimant, attempt, t, now);
     return;
   }
   const look = attempt.tries.get(holder.guest)?.intent;
   t.phase = "looking";
-  // The same guest holds another mark of this claim too: one look is enough.
+  // The same guest holds another resource of this claim, and its register is already being read.
   if (look?.kind === "look" && look.leader === leader) return;
   if (claimant.isTrying(holder.guest)) {
-    // This host is at that register already, for whatever reason: it will know more in a moment.
+    // This host already has a proposal for that register, so retry once its result is known.
     claimant.fail(attempt, t, `${markText(t.guest)} is in use by ${holder.guest}, which is being claimed`, now);
     return;
   }
   claimant.look(attempt, holder.guest, { kind: "look", leader });
 }
 
-/** A majority promised the register of the guest that holds a mark: an older claim of it can no longer be chosen. */
+/**
+ * Continues once a majority has promised the register of the guest that holds a resource. An older claim of that guest
+ * can no longer be chosen.
+ */
 export function decideLook(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
   const waiting = attempt
     .groupOf(t)
@@ -43,7 +52,7 @@ export function decideLook(claimant: Claiming, attempt: Attempt, t: Proposal, no
   for (const mark of waiting) decideMark(claimant, attempt, mark, t.best?.value, now);
 }
 
-/** @param found what the register of the guest that holds the mark says */
+/** @param found the register value of the guest that holds the resource */
 function decideMark(
   claimant: Claiming,
   attempt: Attempt,
@@ -54,7 +63,7 @@ function decideMark(
   const { rules, self, holder: me } = claimant.parts;
   const held = waiting.best?.value;
   const holder = markHolder(held);
-  // Another mark of the same claim may have ended it.
+  // Another resource of the same claim may already have ended the proposal.
   if (attempt.tries.get(waiting.guest) !== waiting) return;
   if (held === undefined || held.owner === null || holder === undefined) return;
   const isFree = rules.isMarkFree(holder.runId, found);

@@ -1,4 +1,7 @@
-/** Promises come in (protocol, step 7): take the highest accepted value of a majority, then decide what may be written. */
+/**
+ * Handles PREPARE replies (protocol, step 7): finds the highest value accepted within a majority, then decides what may
+ * be written.
+ */
 
 import type { PrepareReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
@@ -11,12 +14,11 @@ import { decideHold, decideLook } from "./on-mark.ts";
 import type { Intent, Proposal } from "./proposal.ts";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
 
-/** How long others leave a handed-over guest to the host named in it (protocol, step 10), before they look again. */
+/** How long other hosts leave a released guest to the host named in its release (protocol, step 10). */
 export const reservedMs = 5_000;
-/** How soon the register is read again for a ticket that is not there yet. */
+/** Retry interval for a register that does not contain the migration ticket yet. */
 const ticketAgainMs = 1_000;
 
-/** One voter's promises and refusals, for every guest of the ballot that still waits for them. */
 export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now): void {
   const attempt = claimant.attempts.get(attemptKey(reply.ballot));
   if (attempt === undefined) return;
@@ -32,7 +34,7 @@ export function onPrepareReply(claimant: Claiming, reply: PrepareReply, now: Now
   }
 }
 
-/** One voter said no. With too few left to say yes the try is over. */
+/** Counts a rejection, and fails the proposal once a majority is no longer possible. */
 export function onRejected(claimant: Claiming, attempt: Attempt, t: Proposal, voter: string, now: Now): void {
   const { length } = claimant.parts.membership.config.voters;
   if (!t.rejections.includes(voter)) t.rejections.push(voter);
@@ -61,7 +63,7 @@ function onPromise(
   if (rules.isQuorum(membership.voterIds, t.promises)) decide(claimant, attempt, t, now);
 }
 
-/** A majority promised: what does the highest accepted value allow? */
+/** Decides, once a majority has promised, what the highest accepted value allows. */
 function decide(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
   switch (t.intent.kind) {
     case "claim":
@@ -82,7 +84,10 @@ function decide(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): vo
   }
 }
 
-/** Free, or already (me, my inc): accept. Another owner: fence it at a majority first. */
+/**
+ * Accepts if the register is free or names this host's current incarnation. Any other owner is first fenced at a
+ * majority.
+ */
 function decideClaim(
   claimant: Claiming,
   attempt: Attempt,
@@ -125,8 +130,9 @@ function decideClaim(
 }
 
 /**
- * The claim must still be what it was; anything else means that it was lost. What a host without a claim (no `runId`) finds at a minority is
- * brought to a majority: two hosts whose claims reached one voter each would else name one another for ever.
+ * Rewrites this host's claim; any other value means that the claim was lost. A host without a claim (no `runId`) that
+ * finds a value at a minority writes it to a majority. Otherwise two hosts whose claims reached one voter each would
+ * defer to each other forever.
  */
 function decideRefresh(claimant: Claiming, attempt: Attempt, t: Proposal, runId: string | undefined, now: Now): void {
   const { self, holder } = claimant.parts;
@@ -145,7 +151,10 @@ function decideRefresh(claimant: Claiming, attempt: Attempt, t: Proposal, runId:
   accept(claimant, attempt, t, now);
 }
 
-/** Ours still: write "no owner" with the next epoch. Another host's or newer: there is nothing left to tell. */
+/**
+ * Writes a release with the next epoch if the claim is still this host's. Another host's claim or a newer one needs no
+ * release.
+ */
 function decideRelease(
   claimant: Claiming,
   attempt: Attempt,
@@ -167,7 +176,7 @@ function decideRelease(
         owner: null,
         inc: 0,
         epoch: rules.nextEpoch(current?.epoch ?? intent.epoch),
-        // A host that gives it up without a start has fenced no other for it.
+        // Keep the unfenced hosts: an owner that releases the guest without starting it has not fenced them.
         runId: withStateVersion(
           withUnfenced(word, [...unfencedOf(word), ...unfencedOf(current?.runId ?? "")]),
           rules.releasedVersion(intent.version, stateVersionOf(current?.runId)),

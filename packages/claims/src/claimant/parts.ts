@@ -8,7 +8,6 @@ import type { GuestId, HostId } from "../types.ts";
 import type { Intent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
 
-/** What the files of this folder share. */
 export interface ClaimantDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
@@ -17,8 +16,8 @@ export interface ClaimantDependencies {
   readonly random: Random;
   readonly gathering: StartupBarrier;
   readonly self: HostId;
-  /** What a claim of the guest, or the repetition of one, takes beside the guest's own register. */
+  /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
   readonly marksOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
-  /** Whether the owner before is to be kept from the guest's disks before this host starts it. */
+  /** Whether former owners must be cut off from the guest's disks before this host starts it. */
   readonly fencesDisks: (guest: GuestId) => boolean;
 }

@@ -1,30 +1,34 @@
-/** What the claimant keeps of one guest that it is claiming, releasing or repairing, and how such a try can end. */
+/** The claimant's state for one register that it is claiming, releasing or repairing, and the possible outcomes. */
 import type { StateVersion } from "../state-version.ts";
 import type { Ballot, ClaimValue, GuestId, HostId, VoterId } from "../types.ts";
 import type { ResourceId } from "./resource-claims.ts";
 import type { Unfenced } from "./unfenced.ts";
 
-/** What is wanted of the register. */
+/** The purpose of a proposal. */
 export type Intent =
   /**
-   * Own it. `evenIfReserved`: the 5 s for the host named by a hand-over are over (protocol, step 10). `leavesMissing`: an owner that
-   * may still turn up after the start of the whole fleet keeps it for that time. `ticket`: the run's name, if the register vouches for the copy that came under it.
+   * Claims the guest. `evenIfReserved`: the 5 s reserved for the host named in a release are over (protocol, step 10).
+   * `leavesMissing`: after a fleet-wide start, an owner that may still come up keeps the guest for now. `ticket`:
+   * becomes the run id if the register confirms the migrated copy with that ticket.
    */
   | {
       readonly kind: "claim";
       readonly evenIfReserved: boolean;
       readonly leavesMissing?: boolean;
       readonly ticket?: string;
-      /** This host could not start the guest, so it takes it only with the copy that the ticket names. */
+      /**
+       * This host cannot boot the guest, so it claims the guest only together with the migrated copy that the ticket
+       * names.
+       */
       readonly needsTicket?: boolean;
     }
   /**
-   * Repeat the claim that is ours, to repair lagging voters and to find out if it is not. Ends when every voter has it, or,
-   * chosen all the same, when one was given the time to answer. `runId`: the run as its owner has it, with the hosts that are still to be fenced.
-   * `isUrgent`: it ends as soon as a majority has it.
+   * Rewrites this host's claim, to repair lagging voters and to detect a lost claim. Ends when every voter has it, or
+   * when a majority has it and the others have had time to reply. `runId`: the owner's current run id, including the
+   * hosts that are still to be fenced. `isUrgent`: ends as soon as a majority has it.
    */
   | { readonly kind: "refresh"; readonly runId?: string; readonly isUrgent?: boolean }
-  /** Give it up; the guest is already forgotten here (protocol, step 10). */
+  /** Releases a claim that this host has already dropped locally (protocol, step 10). */
   | {
       readonly kind: "release";
       readonly epoch: number;
@@ -33,33 +37,41 @@ export type Intent =
       readonly version?: StateVersion | undefined;
     };
 
-/** What one claim wants of further registers (`resource-claims.ts`): hold a mark for a guest, or look at another guest that seems to hold some of them. */
+/**
+ * A proposal made on behalf of the claim of `leader` (`resource-claims.ts`). `hold` takes a resource claim, and `look`
+ * reads the register of another guest that appears to hold the resource.
+ */
 export type SideIntent =
   | { readonly kind: "hold"; readonly leader: GuestId }
   | { readonly kind: "look"; readonly leader: GuestId };
 
-/** One guest under way at the registers. */
+/** A proposal in progress for one register. */
 export interface Proposal {
   readonly guest: GuestId;
   readonly intent: Intent | SideIntent;
-  /** Marks that are taken together with it: all or none. */
+  /** The resource claims that are taken together with the guest: all or none. */
   marks: readonly ResourceId[];
-  /** `looking`: a mark's holder is looked at. `ready`: it may be written once all that belongs to it may. */
+  /**
+   * `looking`: the register of the resource's holder is being read. `ready`: the value can be written once the whole
+   * group is ready.
+   */
   phase: "preparing" | "looking" | "fencing" | "ready" | "accepting";
   readonly promises: VoterId[];
   readonly rejections: VoterId[];
   readonly accepts: VoterId[];
-  /** Highest accepted value among the promises, and the voters that named it. */
+  /** The highest accepted value among the promises, and the voters that returned it. */
   best: { readonly ballot: Ballot; readonly value: ClaimValue; readonly at: VoterId[] } | undefined;
-  /** By voter that promised: which owner it named, and from when on (boot-time) it would fence it. */
+  /** For each voter that promised: the owner that it returned, and from when (boot time) it would fence that owner. */
   readonly owners: Map<VoterId, { readonly host: HostId; readonly inc: number; readonly fromMs: number }>;
-  /** What is being written, from phase `fencing` on. */
+  /** The value to write, from phase `fencing` on. */
   value: ClaimValue | undefined;
-  /** Of a mark that another guest held: hosts that had that guest, and may still reach its disks. Undefined when they are too many. */
+  /**
+   * For a resource that another guest held: that guest's former hosts, which may still reach the disks. Undefined if
+   * there are too many.
+   */
   leaves: readonly Unfenced[] | undefined;
 }
 
-/** How a try ended. */
 export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"] } & (Ended | Settled);
 
 /** Follows `chosen` when the remaining voters have acknowledged an urgent refresh. */
@@ -68,22 +80,21 @@ interface Settled {
   readonly value: ClaimValue;
 }
 
-/** The ways to end. */
 export type Ended =
-  /** A majority accepted: the claim is this host's, or the release is told. */
+  /** A majority accepted the claim or the release. */
   | {
       readonly kind: "chosen";
       readonly value: ClaimValue;
-      /** Every voter of the set has acknowledged it; false when that is not known. */
+      /** True if every voter is known to have acknowledged the value. */
       readonly everywhere: boolean;
     }
-  /** The register says something else: a live owner, a reservation, or a claim that this host lost. */
+  /** The register shows a live owner, a reservation for another host, or that this host lost its claim. */
   | {
       readonly kind: "elsewhere";
       readonly value: ClaimValue | undefined;
       readonly retryAtMs: number;
-      /** Too few voters have it to say that the host named there owns the guest, or knows of it. */
+      /** Only a minority has the value, so the host that it names may not own the guest or know of the claim. */
       readonly isLeftOver?: true;
     }
-  /** Rejected by a higher ballot, not enough answers, or too little lease left. */
+  /** A higher ballot exists, too few voters replied, or too little of the lease is left. */
   | { readonly kind: "failed"; readonly retryAtMs: number; readonly reason: string };

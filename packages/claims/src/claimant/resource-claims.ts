@@ -1,36 +1,39 @@
 /**
- * One identity in the fleet: a claim also holds the guest's UUID and the disks that only it may write on, each a register of its own.
+ * Resource claims: a claim also takes one register for the guest's UUID and one for each of its exclusive disks
+ * (protocol, step 13).
  *
- * Such a register says which run of which guest holds it, and nothing more: it is held as long as that guest's register names that run. So it is taken in the
- * ballot of the claim, and free with its release, without a further word. Who finds another guest there looks at that guest's register under its own ballot, which
- * also stops a claim of it that is still under way.
+ * Such a register names a guest and a run, and is valid while that guest's register names the same run. So it is taken
+ * in the ballot of the claim and needs no release of its own. A claimant that finds another guest there reads that
+ * guest's register under its own ballot, which also prevents a pending claim of that guest from being chosen.
  */
 import type { ClaimValue, GuestId, PromisedGuest } from "../types.ts";
 
-/** A register that no guest can have: libvirt takes no slash in a name. */
+/** The name of a resource's register. It contains a slash, which libvirt forbids in guest names. */
 export type ResourceId = string;
 
-/** More disks than that are left to the storage's own locks: a guest and its marks share one message. */
+/**
+ * A guest and its resource claims must fit into one message. Further disks are protected only by the storage's own
+ * locks.
+ */
 const marksMax = 31;
 
-/** The registers that a claim takes beside the guest's own. */
+/** Returns the registers that a claim takes in addition to the guest's own. */
 export function marksOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
   const marks = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
   return [...new Set(marks)].slice(0, marksMax);
 }
 
-/** Who holds a mark. */
 export interface ResourceHolder {
   readonly guest: GuestId;
   readonly runId: string;
 }
 
-/** What stands in the mark's register in place of a run. */
+/** Encodes the holder as the `runId` of a resource's register. */
 export function heldBy({ guest, runId }: ResourceHolder): string {
   return `${runId}\n${guest}`;
 }
 
-/** Reads {@link heldBy}; undefined where the mark was never taken. */
+/** Decodes {@link heldBy}; undefined if the resource was never claimed. */
 export function markHolder(value: ClaimValue | undefined): ResourceHolder | undefined {
   const cut = value?.runId.indexOf("\n") ?? -1;
   return value === undefined || cut < 0
@@ -38,7 +41,7 @@ export function markHolder(value: ClaimValue | undefined): ResourceHolder | unde
     : { runId: value.runId.slice(0, cut), guest: value.runId.slice(cut + 1) };
 }
 
-/** What a mark is, for people. */
+/** Describes a resource for log messages. */
 export function markText(mark: ResourceId): string {
   return mark.startsWith("uuid/") ? `its UUID ${mark.slice("uuid/".length)}` : "one of its writable disks";
 }

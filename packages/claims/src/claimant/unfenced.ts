@@ -1,29 +1,34 @@
 /**
- * Hosts that had a guest, were given up by the voters, and may still reach its disks. A new owner with a `disk_fence` keeps them out before it starts the
- * guest. They stand behind the run's name in the guest's register, so the next owner knows of them too should this one be lost before its first start.
- * An agent that does not know of them takes the whole text for a name.
+ * Unfenced hosts: former owners that the voters have fenced but that may still reach the guest's disks. With
+ * `disk_fence`, a new owner cuts them off before it starts the guest. They are appended to the run id in the guest's
+ * register, so the next owner learns of them if this one fails before its first start. An agent that does not know this
+ * format treats the whole string as the run id.
  */
 import { stateVersionOf, withStateVersion } from "../state-version.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 
-/** One such host. As a newer incarnation it has nothing under way any more. */
+/**
+ * A former owner that may still reach the disks. A newer incarnation of that host has no I/O of the old one in flight.
+ */
 export interface Unfenced {
   readonly host: HostId;
   readonly inc: number;
 }
 
-/** In no name of a host, and not in the `host/life/count` of a run. */
+/** Occurs neither in host ids nor in the `host/life/count` of a run. */
 const mark = "\t";
-/** So long may they be together: a voter tells of {@link guestsPerMessage} guests in one message. One is always kept. */
+/**
+ * Limit on the encoded list, because a voter's reply carries {@link guestsPerMessage} guests. A single host is always
+ * allowed.
+ */
 const lengthMax = 256;
 
-/** The name of the run alone. */
+/** Returns the run id without the appended hosts and state version. */
 export function runName(runId: string): string {
   const cut = runId.indexOf(mark);
   return cut < 0 ? runId : runId.slice(0, cut);
 }
 
-/** The hosts behind a run's name. */
 export function unfencedOf(runId: string): readonly Unfenced[] {
   const [, ...hosts] = withStateVersion(runId, undefined).split(mark);
   return hosts.map((text) => {
@@ -32,15 +37,16 @@ export function unfencedOf(runId: string): readonly Unfenced[] {
   });
 }
 
-/** The same run with these hosts behind its name. */
+/** Returns the run id with its list of unfenced hosts replaced by `hosts`. */
 export function withUnfenced(runId: string, hosts: readonly Unfenced[]): string {
   const named = [runName(runId), ...hosts.map(({ host, inc }) => `${host}@${inc}`)].join(mark);
   return withStateVersion(named, stateVersionOf(runId));
 }
 
 /**
- * What a takeover leaves to be fenced: the owner so far, and those that it had not fenced. Undefined when they are too many for one claim.
- * @param remembers always, but for a mutant
+ * Returns the hosts left to fence after a failover: the previous owner, and the hosts that it had not fenced. Undefined
+ * if they do not fit into one claim.
+ * @param remembers false only in a mutant
  */
 export function unfencedAfter(
   current: ClaimValue | undefined,
@@ -54,7 +60,10 @@ export function unfencedAfter(
   return asManyAsFit([...before.filter(isGone), ...owner.filter(({ host }) => host !== self)]);
 }
 
-/** All that several registers leave, each host as its newest incarnation. Undefined when they are too many for one claim. */
+/**
+ * Merges the unfenced hosts of several registers, keeping each host's newest incarnation. Undefined if they do not fit
+ * into one claim.
+ */
 export function allUnfenced(left: readonly (readonly Unfenced[] | undefined)[]): readonly Unfenced[] | undefined {
   const hosts = new Map<HostId, Unfenced>();
   for (const one of left.flatMap((some) => some ?? []))

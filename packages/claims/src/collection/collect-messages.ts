@@ -2,12 +2,12 @@
 import type { Ballot, ClaimValue, GuestId } from "../types.ts";
 
 /**
- * In order. `check` and `confirm` go to every member and change nothing; the others go to every voter.
+ * The steps, in order. `check` and `confirm` go to every member and change nothing; the others go to every voter.
  *
- * - `check`: who still knows anything of these guests?
- * - `promise`: as PREPARE.
- * - `confirm`: the check again, now that no older ballot can be accepted, with the highest accepted values.
- * - `erase`: as ACCEPT, of the tombstone.
+ * - `check`: confirm that no state of these guests is left.
+ * - `promise`: like PREPARE.
+ * - `confirm`: check again, with the highest accepted values, once no older ballot can be accepted.
+ * - `erase`: like ACCEPT, with the tombstone.
  * - `clear`: drop the tombstone and keep the promise.
  * - `delete`: move the promise into the voter's floor.
  */

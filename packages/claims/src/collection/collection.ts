@@ -1,6 +1,7 @@
 /**
- * Deletes the registers of guests of which nothing is left anywhere (protocol, step 18). Every voter searches its own registers
- * now and then, and every member answers. Nothing is repeated: a round that fails leaves its registers to the next search.
+ * Deletes the registers of guests that have no state left on any host (protocol, step 18). Every voter periodically
+ * scans its own registers, and every member replies. Nothing is resent: a failed round leaves its registers to the next
+ * scan.
  */
 
 import { attemptKey } from "../claimant/attempt.ts";
@@ -46,7 +47,7 @@ interface Round {
 }
 
 const stepTimeoutMs = 5_000;
-/** Between two rounds, so that claims and renewals never queue behind a backlog. */
+/** Delay between two rounds, so that claims and renewals never queue behind a backlog. */
 const pauseMs = 50;
 
 export class Collection {
@@ -54,7 +55,7 @@ export class Collection {
   readonly #guard: ChangeGuard | undefined;
   #members: readonly HostId[] | undefined;
   #remains: ReadonlySet<GuestId> | undefined;
-  /** What the search in progress has yet to look at, the next one last. */
+  /** The registers that the current scan has yet to check, in reverse order. */
   #pending: GuestId[] = [];
   #round: Round | undefined;
   #nextMs: number;
@@ -82,13 +83,13 @@ export class Collection {
     const { voter, claimant, membership } = this.#deps;
     const members = this.#members;
     this.#guard?.revokeAbandoned(now);
-    // A round that is still there has timed out, and the next would fare no better.
+    // A round that is still open has timed out, and the next one would too.
     if (this.#round !== undefined || members === undefined || voter === undefined || !this.#isServing) {
       this.#endSearch(now);
       return;
     }
     if (this.#pending.length === 0) {
-      // A UUID or disk register follows its guest's.
+      // Scan guests before UUIDs and disks, whose registers become obsolete only after their guest's.
       const isMark = (guest: GuestId) => markHolder(voter.state.registers.get(guest)?.value) !== undefined;
       const names = [...voter.state.registers.keys()];
       this.#pending = [...names.filter(isMark), ...names.filter((guest) => !isMark(guest))];
@@ -103,7 +104,7 @@ export class Collection {
     this.#send(this.#round, now);
   }
 
-  /** As a member, and as a voter if this host is one. */
+  /** Handles a request as a member, and also as a voter if this host is one. */
   onRequest(from: HostId, request: Collect, now: Now): void {
     const { self, rules, outbox, membership, voter, claimant } = this.#deps;
     const { fleet, cfg, life, ballot, step } = request;
@@ -113,7 +114,7 @@ export class Collection {
     if (isVoter ? !this.#isServing : !isForMembers(step)) return;
     // The floor will rise to this ballot, and a first claim below it would cost a round trip.
     claimant.sawBallot(ballot);
-    // Two collectors would outbid each other.
+    // Postpone this host's own scan, because two collectors would outbid each other.
     if (from !== self && this.#round === undefined) this.#nextMs = Math.max(this.#nextMs, now.bootMs + 10 * pauseMs);
     const asked = request.registers.filter(({ guest }) => !isForMembers(step) || this.#hasForgotten(guest));
     const done =
@@ -201,7 +202,9 @@ export class Collection {
     return voter?.active === true && rules.mayCollect(this.#guard?.isChanging === true);
   }
 
-  /** A host that has not seen its policy, its hypervisor or its state records does not know. */
+  /**
+   * Whether this host has no state of the guest. False until it has seen its policy, its domains and its state records.
+   */
   #hasForgotten(guest: GuestId): boolean {
     const { rules, here, all, gossip, holds } = this.#deps;
     const isInformed = !here.hypervisor || (here.policySeen && here.observedOnce && here.hypervisorUp);

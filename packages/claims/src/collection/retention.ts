@@ -1,14 +1,14 @@
-/** How long a host keeps what it knows of a former guest. Tests shorten all of these with `HostInit.retentionMs`. */
+/** How long a host keeps the state of a former guest. Tests shorten all these times with `HostInit.retentionMs`. */
 
-/** State records, and the upper bound of the other times. */
+/** Retention of state records, and the upper bound of the other times in this file. */
 export const defaultRetentionMs = 24 * 3_600_000;
 
-/** Policy has reached every host long before. */
+/** How long an unused guest stays in memory. A policy change reaches every host long before that. */
 export function forgetAfterMs(retentionMs: number): number {
   return Math.min(retentionMs, 600_000);
 }
 
-/** Between two searches of a voter for registers to delete. */
+/** Interval at which a voter scans for registers to delete. */
 export function sweepPeriodMs(retentionMs: number): number {
   return Math.min(retentionMs, 3_600_000);
 }

@@ -1,46 +1,58 @@
-/** What goes into and comes out of the dead-man: a machine of its own, in a process of its own. */
+/** The inputs and outputs of the dead-man, a separate state machine that runs in its own process. */
 import type { DeadManFeed, LogEvent } from "../ready.ts";
 import type { GuestId, ProcessIdentity } from "../types.ts";
 
 /**
- * What the dead-man sees of one guest. `unknown`: the process lives, and whether it is suspended, and stays so, cannot be told: the hypervisor
- * is silent, or has paused the guest for a work of its own (dump, save, snapshot, migration) and will resume it. `off`: no thread is left.
+ * The dead-man's observation of one guest. `unknown`: the process exists, but may not be suspended or stay so, because
+ * the hypervisor does not respond or has paused the guest for a job (dump, save, snapshot, migration) that ends in a
+ * resume. `off`: no thread is left.
  */
 export interface DeadManObservation {
   readonly guest: GuestId;
   readonly state: "running" | "paused" | "off" | "unknown";
   readonly process?: ProcessIdentity;
-  /** Its disks lie on other machines and this host's kernel is their client: requests under way outlive the process. */
+  /**
+   * The guest's disks are remote and this host's kernel is the storage client, so requests in flight outlive the
+   * process.
+   */
   readonly kernelStorage?: boolean;
 }
 
-/** How a call to the hypervisor ended. A `failed` one is made again at the next poll. */
+/** The result of a hypervisor call. A failed call is repeated at the next poll. */
 export type CallOutcome = "done" | "failed";
 
 export interface FrozenGuest {
   readonly guest: GuestId;
   readonly process: ProcessIdentity;
-  /** Its suspend had returned: it has no write in flight. */
+  /** The guest's suspend had returned, so it has no write in flight. */
   readonly drained: boolean;
-  /** It was confirmed frozen on the agent's request, and never executes again. It is listed until its process has gone. @default false */
+  /**
+   * The guest was confirmed frozen at the agent's request and never executes again. It stays listed until its process
+   * exits. @default false
+   */
   readonly surrendered?: true;
 }
 
-/** What the kernel shows of a process that was told to freeze. */
+/** The kernel's view of a process that was signaled to freeze. */
 export type FrozenState =
   | { readonly kind: "gone" }
   | { readonly kind: "executing" }
   | {
       readonly kind: "frozen";
-      /** `waits`: it has requests in the kernel, or one of its mounts does not respond. `unknown`: ask again. */
+      /**
+       * `waits`: the process has requests in the kernel, or one of its mounts does not respond. `unknown`: inspect
+       * again.
+       */
       readonly storage: "responds" | "waits" | "unknown";
-      /** It can wait only for a replica on this host, which holds its writes back until the guest is killed. @default false */
+      /**
+       * The process can be waiting only for a replica on this host, which holds back its writes until the guest is
+       * killed. @default false
+       */
       readonly isOnReplica?: true;
-      /** Another host could not open its disks. */
+      /** The process holds locks that keep other hosts from opening its disks. */
       readonly holdsLocks: boolean;
     };
 
-/** What happens to the dead-man. */
 export type DeadManEvent =
   /** First event. `feed` is the tmpfs file, absent after boot; `guests` are those of the store's `owned` records. */
   | {
@@ -51,42 +63,41 @@ export type DeadManEvent =
       /** What the previous dead-man of this boot left frozen. */
       readonly frozen?: readonly FrozenGuest[];
     }
-  /** Every `pollMs`: the tmpfs file as it stands now. */
+  /** Sent every `pollMs`, with the current content of the tmpfs file. */
   | { readonly kind: "poll"; readonly feed?: DeadManFeed }
-  /** Answer to `observe`: a guest that is not listed is off, and confirmed to be. */
+  /** The result of `observe`. A guest that is not listed is confirmed to be off. */
   | { readonly kind: "observed"; readonly guests: readonly DeadManObservation[] }
-  /** Answer to `freeze`: the process that was signalled, or none where this guest cannot be frozen. */
+  /** The result of `freeze`: the process that was signaled, or undefined if the guest cannot be frozen. */
   | { readonly kind: "freezing"; readonly guest: GuestId; readonly process: ProcessIdentity | undefined }
   | { readonly kind: "inspected"; readonly guest: GuestId; readonly state: FrozenState }
-  /** A suspend or a let-go has returned. Never told for the other acts. */
+  /** A `suspend` or `let-go` has returned. Other actions do not produce this event. */
   | { readonly kind: "act-done"; readonly act: DeadManCall; readonly outcome: CallOutcome };
 
-/** What has an end that the dead-man must know. One of these is under way for a guest at a time. */
+/** An action whose completion the dead-man must learn of. A guest has at most one in progress. */
 export type DeadManCall =
-  /** Done: no processor of the guest runs, and every request to its disks is done. */
+  /** On success no virtual CPU of the guest runs, and all its disk requests have completed. */
   | { readonly kind: "suspend"; readonly guest: GuestId }
-  /** Done: the suspended copy holds no lock of a disk. It stays in memory; a resume takes the locks again, or fails. */
+  /** Releases the disk locks of a suspended copy. The copy stays in memory; a resume takes the locks again or fails. */
   | { readonly kind: "let-go"; readonly guest: GuestId };
 
-/** What the dead-man orders. */
 export type DeadManAct =
-  /** Look at every guest: processes by pid and start time, their state through libvirt with a short deadline. */
+  /** Observes every guest: its process by pid and start time, and its state through libvirt with a short timeout. */
   | { readonly kind: "observe" }
   | DeadManCall
-  /** Destroy the connections to its disks' storage, with all that the kernel has still to send on them. */
+  /** Destroys the guest's storage connections, together with the data that the kernel has not yet sent on them. */
   | { readonly kind: "sever"; readonly guest: GuestId }
-  /** These three are immediate, and independent of the hypervisor. */
+  /** `freeze`, `inspect` and `thaw` are immediate and do not depend on the hypervisor. */
   | { readonly kind: "freeze"; readonly guest: GuestId }
   | { readonly kind: "inspect" | "thaw"; readonly guest: GuestId; readonly process: ProcessIdentity }
-  /** By cgroup or SIGKILL, never through libvirtd. Without `process`, by the pid file. */
+  /** Kills through the cgroup or with SIGKILL, never through libvirtd. Without `process`, the pid file is used. */
   | { readonly kind: "kill"; readonly guest: GuestId; readonly process?: ProcessIdentity };
 
-/** One batch of the dead-man, to be carried out as it stands. */
+/** One batch of the dead-man's output, to be executed in order. */
 export interface DeadManReady {
   readonly act: readonly DeadManAct[];
   /** Whether to feed the watchdog device now (and to write the heartbeat that the agent reads). */
   readonly feedWatchdog: boolean;
   readonly notes: readonly LogEvent[];
-  /** Boot-time moment of the next poll. */
+  /** When the next poll is due (boot time). */
   readonly nextWakeMs: number;
 }

@@ -1,7 +1,7 @@
 import { productionRules } from "../rules.ts";
 import { DeadMan } from "./dead-man.ts";
 
-/** A dead-man under the production rules. There is no way to give it others. */
+/** Creates the dead-man's state machine. It always uses the production rules. */
 export function createDeadMan(): DeadMan {
   return new DeadMan({ rules: productionRules });
 }

@@ -1,11 +1,12 @@
 /**
- * The dead-man: one absolute deadline, and what to do when it has passed.
+ * The dead-man: stops this host's guests when the lease deadline passes (protocol, step 4).
  *
- * It is the half of the promise that does not depend on the agent being alive. The agent moves the deadline forward with
- * every lease; when the agent is stopped, killed, busy or cut off, the deadline stays where it is and passes. Then every
- * protected guest is suspended at once (+0). Where that does not return, requests hang at the storage, and its connections are destroyed
- * (+0.25 s). A suspended guest lets go of its disks; one that has not done all this is frozen, or else killed (+K1), and if anything
- * may still execute or write, the watchdog device is no longer fed and the host resets (+K). It trusts only what it sees.
+ * It does not depend on the agent. The agent advances the deadline with every renewal; if the agent is stopped, killed,
+ * busy or partitioned, the deadline passes. Every protected guest is then suspended (+0). If the suspend does not
+ * return, requests are hung at the storage, and the guest's connections are destroyed (+0.25 s). A suspended guest
+ * releases its disks. A guest that has not completed these steps is frozen, or else killed (+K1). If anything may still
+ * execute or write, the watchdog device is no longer fed and the host resets (+K). The dead-man relies only on its own
+ * observations.
  */
 import type { DeadManFeed, FeedGuest, LogEvent } from "../ready.ts";
 import type { Rules } from "../rules.ts";
@@ -24,12 +25,12 @@ import type {
 import { type Frozen, frozenStep } from "./frozen-guest.ts";
 import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
 
-/** Times used before the agent ever wrote its file: those of the default profile. */
+/** The times used until the agent first writes the dead-man's file: those of the default profile. */
 const bootTimes = { killMs: 500, stopMs: 1_000, pollMs: 100 };
-/** With everything confirmed stopped it looks again this often, for an operator who resumes by hand. */
+/** Observation interval once all guests are confirmed stopped, to detect a manual resume. */
 const calmLookMs = 500;
 
-/** The machine: `step` with each event, then `takeReady`. */
+/** The dead-man's state machine: call `step` with each event, then `takeReady`. */
 export class DeadMan {
   readonly #rules: Rules;
   #bootId = "";
@@ -42,7 +43,7 @@ export class DeadMan {
   #feedWatchdog = true;
   #nextWakeMs = 0;
   #nextLookMs = 0;
-  /** Boot-time moment at which the look under way was ordered. */
+  /** When the observation in progress was requested (boot time). */
   #lookingMs: number | undefined;
   #acts: DeadManAct[] = [];
   #notes: LogEvent[] = [];
@@ -99,7 +100,7 @@ export class DeadMan {
     return ready;
   }
 
-  /** A file that cannot be read leaves the last one in force; the file of another boot was never one. */
+  /** An unreadable file leaves the previous content in force. A file from another boot is ignored. */
   #take(feed: DeadManFeed | undefined): void {
     if (this.#rules.feedCounts(feed, this.#bootId)) this.#feed = feed;
   }
@@ -141,18 +142,22 @@ export class DeadMan {
     return this.#feed?.guests ?? this.#bootGuests.map(asFeedGuest);
   }
 
-  /** The guests to stop now; those already watched keep what is known of them. */
+  /** Updates the set of guests to stop, keeping the state of those that are already watched. */
   #watch(now: Now): void {
     const before = this.#watched;
     this.#watched = new Map();
     for (const guest of this.#listed()) {
       const known = before.get(guest.guest) ?? newlyWatched(guest, this.#sinceMs(before.size === 0, now));
-      // What the dead-man last saw itself outranks the file: an operator may have started another process.
+      // The dead-man's own last observation takes precedence over the file: an operator may have started another
+      // process.
       this.#watched.set(guest.guest, { ...known, guest, process: known.process ?? guest.process });
     }
   }
 
-  /** K1 and K count from the deadline; for a guest that is listed only afterwards, from when it is. */
+  /**
+   * Returns the time from which K1 and K count: the deadline, or for a guest that is listed after it, the time of
+   * listing.
+   */
   #sinceMs(first: boolean, now: Now): number {
     if (this.#feed === undefined) return this.#startedMs;
     if (!first || this.#feed.deadline.bootMs === 0) return now.bootMs;
@@ -168,7 +173,7 @@ export class DeadMan {
       unstopped += 1;
       const late = lateMs(w, this.#rules, now.bootMs);
       pastStop ||= late >= stopMs;
-      // Each step comes at its moment, not at the poll after it.
+      // Wake exactly when the next step is due, not at the following poll.
       const next = [severMs, killMs, stopMs].find((ms) => ms > late) ?? Number.POSITIVE_INFINITY;
       this.#nextWakeMs = Math.min(this.#nextWakeMs, now.bootMs + next - late);
     }
@@ -179,7 +184,7 @@ export class DeadMan {
     if (unstopped > 0 || now.bootMs >= this.#nextLookMs) this.#look(now);
   }
 
-  /** Orders what is next for one guest. @returns whether it is stopped */
+  /** Issues the next action for one guest. @returns whether the guest is stopped */
   #enforceOne(w: Watched, now: Now): boolean {
     const frozen = this.#frozen.get(w.guest.guest);
     if (frozen !== undefined) return this.#isStoppedFrozen(w, frozen, now);
@@ -196,7 +201,7 @@ export class DeadMan {
     return step.kind === "held";
   }
 
-  /** Freezing recalls no more from the kernel than killing does. */
+  /** Like a kill, a freeze does not cancel requests that are already in the kernel. */
   #isStoppedFrozen(w: Watched, { isConfirmed, drained }: Frozen, now: Now): boolean {
     w.writesOn = !this.#rules.endsWithProcess(w.kernelStorage, drained);
     if (!isConfirmed || w.writesOn) return false;
@@ -220,7 +225,7 @@ export class DeadMan {
     this.#sever(guest);
   }
 
-  /** Half of the time between K1 and K is the freeze's; the rest is left for a kill. */
+  /** The freeze gets half of the time between K1 and K; the rest is reserved for a kill. */
   #trackFrozen(frozen: FrozenGuest, now: Now): void {
     const { killMs, stopMs, pollMs } = this.#feed ?? bootTimes;
     const confirmByMs = now.bootMs + (stopMs - killMs) / 2 - pollMs;
@@ -272,7 +277,7 @@ export class DeadMan {
     if (storage !== "unknown") frozen.nextInspectionMs = now.bootMs + calmLookMs;
     if (frozen.isConfirmed) return;
     frozen.isConfirmed = true;
-    // Again, because it could reconnect until now.
+    // Sever again, because the process could reconnect until it was frozen.
     this.#sever(guest);
     this.#note("warning", "FROZEN", `${guest}: not paused in time: frozen, and its connections to storage cut`, guest);
   }
@@ -302,7 +307,7 @@ export class DeadMan {
     if (!wasKilled) this.#note("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
   }
 
-  /** The next call for a guest that is not clean, one at a time. */
+  /** Issues the next `suspend` or `let-go` for a guest, unless a call is in progress. */
   #call(w: Watched): void {
     if (w.call !== undefined) return;
     const kind = w.drainedMs === undefined || w.letGo ? "suspend" : "let-go";
@@ -341,7 +346,7 @@ export class DeadMan {
   #kill(w: Watched, why: string): void {
     const { guest } = w.guest;
     const drained = this.#rules.isDrained(w.drainedMs !== undefined, w.state);
-    // First, while it can still be seen whose connections they are.
+    // Sever before the kill, while the connections can still be attributed to the process.
     if (!drained) this.#sever(guest);
     this.#acts.push(w.process === undefined ? { kind: "kill", guest } : { kind: "kill", guest, process: w.process });
     w.writesOn = !this.#rules.endsWithProcess(w.kernelStorage, drained);
@@ -365,12 +370,12 @@ export class DeadMan {
     this.#lookingMs = undefined;
     for (const w of this.#watched.values()) {
       const o = seen.get(w.guest.guest);
-      // It was listed after this poll began, so the poll did not ask about it.
+      // The guest was listed after this observation began, so the observation did not cover it.
       if (o === undefined && w.sinceMs > sinceMs) continue;
       if (o?.process !== undefined && o.process.startTicks !== w.process?.startTicks) forgetStop(w);
       if (o?.process !== undefined) w.process = o.process;
       w.kernelStorage = o?.kernelStorage ?? w.kernelStorage;
-      // A look that began before the suspend returned may tell what was before it.
+      // An observation that began before the suspend returned may show the earlier state.
       if (o?.state === "running" && w.drainedMs !== undefined && w.drainedMs >= sinceMs) continue;
       w.state = o?.state ?? "off";
       if (w.state === "running" || w.state === "off") forgetStop(w);

@@ -1,22 +1,26 @@
-/** A guest whose process the dead-man has stopped instead of killing it, and what becomes of it. Outlasts leases and dead-man restarts. */
+/**
+ * Decides what happens to a guest that the dead-man has frozen instead of killing it. That state survives lease changes
+ * and dead-man restarts.
+ */
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { FrozenGuest, FrozenState } from "./boundary.ts";
 
 /**
- * The lease gets this long to return before a guest is killed for its locks: after the freeze, because the host may only have been slow,
- * and after its storage is back, because storage and peers that failed together return together, in either order.
+ * Grace period for the lease to return before a frozen guest is killed for its locks. It counts from the freeze,
+ * because the host may only have been slow, and from the return of the storage, because storage and peers that failed
+ * together return in either order.
  */
 const leaseFollowsMs = 5_000;
 
-/** Times are boot time. */
+/** The dead-man's state for a frozen guest. Times are boot time. */
 export interface Frozen extends FrozenGuest {
   isConfirmed: boolean;
   surrendered?: true;
   wasKilled?: true;
   readonly confirmByMs: number;
   nextInspectionMs: number;
-  /** When it was frozen, or last seen waiting for its storage. */
+  /** When the guest was frozen, or last observed waiting for its storage. */
   waitedMs: number;
 }
 
@@ -24,7 +28,7 @@ export interface FrozenCircumstances {
   readonly nowMs: number;
   readonly leased: boolean;
   readonly listed: FeedGuest | undefined;
-  /** By its `on_isolated`. */
+  /** The guest's `on_isolated` setting requires it to be killed by now. */
   readonly mustGoDown: boolean;
 }
 
@@ -32,21 +36,21 @@ export type FrozenStep =
   | { readonly kind: "stay" }
   | { readonly kind: "thaw" }
   | { readonly kind: "freeze-again" }
-  /** It has ended, or something else has continued it. */
+  /** The process has exited, or something else has continued it. */
   | { readonly kind: "forget" }
   | { readonly kind: "kill"; readonly why: string };
 
 export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, at: FrozenCircumstances): FrozenStep {
   if (state.kind === "gone") return { kind: "forget" };
   const owned = at.listed?.owned === true;
-  // Thawed now, it would only hang, and every call of libvirt to it would too.
+  // A guest that waits for storage would only hang if thawed, and so would every libvirt call for it.
   const waits = state.kind === "frozen" && state.storage === "waits";
   const isSurrendered = rules.staysSurrendered(frozen.surrendered === true);
   const isRequested = at.leased && at.listed?.surrender === true;
   if (rules.mayThaw(at.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
   if (state.kind === "executing") {
     if (isSurrendered) return { kind: "kill", why: "surrendered for failover, and no longer frozen" };
-    // Under a lease nothing forces a kill, which could let its writes land late.
+    // Under a lease a kill is not required, and it could let the guest's writes land late.
     if (isRequested) return { kind: "freeze-again" };
     if (frozen.isConfirmed) return { kind: "forget" };
     return at.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };

@@ -1,40 +1,45 @@
-/** What the dead-man knows of one guest that must stop, and what it does with it next. */
+/** The dead-man's state for a guest that must stop, and the choice of its next step. */
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { ProcessIdentity } from "../types.ts";
 import type { DeadManCall, DeadManObservation } from "./boundary.ts";
 
-/** A suspend that has not returned by then hangs at the storage. @default 250 ms: eighty times its usual time, and half of K1 */
+/**
+ * A suspend that takes longer than this is hung at the storage. @default 250 ms: eighty times its usual duration, and
+ * half of K1
+ */
 export const severMs = 250;
 
-/** What is kept of one guest while the deadline is passed. */
+/** The state of one guest while the lease is expired. */
 export interface Watched {
   readonly guest: FeedGuest;
-  /** Boot-time moment from which its `on_isolated` counts: the deadline, or when the dead-man first had to watch it. */
+  /**
+   * The time (boot time) from which `on_isolated` counts: the deadline, or when the dead-man first had to watch the
+   * guest.
+   */
   readonly sinceMs: number;
-  /** From which K1 and K count: the same, or when it was last seen clean. */
+  /** The time from which K1 and K count: `sinceMs`, or when the guest was last observed fully stopped. */
   unstoppedMs: number;
   state: DeadManObservation["state"] | undefined;
   process: ProcessIdentity | undefined;
   kernelStorage: boolean;
-  /** The call that is under way for it. */
+  /** The hypervisor call in progress. */
   call: DeadManCall | undefined;
-  /** A suspend was ordered at an earlier poll: the next step is the kill. */
+  /** A suspend was issued at an earlier poll, so the next step may be a freeze or kill. */
   suspendAsked: boolean;
-  /** Boot-time moment at which its suspend returned; undefined while requests may be under way. */
+  /** When the suspend returned (boot time); undefined while disk requests may be in flight. */
   drainedMs: number | undefined;
   letGo: boolean;
-  /** It gets one attempt; then it is killed. */
+  /** A freeze is attempted only once; after that the guest is killed. */
   freezeTried: boolean;
-  /** That it holds its disks was told. */
+  /** `DISK_HELD` has been logged for this guest. */
   heldTold: boolean;
-  /** That this process was killed was told. */
+  /** `KILLED` has been logged for this process. */
   killTold: boolean;
-  /** It was killed while requests were under way that outlive it. */
+  /** The guest was killed or frozen with requests in flight that outlive its process. */
   writesOn: boolean;
 }
 
-/** A guest of which nothing is known yet. */
 export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
   return {
     guest,
@@ -54,41 +59,40 @@ export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
   };
 }
 
-/** What the next poll has to do with a guest. */
+/** What the dead-man does next with a guest. */
 export type Step =
-  /** `clean`: nothing of it can reach a disk, and other hosts can use them. */
+  /** The guest can no longer reach its disks, and other hosts can use them. */
   | { readonly kind: "clean" }
-  /** As clean, but its disks are locked: policy would rather wait than lose its memory. */
+  /** The guest is stopped but its disks stay locked, because policy prefers waiting to losing its memory. */
   | { readonly kind: "held" }
   | { readonly kind: "stop"; readonly sever: boolean }
   | { readonly kind: "freeze" }
   | { readonly kind: "kill"; readonly why: string }
-  /** Killed, and what it had under way goes on: only a reset of the host ends that. */
+  /** The guest was killed, but its requests are still in flight. Only a host reset ends them. */
   | { readonly kind: "writes-on" };
 
 /**
- * How late a guest is with its stop. Once nothing of it is under way it can harm no data, and has the time anew to let go of its disks: also
- * where the dead-man itself came late.
+ * Returns how long a guest's stop is overdue. Once it has no requests in flight it cannot harm data, so the time
+ * restarts for releasing its disks, even if the dead-man itself was late.
  */
 export function lateMs(w: Watched, rules: Rules, nowMs: number): number {
   const harmlessMs = isHarmless(w, rules) ? (w.drainedMs ?? 0) : 0;
   return nowMs - Math.max(w.unstoppedMs, harmlessMs);
 }
 
-/** It executes nothing, will not, and has nothing under way. */
+/** Whether the guest is stopped, cannot be resumed by a pending call, and has no requests in flight. */
 function isHarmless(w: Watched, rules: Rules): boolean {
   const drained = rules.isDrained(w.drainedMs !== undefined, w.state);
   return drained && w.state !== undefined && rules.isStopped(w.guest, w.state);
 }
 
-/** Decides the step of one guest. */
 export function nextStep(w: Watched, rules: Rules, nowMs: number, { killMs }: { readonly killMs: number }): Step {
   if (w.state === "off") return { kind: w.writesOn ? "writes-on" : "clean" };
   const late = lateMs(w, rules, nowMs);
   const drained = rules.isDrained(w.drainedMs !== undefined, w.state);
   const overdue = late >= killMs && w.suspendAsked && rules.killsUnconfirmed();
   const stop: Step = { kind: "stop", sever: !drained && late >= severMs };
-  // Suspended first: what a killed process has under way may still reach the disk.
+  // Suspend first, because the requests of a killed process may still reach the disk.
   if (mustGoDown(w.guest, nowMs - w.sinceMs))
     return drained || overdue ? { kind: "kill", why: "policy says down" } : stop;
   const stopped = isHarmless(w, rules);
@@ -99,13 +103,13 @@ export function nextStep(w: Watched, rules: Rules, nowMs: number, { killMs }: { 
   return freezes ? { kind: "freeze" } : { kind: "kill", why: whyKilled(stopped, drained) };
 }
 
-/** It runs again, or it is another process: what was known of its stop says nothing any more. */
+/** Resets the progress of a stop, after the guest has resumed or its process has changed. */
 export function forgetStop(w: Watched): void {
   w.drainedMs = undefined;
   w.letGo = false;
 }
 
-/** `on_isolated: down`, and `pause_then_down` after its time. */
+/** True for `on_isolated: down`, and for `pause_then_down` once its delay has passed. */
 export function mustGoDown({ onIsolated }: FeedGuest, lateMs: number): boolean {
   if (onIsolated.kind === "down") return true;
   return onIsolated.kind === "pause-then-down" && lateMs >= onIsolated.afterMs;

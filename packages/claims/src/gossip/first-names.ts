@@ -1,8 +1,9 @@
 /**
- * Which words are kept of an origin that says more than there can be: the first by the order of their keys.
+ * The sorted keys of an origin that exceeds the entry limit. The store keeps only its lowest keys.
  *
- * It must not hang on the order in which they came. Two hosts that heard the same would else keep different ones, find their digests different, and send
- * each other for ever what the other one refuses. Only an origin above the limit has such a list, and pays for its order.
+ * The choice must not depend on arrival order. Otherwise two hosts that received the same entries would keep different
+ * ones, their digests would differ, and each would forever send what the other refuses. Only an origin above the limit
+ * has this list and pays for sorting.
  */
 export class FirstNames {
   readonly #keys: string[];
@@ -11,7 +12,7 @@ export class FirstNames {
     this.#keys = keys.toSorted(inOrder);
   }
 
-  /** The one that gives way to any before it. */
+  /** The highest key, which is evicted in favor of any lower one. */
   get last(): string | undefined {
     return this.#keys.at(-1);
   }
@@ -25,7 +26,7 @@ export class FirstNames {
     if (this.#keys[at] === key) this.#keys.splice(at, 1);
   }
 
-  /** Where a key stands or would stand. */
+  /** Returns the index at which the key is, or would be inserted. */
   #place(key: string): number {
     let [low, high] = [0, this.#keys.length];
     while (low < high) {
@@ -37,7 +38,7 @@ export class FirstNames {
   }
 }
 
-/** By UTF-16 units, as `<` has it: the same on every host, whatever its language. */
+/** Compares by UTF-16 code units, like `<`, so that the order does not depend on the host's locale. */
 function inOrder(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
 }

@@ -1,8 +1,8 @@
 /**
- * Spreading what each host knows: pushed when it changes, repaired by digests, complete on connect.
+ * Spreads adverts: pushed on change, repaired by comparing digests, and exchanged in full on connect.
  *
- * Gossip is for placement, for status and for finding duplicates. In quorum mode it never grants anything: a host that acts on
- * it asks the voters first.
+ * Gossip serves placement, status and the detection of duplicates. In quorum mode it never grants anything: a host asks
+ * the voters before it acts on an advert.
  */
 import type { ReachablePeer } from "../events.ts";
 import type { ReceivedEntry } from "../host.ts";
@@ -20,59 +20,77 @@ import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import { GossipStore, liveMax } from "./store.ts";
 
-/** A: digests go to one random peer this often while there is news. */
+/** Interval at which digests go to one random peer while adverts are changing. */
 export const gossipMs = 2_000;
-/** And this often when there was none for {@link newsMs}. @default 10 s: they repair what was lost, and nothing is said that could be */
+/**
+ * Digest interval after {@link activePeriodMs} without a change. @default 10 s: digests repair lost updates, and there
+ * are none to lose
+ */
 const quietMs = 10_000;
-/** For so long after the last news digests come every {@link gossipMs}: each host gets and sends ten. */
+/**
+ * For this long after the last change, digests are sent every {@link gossipMs}, so each host sends and receives ten.
+ */
 const newsMs = 20_000;
-/** A store of more entries is compared only this often while news of guests keeps coming. */
+/** A store with more entries than this is compared only every {@link floodedMs} while guest adverts keep arriving. */
 const largeStore = 128;
 const floodedMs = 60_000;
-/** A host to which every link stands repeats its word about itself this often: for operators who read it, and for what links do not show. */
+/**
+ * Interval at which a fully connected host republishes its advert, for operators and for failures that links do not
+ * show.
+ */
 const repeatMs = 30_000;
-/** In a fleet of more hosts than these more seldom, so that each hears no more such words than there. */
+/** Above this fleet size the republish interval grows, so that the rate of adverts at each host stays constant. */
 const repeatHosts = 15;
-/** A host that was heard of within this time without a link to it may not hear this one either, except through others. */
+/**
+ * A host whose advert arrived within this time without a direct link may also depend on relayed adverts from this host.
+ */
 const unlinkedMs = 60_000;
-/** What is due waits this long for something else to wake the host: the renewal of its lease, mostly. */
+/** Due work waits this long for another wake-up, usually the lease renewal. */
 const slackMs = 1_000;
-/** From this many hosts on, host adverts are refreshed more slowly, so that the fleet's traffic grows by n and not n x n. */
+/**
+ * From this fleet size on, host adverts are refreshed more slowly, so that total traffic grows linearly instead of
+ * quadratically.
+ */
 const refreshHosts = 30;
 /** Entries named in one summary: 400 of at most 150 bytes stay below 64 KiB. */
 const summaryEntries = 400;
 
-/** What gossip needs of its host. */
 export interface GossipDependencies {
   readonly outbox: Outbox;
   readonly membership: Membership;
   readonly random: Random;
 }
 
-/** One host's gossip: what it says, what it heard, and to whom it repeats it. */
+/** One host's gossip: publishes its own adverts, and stores and repairs those of other hosts. */
 export class Gossip {
   readonly store = new GossipStore({ onOverflow: (origin) => this.#tellOverflow(origin) });
   readonly #deps: GossipDependencies;
   readonly #self: HostId;
-  /** The agent's life, or one above what others still hold of a disk that was wiped since. */
+  /**
+   * The run number in this host's entries: the agent run's, or a higher one if peers still hold entries from before a
+   * disk wipe.
+   */
   #life: number;
   readonly #peers = new Set<HostId>();
   readonly #heardMs = new Map<HostId, number>();
-  /** Peers to which a link stands. */
+  /** The connected peers. */
   #linked: ReadonlySet<HostId> = new Set();
-  /** Of those that connected: which have said since then, directly, who they are now. Before that a link says nothing of what they do. */
+  /**
+   * The peers that have sent their current host advert directly since they connected. Until then, a link does not show
+   * that their stored adverts are current.
+   */
   readonly #spoken = new Set<HostId>();
   readonly #pending = new Map<string, GossipEntry>();
   readonly #hurried = new Map<string, HostId>();
   readonly #texts = new Map<string, string>();
   readonly #arrivedMs = new WeakMap<GossipEntry, number>();
-  /** Hosts that were told to speak of too many guests. */
+  /** The hosts for which `GOSSIP_FLOODED` has been logged. */
   readonly #overfull = new Set<HostId>();
   #news: GossipEntry[] = [];
   #seq = 0;
   #nextDigestMs: number;
   #nextRefreshMs: number;
-  /** A peer connected that has not heard this host's word about itself since. */
+  /** A peer has connected and has not received this host's advert since. */
   #isAwaited = true;
   #saidMs = Number.NEGATIVE_INFINITY;
   #newsMs: number;
@@ -92,23 +110,23 @@ export class Gossip {
     return Math.min(this.#nextDigestMs, this.#nextRefreshMs) + slackMs;
   }
 
-  /** How often a host shows that it is there, by its links or by its word. Milliseconds. */
+  /** Interval at which a host proves that it is alive, through its links or its advert. */
   get refreshMs(): number {
     return gossipMs * Math.max(1, this.store.hosts.size / refreshHosts);
   }
 
-  /** Boot-time moment at which a host was last heard of, by itself or through others. */
+  /** When a host was last known to be alive (boot time), directly or through other hosts. */
   heardMs(host: HostId): number | undefined {
     return host === this.#self ? Number.POSITIVE_INFINITY : this.#heardMs.get(host);
   }
 
-  /** Boot-time moment at which its newest word about a key came, by itself or through others. */
+  /** When the host's newest entry for the key arrived (boot time), directly or through other hosts. */
   arrivedMs(host: HostId, key: string): number | undefined {
     const entry = this.store.get(host, key);
     return entry === undefined ? undefined : this.#arrivedMs.get(entry);
   }
 
-  /** Says something, or with `null` withdraws it; nothing happens when it was said before. */
+  /** Publishes an advert, or withdraws it if `body` is null. Does nothing if the advert is unchanged. */
   advertise(key: string, body: HostAdvert | GuestAdvert | null, now: Now): void {
     const text = body === null ? "" : JSON.stringify(body);
     if ((this.#texts.get(key) ?? "") === text) return;
@@ -125,12 +143,12 @@ export class Gossip {
     this.#pending.set(key, entry);
   }
 
-  /** What this step says under the key also goes straight to a host that waits for it. */
+  /** Also sends this step's entry for the key directly to a host that is waiting for it. */
   hurry(key: string, to: HostId): void {
     this.#hurried.set(key, to);
   }
 
-  /** Everything that is in the store, with its age here. */
+  /** Returns all stored entries, each with the time since it arrived. */
   heard(now: Now): readonly ReceivedEntry[] {
     return this.store.all().map((entry) => {
       const arrivedMs = this.#arrivedMs.get(entry) ?? now.bootMs;
@@ -138,14 +156,14 @@ export class Gossip {
     });
   }
 
-  /** News since the last call, other hosts' only. */
+  /** Returns the new entries of other hosts since the last call. */
   takeNews(): readonly GossipEntry[] {
     const news = this.#news;
     this.#news = [];
     return news;
   }
 
-  /** Publishes what changed in this step, the host's own advert last: a new life speaks of its guests first. */
+  /** Publishes this step's changes. The host advert goes last, so that peers learn a new agent run's guests first. */
   flush(): void {
     if (this.#pending.size === 0) return;
     const entries = [...this.#pending.values()].sort((a, b) => Number(a.key === "host") - Number(b.key === "host"));
@@ -177,19 +195,26 @@ export class Gossip {
     if (peer !== undefined) this.#sendDigest(peer);
   }
 
-  /** In a large fleet, the least between two repetitions or digests: a host's word is believed for more than twice as long. */
+  /**
+   * In a large fleet, the minimum interval between two republishes or digests. A host advert stays valid for more than
+   * twice as long.
+   */
   get #restMs(): number {
     return this.store.hosts.size > repeatHosts ? this.#deps.membership.config.profile.fenceMs / 2 : 0;
   }
 
-  /** While news is on its way digests always differ, and to compare a large store costs more than the news itself. */
+  /**
+   * While updates are in flight the digests always differ, and comparing a large store costs more than the updates
+   * themselves.
+   */
   #isFlooded(now: Now): boolean {
     return now.bootMs - this.#guestNewsMs < 2 * gossipMs && this.store.all().length > largeStore;
   }
 
   /**
-   * A link that stands shows that a host is there, and the numbers of its batches that nothing it said is missing. So its word about
-   * itself is repeated where links do not reach: while a member is heard of through others only, which may hear this host no other way.
+   * A live link shows that a host is up, and its batch numbers show that no entry is missing. So the host advert is
+   * republished mainly when links are not enough: while some member is reachable only through others, and may have no
+   * other evidence of this host.
    */
   #mustRepeat(now: Now): boolean {
     if (now.bootMs - this.#saidMs < this.#restMs) return false;
@@ -202,7 +227,10 @@ export class Gossip {
     return false;
   }
 
-  /** A connection came up: a full exchange, begun by both sides. The peer may have begun a new life, of which nothing is known yet. */
+  /**
+   * Starts a full exchange, which both sides do on connect. The peer may have begun a new agent run that is not known
+   * yet.
+   */
   onConnected(peer: HostId, now: Now): void {
     if (peer === this.#self) return;
     this.#peers.add(peer);
@@ -212,7 +240,7 @@ export class Gossip {
     this.#sendDigest(peer);
   }
 
-  /** Links that stand, and when something last came over them: as good as the peer's own word that it is there. */
+  /** Records the connected peers. Traffic on a link proves that the peer is alive, just as its advert does. */
   onHeard(peers: readonly ReachablePeer[], now: Now): void {
     this.#linked = new Set(peers.map(({ host }) => host));
     for (const { host, ageMs } of peers) {
@@ -251,11 +279,11 @@ export class Gossip {
   }
 
   #receive(entry: GossipEntry, now: Now): void {
-    // What others still hold of our own earlier lives is only a hint; it must not stand beside our own word.
+    // Entries from this host's earlier runs are only a hint, and must not be stored next to its current ones.
     if (entry.origin !== this.#self && !this.store.apply(entry)) return;
     if (entry.origin === this.#self && entry.life > this.#life) this.#rise(entry.life);
     if (entry.origin === this.#self && entry.life >= this.#life) {
-      // Withdrawn so long ago that its mark is gone, and a host missed it.
+      // A peer missed this withdrawal, and its tombstone has since been dropped.
       if (entry.body !== null && !this.#texts.has(entry.key)) this.#say(entry.key, null);
       return;
     }
@@ -268,7 +296,7 @@ export class Gossip {
     this.#news.push(entry);
   }
 
-  /** Once for each host: one that floods may begin as many lives as it likes. */
+  /** Logs once per host, because a flooding host can begin any number of agent runs. */
   #tellOverflow(host: HostId): void {
     if (this.#overfull.has(host)) return;
     this.#overfull.add(host);
@@ -277,8 +305,8 @@ export class Gossip {
   }
 
   /**
-   * Others hold a higher life of this host than its own: its disk was wiped, and a first life is drawn at random. Below theirs it
-   * would never be heard again, so it goes above and says everything once more.
+   * Peers hold entries of this host with a higher run number, because its disk was wiped and the first run number is
+   * random. They would ignore its new entries, so it switches to a higher number and republishes everything.
    */
   #rise(life: number): void {
     const said = [...this.#texts.keys()].map((key) => [key, this.store.get(this.#self, key)?.body] as const);
@@ -305,7 +333,10 @@ export class Gossip {
     this.#deps.outbox.send(peer, { kind: "gossip-digest", ...this.#head(), digests: this.store.digests });
   }
 
-  /** What this host has in the buckets that differ; whole buckets per message, so that absence means something. */
+  /**
+   * Lists this host's entries in the differing buckets. A bucket is never split across messages, so an unlisted entry
+   * is known to be missing.
+   */
   #sendSummary(peer: HostId, buckets: readonly number[]): void {
     let batch: number[] = [];
     let have: Version[] = [];

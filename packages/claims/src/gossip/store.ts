@@ -1,16 +1,16 @@
 /**
- * Everything that was gossiped, newest word per origin and key, with one digest per bucket.
+ * The gossip store: the newest entry per origin and key, with one digest per bucket.
  *
- * Two agents compare 64 numbers; where they differ they compare what is in the bucket, and send each other the rest
- * (anti-entropy). A digest is the exclusive or of its entries' hashes, so a change costs two hashes. A new life of an origin
- * withdraws what its earlier lives said.
+ * Two agents compare their 64 digests, then the entries of the buckets that differ, and send each other what is missing
+ * (anti-entropy). A digest is the XOR of its entries' hashes, so a change costs two hashes. A new agent run of an
+ * origin withdraws all entries of its earlier runs.
  *
- * A withdrawn word leaves a mark, or an older one that is still under way would bring it back. Marks are kept for the youngest
- * {@link marksMax} only and count in no digest, so that hosts need not agree on which they still have. Where one is missing and a host
- * holds the old word after all, its origin withdraws it again (`gossip.ts`).
+ * A withdrawn entry leaves a tombstone, so that a delayed older entry cannot bring it back. Only the newest
+ * {@link tombstonesMax} tombstones are kept, and digests exclude them, so hosts need not agree on which they keep. If a
+ * host still has a withdrawn entry after its tombstone is gone, the origin withdraws it again (`gossip.ts`).
  *
- * A member may say what it likes, and every host keeps it and passes it on. So of one origin there are {@link liveMax} guests at most, the same
- * ones on every host (`first-names.ts`).
+ * Every host stores and relays whatever a member publishes. So each origin is limited to {@link liveMax} guest adverts,
+ * and every host keeps the same ones (`sorted-keys.ts`).
  */
 import { guestKey } from "../guests/state.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
@@ -18,40 +18,41 @@ import { hashText, mix } from "../placement/rendezvous.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { FirstNames } from "./first-names.ts";
 
-/** Buckets of the digest. */
 export const bucketCount = 64;
-/** So many withdrawn words are remembered. @default 16,384: when a rack hands over a thousand guests, each of ten hosts says and withdraws that they are free */
+/**
+ * Limit on stored tombstones. @default 16,384: when a rack hands over 1,000 guests, each of ten hosts advertises their
+ * release and then withdraws it
+ */
 export const marksMax = 16_384;
 /**
- * Guests of which one origin may speak. @default 20,000: some thousand can run on a host, but while a rack hands over it also says of each guest of
- * the fleet that it is free, up to 10,000, and for ten minutes still of as many that policy has just replaced by others. About 17 MiB
+ * Limit on guest adverts per origin, about 17 MiB. @default 20,000: a host runs a few thousand guests, but while a rack
+ * hands over it may advertise the release of all 10,000 guests of the fleet, and for ten minutes also of as many that
+ * policy has just replaced
  */
 export const liveMax = 2 * 10_000;
 
-/** One origin's word about one guest. */
+/** A guest advert with the host that published it. */
 export interface HeardGuest {
   readonly origin: HostId;
   readonly advert: GuestAdvert;
 }
 
-/** How a store differs from the usual one. */
 export interface GossipStoreInit {
-  /** @default {@link liveMax} */
+  /** Limit on guest adverts per origin. @default {@link liveMax} */
   readonly most?: number;
-  /** An origin speaks of more guests than that, for the first time in its life. */
+  /** Called when an origin exceeds the limit for the first time in its agent run. */
   readonly onOverflow?: (origin: HostId) => void;
 }
 
-/** What is known of one origin beside its words. */
+/** Bookkeeping for one origin. `life` is the number of its newest agent run. */
 interface Origin {
   readonly life: number;
-  /** Guests of which it speaks. */
+  /** The number of its guest adverts. */
   guests: number;
-  /** Present once there were too many. */
+  /** Present once the origin has exceeded the limit. */
   first?: FirstNames;
 }
 
-/** The store of one host. */
 export class GossipStore {
   readonly #most: number;
   readonly #onOverflow: (origin: HostId) => void;
@@ -62,7 +63,7 @@ export class GossipStore {
   readonly #byGuest = new Map<GuestId, Map<HostId, GuestAdvert>>();
   readonly #byUuid = new Map<string, Set<string>>();
   readonly #hosts = new Map<HostId, HostAdvert>();
-  /** Ids of withdrawn words, the oldest first. */
+  /** Ids of withdrawn entries, oldest first. */
   readonly #marks = new Set<string>();
 
   constructor({ most = liveMax, onOverflow = () => {} }: GossipStoreInit = {}) {
@@ -70,7 +71,7 @@ export class GossipStore {
     this.#onOverflow = onOverflow;
   }
 
-  /** Takes an entry; true when it was news. */
+  /** Stores an entry, and returns true if it was new. */
   apply(entry: GossipEntry): boolean {
     if (!isUnderItsKey(entry)) return false;
     const known = this.#origins.get(entry.origin);
@@ -90,14 +91,17 @@ export class GossipStore {
     return true;
   }
 
-  /** Whether a word that is not here yet would be kept: what would not is not asked for. */
+  /** Whether a missing entry would be stored. Entries that would be refused are not requested. */
   hasRoom({ origin, key, life }: Pick<GossipEntry, "origin" | "key" | "life">): boolean {
     const known = this.#origins.get(origin);
     if (known?.first === undefined || life > known.life || known.guests < this.#most) return true;
     return key === "host" || key <= (known.first.last ?? "");
   }
 
-  /** Where an origin speaks of too many guests, the last by name gives way, which may be the new one. */
+  /**
+   * Evicts the highest key of an origin that is at the limit. Returns false if the new entry itself has the highest
+   * key.
+   */
   #makeRoom(known: Origin, { origin, key }: GossipEntry): boolean {
     if (known.first === undefined) {
       known.first = new FirstNames(this.#guestKeysOf(origin));
@@ -128,17 +132,17 @@ export class GossipStore {
     return this.#entries.get(entryId(origin, key));
   }
 
-  /** What hosts say of themselves. */
+  /** The advert of each host about itself. */
   get hosts(): ReadonlyMap<HostId, HostAdvert> {
     return this.#hosts;
   }
 
-  /** What each origin says of one guest. */
+  /** Returns the adverts about one guest, by origin. */
   guest(guest: GuestId): ReadonlyMap<HostId, GuestAdvert> {
     return this.#byGuest.get(guest) ?? emptyAdverts;
   }
 
-  /** Everything that is said of one UUID, whatever the guests are called. */
+  /** Returns all adverts with this UUID, regardless of the guest names. */
   uuid(uuid: string): readonly HeardGuest[] {
     const heard: HeardGuest[] = [];
     for (const id of this.#byUuid.get(uuid) ?? []) {
@@ -159,7 +163,6 @@ export class GossipStore {
     return buckets;
   }
 
-  /** All entries of some buckets. */
   inBuckets(buckets: readonly number[]): readonly GossipEntry[] {
     const found: GossipEntry[] = [];
     for (const bucket of buckets)
@@ -216,7 +219,10 @@ export class GossipStore {
   }
 }
 
-/** One guest has one word of an origin; under made-up keys there would be many, and what a host says of itself is long. */
+/**
+ * Whether an entry's key matches its body. Under arbitrary keys, an origin could store many adverts per guest, or many
+ * large host adverts.
+ */
 function isUnderItsKey({ key, body }: GossipEntry): boolean {
   if (body === null) return true;
   return key === (body.kind === "host" ? "host" : guestKey(body.guest));
@@ -224,17 +230,15 @@ function isUnderItsKey({ key, body }: GossipEntry): boolean {
 
 const emptyAdverts: ReadonlyMap<HostId, GuestAdvert> = new Map();
 
-/** The bucket that an entry's id falls into. */
 export function bucketOf(id: string): number {
   return hashText(id) % bucketCount;
 }
 
-/** One id per origin and key. */
 export function entryId(origin: HostId, key: string): string {
   return `${origin}\n${key}`;
 }
 
-/** Takes one out, and the whole set with its last. */
+/** Removes an item from the collection under `key`, and the collection itself once it is empty. */
 function drop<K, T>(sets: Map<K, { delete(key: T): boolean; readonly size: number }>, key: K, item: T): void {
   const set = sets.get(key);
   set?.delete(item);

@@ -1,4 +1,4 @@
-/** A promised guest that is off here and not this host's: whose turn is it to claim it, and when? */
+/** Decides whether and when this host claims a promised guest that it neither owns nor runs. */
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import { runName } from "../claimant/unfenced.ts";
@@ -19,12 +19,12 @@ import { crashWord } from "./runs.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 import { lostStoreHost } from "./store-word.ts";
 
-/** How often it looks whether a copy that another host runs without a claim is still heard of. */
+/** Interval at which to check whether another host still runs an unclaimed copy. */
 const lookMs = 1_000;
-/** How often it looks whether there is memory now. */
+/** Interval at which to check whether enough memory has become free. */
 const memoryLookMs = 5_000;
 
-/** One look at such a guest: wait, claim, or tell the voters that a claim of this host is void. */
+/** Evaluates a guest that is absent here: waits, claims it, or releases an orphaned claim of this host. */
 export function evaluateAbsent(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (!context.here.observedOnce || context.claimant.isTrying(g.guest)) return;
   if (isOrphan(context, g, promise)) {
@@ -50,7 +50,10 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
   if (claim(context, g, now) && silentMs !== undefined) g.silenceAskedMs = now.bootMs;
 }
 
-/** Whether another host has it, as far as is known. @param silentMs from when on an owner that the voters do not call late is asked for */
+/**
+ * Whether another host has the guest, as far as is known. @param silentMs from when to try a claim although the voters
+ * do not report the owner as late
+ */
 function isAnothers(
   context: ControllerContext,
   g: GuestState,
@@ -88,9 +91,12 @@ function isDue(context: ControllerContext, g: GuestState, promise: PromisedGuest
   return false;
 }
 
-/** Of a guest that needs no plan: asked for by an operator, handed to this host, or its own from before. */
+/**
+ * The memory check for a guest that needs no plan: one requested by an operator, handed to this host, or previously its
+ * own.
+ */
 function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: PromisedGuest, now: Now): boolean {
-  // What ran here comes back, also where more was promised than there is: such fleets have lived with it.
+  // A guest that ran here may return even if memory is overcommitted, because it was before too.
   const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
   if (g.claimRequested || context.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
   setPhase(g, "idle", "not enough memory here");
@@ -98,7 +104,7 @@ function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: Pro
   return false;
 }
 
-/** True when the voters are asked now. */
+/** Returns true if a claim was proposed. */
 function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.nextTryMs > now.bootMs) {
     setPhase(g, "idle", context.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
@@ -122,7 +128,9 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   return true;
 }
 
-/** An operator has asked for it here, or has said that its owner is off: that one is not waited for. */
+/**
+ * Whether an operator has requested the guest here or confirmed its owner dead, so that the owner is not waited for.
+ */
 function isVouchedFor({ here }: ControllerContext, { claimRequested: wished, known }: GuestState): boolean {
   return wished || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
 }
@@ -132,7 +140,7 @@ function leftToOwnerMs(context: ControllerContext, g: GuestState): number {
   return owner === null || isVouchedFor(context, g) ? 0 : context.gathering.leftToMs(owner);
 }
 
-/** From when on (boot-time) every host may claim the guest; infinity while its owner lives. */
+/** Returns the time (boot time) from which any host may claim the guest; infinity while its owner is alive. */
 export function claimDueMs(context: ControllerContext, g: GuestState): number {
   const { known } = g;
   const { self, holder, membership, here, claimant } = context;
@@ -140,7 +148,8 @@ export function claimDueMs(context: ControllerContext, g: GuestState): number {
   if (known.owner === self) return 0;
   const presentInc = known.owner === null ? 0 : (context.gossip.store.hosts.get(known.owner)?.inc ?? 0);
   if (context.rules.isOutlived(known, presentInc)) return leftToOwnerMs(context, g);
-  // Seen fenced by a majority (`confirm-dead`): that holds, whatever voters in quarantine say of their own disks.
+  // A fence that this host saw a majority acknowledge (`confirm-dead`) counts even while quarantined voters do not
+  // report it.
   if (known.owner !== null && claimant.fences.isFenced(known.owner, known.inc)) return 0;
   if (known.owner !== null) {
     const fenceableMs = holder.late.fenceableFromMs(membership.voterIds, known.owner, known.inc);
@@ -158,7 +167,10 @@ function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }:
   return Math.max(knownSinceMs, heardMs) + reservedMs;
 }
 
-/** The registers name this host, but it does not own the guest and may not have it: a claim cut short by a crash. */
+/**
+ * Whether the register names this host although it neither owns the guest nor may run it. A crash during a claim leaves
+ * this state.
+ */
 function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGuest): boolean {
   if (g.known?.owner !== context.self || g.claim.is === "released") return false;
   return promise.wanted === "down" || !promise.eligible || context.here.draining || !context.here.hypervisor;
@@ -171,7 +183,7 @@ function tellOrphan(context: ControllerContext, g: GuestState, now: Now): void {
   context.wakeGuest(g, now.bootMs);
 }
 
-/** Another host's turn comes first. */
+/** Explains why the guest cannot be claimed yet. */
 function whyLater(context: ControllerContext, g: GuestState, now: Now): string {
   if (g.known === undefined) return "its state is not known yet";
   const leftS = Math.ceil((leftToOwnerMs(context, g) - now.bootMs) / 1_000);

@@ -1,6 +1,6 @@
 /**
- * Ordering acts for one guest. One at a time, and after each a look at what it did: the machine believes observations,
- * not results. Only force (suspend, destroy) may overtake an act that hangs.
+ * Issues the actions for one guest, one at a time. Each is followed by an observation, because the state machine trusts
+ * observations and not results. Only a forced suspend or destroy may overtake a hung action.
  */
 import type { HostEvent } from "../events.ts";
 import { after, type Now } from "../time.ts";
@@ -9,35 +9,41 @@ import type { ControllerContext } from "./context.ts";
 import { isFrozen } from "./frozen.ts";
 import { effectivePromise, type GuestState, isUnknown } from "./state.ts";
 
-/** An act that neither ended nor failed for this long is given up: ten times a slow start. */
+/** Timeout of an action: ten times the duration of a slow start. */
 const actLimitMs = 60_000;
-/** @default see `PromisedGuest.shutdownMs` */
+/** Default of `PromisedGuest.shutdownMs`. */
 const shutdownDefaultMs = 60_000;
-/** In gossip mode with `run` no lease ends; a resume must still be begun soon after it was decided. */
+/**
+ * Latest start of a resume after its decision when there is no lease to bound it: in gossip mode with `on_isolated:
+ * run`.
+ */
 const resumeBeginMs = 5_000;
-/** After a failed act the next one waits this long, and twice as long after each further one. */
+/** Delay after a failed action; it doubles with each further failure. */
 const failedPauseMs = 500;
-/** The pause grows no further than this. */
 const failedPauseMaxMs = 4_000;
-/** So many failures in a row and no change to be seen: the process does not answer, and a person must look. */
+/**
+ * After this many consecutive failures without an observed change, the process counts as stuck and an alarm is raised.
+ */
 export const failuresBeforeAlarm = 5;
-/** A suspend or destroy that showed no effect, or has failed many times, is repeated after this long. */
+/** Retry interval for a suspend or destroy that had no effect or has failed many times. */
 const forceAgainMs = 1_000;
-/** One that failed because the hypervisor is away is repeated after this long: the hypervisor must not be asked hundreds of times a second. */
+/** Retry interval while the hypervisor is down, so that it is not called hundreds of times a second. */
 const awayAgainMs = 200;
 
-/** How long the guest may take to shut down by itself, ms. */
 export function shutdownMsOf(g: GuestState): number {
   return effectivePromise(g)?.shutdownMs ?? shutdownDefaultMs;
 }
 
-/** A shutdown lasts as long as the guest may take for it, a move as long as its disks need. */
+/**
+ * The timeout of the current action. A shutdown gets the guest's shutdown time; a migration has none, because it may
+ * copy disks.
+ */
 function limitMsOf(g: GuestState): number {
   if (g.act?.kind === "move") return Number.POSITIVE_INFINITY;
   return g.act?.kind === "shutdown" ? Math.max(actLimitMs, shutdownMsOf(g)) : actLimitMs;
 }
 
-/** Whether something gentle may be begun now. */
+/** Whether an action that is not forced may begin. */
 export function isFree(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.act !== undefined && now.bootMs - g.actSinceMs >= limitMsOf(g)) g.act = undefined;
   const againMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
@@ -45,7 +51,7 @@ export function isFree(context: ControllerContext, g: GuestState, now: Now): boo
   return g.act === undefined && !g.awaitsObservation && now.bootMs >= againMs && !isFrozen(context, g);
 }
 
-/** Begins an act that waits its turn. */
+/** Begins an action that is not forced. The caller has checked {@link canBeginAction}. */
 export function beginAction(
   context: ControllerContext,
   g: GuestState,
@@ -77,7 +83,10 @@ export function beginAction(
   context.wakeGuest(g, now.bootMs + limitMsOf(g));
 }
 
-/** Suspends or destroys whatever else is under way; repeated while it shows no effect. A frozen guest is destroyed by the dead-man. */
+/**
+ * Suspends or destroys the guest even if another action is in progress, and repeats that until it takes effect. A
+ * frozen guest is destroyed by the dead-man.
+ */
 export function force(
   context: ControllerContext,
   g: GuestState,
@@ -103,7 +112,10 @@ export function force(
   context.wakeGuest(g, now.bootMs + forceAgainMs);
 }
 
-/** An act ended. Without a hypervisor everything fails, and nothing is learnt of the process; nor from what was not begun. */
+/**
+ * Records the result of an action. Failures while the hypervisor is down, and actions that never began, do not count
+ * against the guest's process.
+ */
 export function onActionDone(
   g: GuestState,
   { act, outcome, reason, awaits, lockedDisk }: Extract<HostEvent, { kind: "act-done" }>,
@@ -112,14 +124,14 @@ export function onActionDone(
 ): void {
   const onProcess = act.kind === "suspend" || act.kind === "resume" || act.kind === "destroy";
   if (onProcess && outcome !== "too-late") g.failures = outcome === "failed" && hypervisorUp ? g.failures + 1 : 0;
-  // It may have hung for long, and the guest ran meanwhile.
+  // The suspend may have hung for a long time while the guest kept running.
   if (act.kind === "suspend") g.runs.suspendedMs = now.bootMs;
   if (outcome === "too-late" && g.onlyResume === act.id) g.resumeInFlight = false;
   if (g.forced?.kind === act.kind && outcome === "failed")
     g.forced = { ...g.forced, againMs: now.bootMs + failedAgainMs(g, hypervisorUp) };
   if (g.act?.id !== act.id) return;
   g.act = undefined;
-  // What is done about its disks changes nothing of the guest.
+  // A disk fence does not change the guest's state, so no observation is needed.
   g.awaitsObservation = act.kind !== "fence-disk";
   if (outcome !== "done") g.failedMs = now.bootMs;
   if (act.kind === "fence-disk" && outcome === "done") return;
@@ -136,16 +148,19 @@ export function onActionDone(
   g.startProblem = outcome === "failed" ? (reason ?? "no reason given").replaceAll(/\s+/g, " ") : undefined;
 }
 
-/** Failed for a moment: again at once. Failed again and again: no faster than force that shows no effect. */
+/** Delay before a failed forced action is retried: none at first, and {@link forceRetryMs} after repeated failures. */
 function failedAgainMs({ failures }: GuestState, hypervisorUp: boolean): number {
   if (!hypervisorUp) return awayAgainMs;
   return failures < failuresBeforeAlarm ? 0 : forceAgainMs;
 }
 
-/** A new observation: what was awaited has been seen. A guest seen running, or gone, has no resume that could still land. */
+/**
+ * Updates the action state from a new observation. A guest that is observed running or gone has no resume left in
+ * flight.
+ */
 export function onObservation(g: GuestState): void {
   if (isUnknown(g)) {
-    // It may have executed, and a resume may still land.
+    // The guest may have executed, and a resume may still take effect.
     g.hasRun = true;
     g.awaitsObservation = false;
     return;

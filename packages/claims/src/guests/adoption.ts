@@ -1,9 +1,9 @@
 /**
- * Adoption: a guest that ran before Berth knew of it is claimed *before* it is touched. Installing an agent
- * never pauses production.
+ * Adoption: a guest that ran before Berth knew of it is claimed *before* anything is done to it, so installing an agent
+ * never pauses a production guest.
  *
- * What tells it from a guest that an operator started by hand on the wrong host: policy promises it for the first time ever
- * on this host. The names that were promised before are durable, and so is an adoption that has begun.
+ * A guest is adopted only if policy promises it on this host for the first time; that distinguishes it from a guest
+ * started manually on the wrong host. The names promised so far are persisted, and so is an adoption in progress.
  */
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
@@ -16,19 +16,21 @@ import { copiesOf } from "./copies.ts";
 import { type GuestState, ownerOf, setPhase } from "./state.ts";
 import { survivor } from "./survivor-order.ts";
 
-/** Bid window: how long a host listens for other copies before it claims one that it found running. */
+/** The bid window: how long a host waits for adverts of other copies before it claims a guest that it found running. */
 export const bidMs = 3_000;
-/** How often the claim is tried while it cannot be had, for lack of a majority for instance. */
+/** Retry interval for a claim that does not succeed, for example for lack of a quorum. */
 const tryAgainMs = 1_000;
 
-/** Begins, durably. `ours`: see `claim.ts`. */
+/** Begins an adoption and persists it. See `Claim` for `ours`. */
 export function beginAdoption(context: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
   setClaim(context, g, { is: "adopting", untilMs: now.bootMs + bidMs, ours });
 }
 
 /**
- * Waits out the bid window and the first moments of the lease, yields to an older copy, claims. From then on the guest pauses when the lease is
- * lost, and a host on which agents have just been started may be too busy to keep it. False when it yielded: the copy belongs to no host then. */
+ * Waits for the bid window and a steady lease, then claims the guest unless another copy outranks it. The lease must be
+ * steady because the guest pauses with it from the proposal on, and a host whose agent has just started may be too busy
+ * to keep it. Returns false if this copy yielded and is therefore unowned.
+ */
 export function adopt(
   context: ControllerContext,
   g: GuestState,

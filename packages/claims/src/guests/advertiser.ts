@@ -1,4 +1,4 @@
-/** What this host tells the others of its guests and itself, and what it hears of theirs. */
+/** Publishes the adverts of this host and its guests, and applies those of other hosts. */
 
 import type { GossipEntry } from "../messages.ts";
 import { hostMarks } from "../placement/host-marks.ts";
@@ -9,7 +9,6 @@ import type { ControllerContext } from "./context.ts";
 import { DuplicateWatch } from "./duplicates.ts";
 import { guestKey } from "./state.ts";
 
-/** Both directions of gossip. */
 export class Advertiser {
   readonly #context: ControllerContext;
   readonly #toAdvertise = new Set<GuestId>();
@@ -22,7 +21,7 @@ export class Advertiser {
     this.#duplicates = new DuplicateWatch(context);
   }
 
-  /** There may be something to tell of it. */
+  /** Marks the guest's advert as possibly changed. */
   changed(guest: GuestId): void {
     this.#toAdvertise.add(guest);
   }
@@ -32,7 +31,7 @@ export class Advertiser {
     this.#context.gossip.advertise(guestKey(guest), null, now);
   }
 
-  /** Tells what changed. */
+  /** Publishes the adverts that may have changed. */
   publish(hostChanged: boolean, now: Now): void {
     const { all, gossip } = this.#context;
     for (const guest of this.#toAdvertise) {
@@ -61,14 +60,17 @@ export class Advertiser {
     }
   }
 
-  /** While host after host gets this host's policy, the rest are waited for. */
+  /** Extends the wait for the remaining hosts each time another host receives this host's policy. */
   #onPolicyHeard(host: HostId, policy: string | undefined, now: Now): void {
     const { here } = this.#context;
     if (policy === here.policy && this.#policies.get(host) !== policy) here.policyHeardMs = now.bootMs;
     this.#policies.set(host, policy);
   }
 
-  /** A host began a new life: what it is known to own and does not speak of is told to it, for it may have forgotten. */
+  /**
+   * When a host begins a new agent run, re-advertises the claims that it is known to hold, because it may have
+   * forgotten them.
+   */
   #onHostHeard(entry: GossipEntry): void {
     if (entry.origin === this.#context.self || this.#lives.get(entry.origin) === entry.life) return;
     this.#lives.set(entry.origin, entry.life);

@@ -1,4 +1,4 @@
-/** What this host gossips of its guests and itself, and what it takes from others' gossip. */
+/** Builds this host's adverts, and learns claims from those of other hosts. */
 
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
@@ -12,12 +12,15 @@ import { isFresh } from "./copies.ts";
 import { isClosed } from "./drain-terms.ts";
 import { effectivePromise, type GuestState, isActive, isUnknown } from "./state.ts";
 
-/** Free memory is told in steps of 64 MiB, so that it is not news all the time. */
+/** Free memory is reported in steps of 64 MiB, so that small changes cause no gossip. */
 const memoryStepKib = 65_536;
 
-/** The advert of one guest: what it owns, runs (promised or not) or has just released; null when there is nothing to say. */
+/**
+ * Returns the advert of a guest that this host owns, runs (promised or not) or has just released; null if there is
+ * nothing to report.
+ */
 export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdvert | null {
-  // Until it is claimed a copy that arrives is no second one.
+  // An incoming migrated copy is not advertised until it is claimed, so that it does not count as a duplicate.
   if (g.arrival !== undefined) return null;
   const claim = claimToTell(context, g);
   if (claim === undefined && !isActive(g)) return null;
@@ -40,15 +43,18 @@ export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdv
 }
 
 /**
- * The wire has no `unknown`. `paused` makes no healthy copy yield and no dependent guest start, but only a claim keeps other hosts
- * from starting the guest then.
+ * The wire format has no `unknown`. Reporting `paused` makes no healthy copy yield and no dependent guest start, but
+ * then only a claim keeps other hosts from starting the guest.
  */
 function advertisedState(g: GuestState): GuestAdvert["state"] {
   if (isUnknown(g) && (g.claim.is === "owned" || effectivePromise(g)?.mode === "gossip")) return "paused";
   return g.observed?.state ?? "off";
 }
 
-/** Its own claim; a release until a host takes it; or another host's claim that its owner seems not to know of. */
+/**
+ * Returns the claim to advertise: this host's own, a release that no host has taken yet, or another host's claim that
+ * its owner does not advertise.
+ */
 function claimToTell(context: ControllerContext, g: GuestState): ClaimValue | undefined {
   const owned = ownedClaim(g);
   if (owned !== undefined) {
@@ -68,7 +74,6 @@ function claimToTell(context: ControllerContext, g: GuestState): ClaimValue | un
   return told === undefined || told.owner !== known.owner ? known : undefined;
 }
 
-/** The host's own advert. */
 export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
   const { here, holder } = context;
   return {
@@ -88,7 +93,7 @@ export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
   };
 }
 
-/** Others' word about a promised guest: a newer epoch replaces what was known. True when it did. */
+/** Replaces the known claim of a guest if the advert has a newer epoch, and returns whether it did. */
 export function learnFromGossip(
   context: ControllerContext,
   g: GuestState,
@@ -109,7 +114,7 @@ export function learnFromGossip(
   return true;
 }
 
-/** Hosts that are heard to run one UUID, this one included, in name order. */
+/** Returns the hosts that advertise this UUID as running, including this host, sorted by name. */
 export function hostsRunning(context: ControllerContext, uuid: string, now: Now): readonly string[] {
   const running = context.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
   const heard = running.filter(
@@ -120,8 +125,8 @@ export function hostsRunning(context: ControllerContext, uuid: string, now: Now)
 }
 
 /**
- * The last word of a host from before its claim went to another host: it says what ran under a claim that is over. Once the host is
- * heard again it counts again, for then it speaks of now.
+ * Whether an advert was sent before its claim passed to another host, and so describes a run that has ended. The advert
+ * counts again once its origin is seen alive after that change.
  */
 function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: GuestAdvert): boolean {
   const g = all.get(advert.guest);

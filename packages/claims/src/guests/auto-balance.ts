@@ -1,15 +1,18 @@
-/** `balance: auto`: in a fleet that has been whole and still for a while, the fullest host sends guests away, live or not at all. */
+/**
+ * `balance: auto`: once the fleet has been healthy and steady for a while, the fullest host moves guests away, by live
+ * migration only.
+ */
 import { balance } from "../placement/balance.ts";
 import type { Now } from "../time.ts";
 import type { ControllerContext } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { buildPlacementSnapshot } from "./placement-input.ts";
 
-/** So long no claim has changed before, and so long after one try comes the next. */
+/** How long no claim must have changed before balancing, and the minimum time between two attempts. */
 const stillMs = 600_000;
 const lookMs = 60_000;
 
-/** Orders this host's moves, if it is time. */
+/** Requests this host's balancing migrations, if they are due. */
 export function balanceByItself(context: ControllerContext, now: Now): void {
   const { self, here, all, holds, gathering, outbox, rules } = context;
   if (!here.balances || now.bootMs < Math.max(here.balanceMs, here.startedMs + stillMs)) return;
@@ -31,7 +34,7 @@ export function balanceByItself(context: ControllerContext, now: Now): void {
   });
   for (const { guest, to, why } of moves) {
     const g = all.get(guest);
-    // One sender for each host, which sends it one guest at a time.
+    // Each destination has a single source, which sends it one guest at a time.
     if (g?.claim.is !== "owned" || moves.find((move) => move.to === to)?.from !== self) continue;
     here.balanceMs = now.bootMs + stillMs;
     g.departure = { wish: { to, boots: false } };

@@ -1,4 +1,4 @@
-/** Whether this host may ask for a guest at all. */
+/** Decides whether this host may claim a guest at all. */
 
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
@@ -7,22 +7,31 @@ import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
 import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
-/** Whether a guest found running may be claimed where it is, whatever its class: it must not be touched before. */
+/**
+ * Whether this host may claim a guest that it found running. The guest's class is ignored, because the claim must
+ * precede any action on it.
+ */
 export function mayAdopt(context: ControllerContext, now: Now): boolean {
   const { here, holder, rules, membership } = context;
   if (!here.hypervisorUp || !deadManAlive(here, now) || here.clearing || here.switchingOff) return false;
   return rules.leaseSuffices(holder.remainingMs(now), membership.config);
 }
 
-/** A guest that this host gave up, and that no other host has taken for so long, is tried here again: what kept it from starting may be over. */
+/**
+ * This host retries a guest that it released if no other host has taken it for this long, because the start failure may
+ * have been temporary.
+ */
 const untakenMs = 10_000;
 
-/** Until when (boot-time) this host leaves a guest that it could not start to others. */
+/** Returns until when (boot time) this host leaves a guest that it could not start to other hosts. */
 export function avoidsUntilMs(g: GuestState): number {
   return g.known?.owner === null ? Math.min(g.avoidUntilMs, g.knownSinceMs + untakenMs) : g.avoidUntilMs;
 }
 
-/** Whether this host may claim anything now: hypervisor, dead-man, enough lease, and not sent away. */
+/**
+ * Whether this host may claim the guest now: it is eligible, not drained or cordoned, and has a hypervisor, a dead-man
+ * and enough lease time.
+ */
 export function mayClaim(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const { here } = context;
   if (promise.wanted === "down" || !promise.eligible || isDrainedOf(context, g.guest, now) || !here.hypervisor)

@@ -1,18 +1,19 @@
 /**
- * Many guests are claimed in portions, as fast as the voters answer.
+ * Paces claims in batches, according to how fast the voters reply.
  *
- * Renewals wait in the same queues as claims, so hosts that all ask for all their guests at once lose their leases at slow
- * voters. A portion that was answered briskly is followed at once by a larger one, a slow one by a rest and a smaller one.
+ * Renewals wait in the same queues as claims, so hosts that claim all their guests at once would lose their leases at
+ * slow voters. A batch that completes quickly is followed immediately by a larger one; a slow batch is followed by a
+ * pause and a smaller one.
  */
 import { guestsPerMessage } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Profile } from "../types.ts";
 
-/** The first portion, and what each brisk one adds. */
+/** The size of the first batch, and the increase after each fast batch. */
 const step = 8;
 const least = 6;
 
-/** How many claims a host may begin. */
+/** Limits how many claims this host may begin. */
 export class ClaimPace {
   #size = step;
   #begun = 0;
@@ -23,7 +24,7 @@ export class ClaimPace {
     return this.#size - this.#begun;
   }
 
-  /** Boot-time moment at which a rest ends. */
+  /** When the current pause ends (boot time). */
   get nextMs(): number {
     return this.#restEndsMs;
   }
@@ -33,7 +34,10 @@ export class ClaimPace {
     this.#begun += 1;
   }
 
-  /** To be told whenever no claim is under way. A rest goes on while the host is busy: guests are starting, or renewals are late. */
+  /**
+   * Call whenever no claim is in progress. The pause is extended while the host is busy: guests are starting, or
+   * renewals are late.
+   */
   idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isBusy = false): void {
     const tookMs = now.bootMs - this.#beganMs;
     if (this.#begun === 0) return;

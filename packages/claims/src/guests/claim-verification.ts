@@ -1,19 +1,25 @@
 /**
- * Is the claim that is known of a guest really one?
+ * Verifies that the known claim of a guest was actually chosen.
  *
- * What a host knows of a claim can come from a single voter: a value that was accepted there and never chosen. Two such
- * leftovers, each named to another host, look like two live owners, and every host would wait for one of them for ever. A
- * true owner says so itself in its gossip; where the named one stays silent although it lives, the registers are asked again,
- * at a majority. The host that is named there then finds itself the owner, and claims the guest or gives it up.
+ * The known claim may come from a single voter, which accepted a value that was never chosen. Two such values that name
+ * different hosts look like two live owners, and every host would wait forever. A real owner advertises its claim. So
+ * if the named owner is alive but does not advertise it, the register is read again at a majority. The host that the
+ * register names then learns that it is the owner, and claims or releases the guest.
  */
 import type { Now } from "../time.ts";
 import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
-/** How long the named owner may be silent, and how long between two questions. @default 30 s: gossip is there in 1 s, or cut for longer */
+/**
+ * How long the named owner may go without advertising its claim, and the interval between two verifications. @default
+ * 30 s: gossip arrives within 1 s unless there is a partition
+ */
 const doubtMs = 30_000;
 
-/** From when on (boot-time) the registers are asked; undefined while the named owner confirms the claim, or there is none. */
+/**
+ * Returns when (boot time) the claim is due for verification; undefined if there is no other owner, or the owner
+ * advertises the claim.
+ */
 export function verifyDueMs(context: ControllerContext, g: GuestState): number | undefined {
   const owner = g.known?.owner ?? null;
   if (owner === null || owner === context.self) return undefined;
@@ -22,8 +28,8 @@ export function verifyDueMs(context: ControllerContext, g: GuestState): number |
 }
 
 /**
- * From when on (boot-time) an owner that is not heard of is asked for at the voters, by a claim: they know whether it
- * lives. Their answers to renewals name only so many late hosts (`guestsPerMessage`), and it may not be among them.
+ * Returns when (boot time) to try claiming a guest whose owner has gone silent; the voters know whether it is alive.
+ * RENEW replies list at most `guestsPerMessage` late hosts, and may omit this owner.
  */
 export function silenceDueMs(context: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
@@ -34,12 +40,12 @@ export function silenceDueMs(context: ControllerContext, g: GuestState): number 
   );
 }
 
-/** The question was not answered; it is put again at this moment (boot-time), not only after the whole pause. */
+/** Schedules the retry of a failed verification for `retryAtMs` (boot time) instead of after the full interval. */
 export function askAgainAt(g: GuestState, retryAtMs: number): void {
   if (g.doubtedMs > 0) g.doubtedMs = retryAtMs - doubtMs;
 }
 
-/** Asks a majority what the register says, and not again for a while. */
+/** Reads the guest's register at a majority, and restarts the verification interval. */
 export function verifyClaim(context: ControllerContext, g: GuestState, now: Now): void {
   g.doubtedMs = now.bootMs;
   context.claimant.propose(g.guest, { kind: "refresh" });

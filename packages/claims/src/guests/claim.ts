@@ -1,25 +1,23 @@
-/** What this host has to do with a guest's claim: one of five things, and never two at once. */
+/** This host's relation to a guest's claim: exactly one of five states. */
 import type { OwnedClaim, ReleasedClaim } from "../records.ts";
 import type { HostId } from "../types.ts";
 
-/** How a guest's claim stands on this host. */
 export type Claim =
   | { readonly is: "free" }
   /**
-   * Runs here unclaimed: left alone until this moment (boot-time), then claimed. `ours`: it ran in gossip mode, or its claim has been proposed, so it
-   * is on the dead-man's list. Until then a guest from before Berth is not touched.
+   * The guest runs here unclaimed. It is left alone until `untilMs` (boot time), then claimed. `ours`: it ran in gossip
+   * mode or its claim has been proposed, so it is on the dead-man's list. Until then, a guest that predates Berth is
+   * not touched.
    */
   | { readonly is: "adopting"; readonly untilMs: number; readonly ours: boolean }
   | { readonly is: "owned"; readonly claim: OwnedClaim }
-  /** Forgotten here, and still to be told to the voters. */
+  /** The claim is dropped locally, and its release has yet to reach a majority. */
   | { readonly is: "released"; readonly claim: ReleasedClaim }
-  /** The registers themselves named another owner since this copy was seen: it may be destroyed. */
+  /** The register has named another owner since this copy was observed, so the copy may be destroyed. */
   | { readonly is: "lost"; readonly to: HostId };
 
-/** Nothing to do with it. */
 export const free: Claim = { is: "free" };
 
-/** The claim that this host holds; undefined when it holds none. */
 export function ownedClaim({ claim }: { readonly claim: Claim }): OwnedClaim | undefined {
   return claim.is === "owned" ? claim.claim : undefined;
 }

@@ -1,4 +1,4 @@
-/** What the files of this folder share: the small machines next door, and this host's own circumstances. */
+/** The context shared by this directory: the host's other state machines, and its local state. */
 
 import type { Claimant } from "../claimant/claimant.ts";
 import type { StartObstacle } from "../events.ts";
@@ -19,7 +19,6 @@ import { type BatchKind, type GuestState, newGuestState } from "./state.ts";
 import type { StoreKnowledge } from "./store-loss.ts";
 import type { PlansWanted } from "./vacancy.ts";
 
-/** The surroundings of a look at a guest. */
 export interface ControllerContext {
   readonly self: HostId;
   readonly rules: Rules;
@@ -32,21 +31,21 @@ export interface ControllerContext {
   readonly gathering: StartupBarrier;
   readonly all: Map<GuestId, GuestState>;
   readonly here: LocalState;
-  /** Something about it changed: looks at it with this step. */
+  /** Evaluates the guest again in this step. */
   touch(g: GuestState): void;
-  /** Looks at the guest again at this moment (boot-time) at the latest. */
+  /** Evaluates the guest again at `atMs` (boot time) at the latest. */
   wakeGuest(g: GuestState, atMs: number): void;
-  /** Looks at the guest again once there is {@link freeSlots}. */
+  /** Evaluates the guest again once {@link freeSlots} is positive. */
   awaitRoom(g: GuestState, portion: BatchKind): void;
-  /** Should it be promised again, it counts as new to Berth. */
+  /** Forgets that the guest was ever promised, so that it counts as new to Berth if it is promised again. */
   forgetName(g: GuestState): void;
-  /** The dead-man's list must be written again with this batch. */
+  /** Requests a rewrite of the dead-man's file in this batch. */
   feedChanged(): void;
-  /** This host's advert or the guest's must be looked at again. */
+  /** Marks the guest's advert as possibly changed. */
   advertChanged(g: GuestState): void;
 }
 
-/** The guest as this host knows it; one that it has not heard of yet is unknown, and kept from now on. */
+/** Returns the state of a guest, creating it if the guest is not tracked yet. */
 export function stateOf({ all }: Pick<ControllerContext, "all">, guest: GuestId): GuestState {
   const found = all.get(guest);
   if (found !== undefined) return found;
@@ -55,86 +54,92 @@ export function stateOf({ all }: Pick<ControllerContext, "all">, guest: GuestId)
   return made;
 }
 
-/** What changes on this host as a whole. */
+/** The mutable state of this host as a whole. Kept in memory only. */
 export interface LocalState {
-  /** What the dead-man's file last said. */
+  /** The times last written to the dead-man's file. */
   deadManTimes: DeadManTimes;
   readonly hypervisor: boolean;
   hypervisorUp: boolean;
   weight: number;
   memoryFreeKib: number;
-  /** What guests here may be promised together. */
+  /** Limit on the total memory of this host's guests. */
   memoryForGuestsKib: number;
   draining: boolean;
   drainTerms: DrainTerms;
   /** While this host is cordoned: the guests that it has owned, and that no other host has taken since. */
   cordon: ReadonlySet<GuestId> | undefined;
-  /** Until when (boot-time) the drain would take back each guest that it has handed over. */
+  /** For each guest that the drain has handed over: until when (boot time) this host would take it back. */
   handedOver: ReadonlyMap<GuestId, number>;
   readonly bootId: string;
-  /** For a drain that has not begun yet. */
+  /** The terms of a drain that has not begun yet. */
   offeredTerms: { readonly terms: DrainTerms; readonly untilMs: number } | undefined;
-  /** The host goes down in a hold: its guests are shut down, and stay its own. */
+  /** The host is powering off during a hold: its guests are shut down, and it keeps their claims. */
   switchingOff: boolean;
-  /** Boot-time moment of the dead-man's last heartbeat; minus infinity before the first. */
+  /** Time (boot time) of the dead-man's last heartbeat; minus infinity before the first. */
   deadManSeenMs: number;
-  /** When it last had to stop guests (boot-time); undefined while it does not tell. */
+  /** When the dead-man last had to stop guests (boot time); undefined if it does not report that. */
   deadManStoppedMs: number | undefined;
-  /** The guests that it has frozen, by its last heartbeat. */
+  /** The guests that the dead-man has frozen, according to its last heartbeat. */
   frozen: ReadonlySet<GuestId>;
-  /** Those that it will never thaw (`lost-store.ts`). */
+  /** The frozen guests that the dead-man will never thaw (`lost-store.ts`). */
   surrendered: ReadonlySet<GuestId>;
   readonly stores: StoreKnowledge;
-  /** At least one whole list of domains was seen in this life. */
+  /** A complete list of domains has been observed in this agent run. */
   observedOnce: boolean;
-  /** An old incarnation is being taken down: nothing may be claimed in its name. */
+  /** The guests of an old incarnation are being stopped, and nothing may be claimed under it. */
   clearing: boolean;
-  /** Since when every member has said that it has this host's own policy in force (boot-time); undefined while one has not. */
+  /** Since when (boot time) every member has reported the same policy as this host; undefined while any has not. */
   samePolicySinceMs: number | undefined;
-  /** By host and guest: why that host cannot start it (`readiness.ts`). */
+  /** Why a host cannot start a guest, by host and guest (`readiness.ts`). */
   readonly obstacles: Map<HostId, ReadonlyMap<GuestId, StartObstacle>>;
-  /** Hosts that an operator called off, with their newest incarnation then. */
+  /** The hosts that an operator confirmed dead, each with its newest incarnation at that time. */
   readonly confirmedOff: Map<HostId, number>;
-  /** Hosts to which a guest is moving. */
+  /** The destinations of this host's migrations in progress. */
   readonly moving: Set<HostId>;
-  /** Policy was given at least once in this life. */
+  /** A policy has been received in this agent run. */
   policySeen: boolean;
-  /** Boot-time moment at which this life began. */
+  /** When this agent run began (boot time). */
   startedMs: number;
-  /** Guests owned, being claimed or being adopted. */
+  /** The number of guests that are owned, being claimed or being adopted. */
   load: number;
-  /** Memory of guests that are claimed or being claimed here and do not run yet: it counts as taken already. */
+  /** Memory of the guests that are owned or being claimed but do not run yet. It already counts as used. */
   memoryPendingKib: number;
-  /** Memory of all guests that count as {@link load}: what they do not use yet they may ask for at any moment. */
+  /** Memory of all guests that count as {@link load}. They may start using all of it at any time. */
   memoryPromisedKib: number;
-  /** Guests for which the voters are being asked, and those that the hypervisor is starting. */
+  /** The number of guests that are being claimed, and of guests that the hypervisor is starting. */
   claiming: number;
   starting: number;
   readonly claimPace: ClaimPace;
-  /** Placement keys that hold here, in order; and those that guests prefer. */
+  /** The placement keys that this host matches, sorted, and the preferred keys that it matches. */
   matches: readonly string[];
   prefers: readonly string[];
-  /** Stands for the guests that policy wants somewhere; empty before there is one. */
+  /** A fingerprint of the guests that policy wants running or suspended; empty until there is a policy. */
   policy: string;
-  /** How many of them came with its last change, and when this host or another was last heard to get it (boot-time). */
+  /**
+   * The number of guests that the last policy change added, and when (boot time) any host was last known to receive
+   * that policy.
+   */
   newlyWanted: number;
   policyHeardMs: number;
   readonly plans: PlansWanted;
   readonly retentionMs: number;
-  /** `balance: auto`, and when that is next looked at (boot-time). */
+  /** Whether `balance: auto` is set, and when (boot time) it is next checked. */
   balances: boolean;
   balanceMs: number;
 }
 
-/** So many guests are being started at a time. @default 96, what one ballot carries: no step takes long, and no start waits beyond its limit */
+/**
+ * Limit on concurrent starts. @default 96, one ballot's worth: steps stay short, and no queued start reaches its
+ * timeout
+ */
 const startingMax = guestsPerMessage;
 
-/** For how many more guests it may be begun now. */
+/** Returns how many more claims or starts may begin. */
 export function freeSlots(here: LocalState, portion: BatchKind): number {
   return portion === "claiming" ? here.claimPace.room : Math.max(0, startingMax - here.starting);
 }
 
-/** Memory that is free now and not about to be taken. */
+/** Memory that is free and not reserved for a pending start. */
 export function memoryUnusedKib(here: LocalState): number {
   return Math.max(0, here.memoryFreeKib - here.memoryPendingKib);
 }
@@ -144,10 +149,9 @@ export function memoryLeftKib(here: LocalState): number {
   return Math.max(0, Math.min(memoryUnusedKib(here), here.memoryForGuestsKib - here.memoryPromisedKib));
 }
 
-/** Without a heartbeat of the dead-man for this long nothing is started or resumed: 20 polls. */
+/** Nothing is started or resumed if the dead-man's last heartbeat is older than this: 20 polls. */
 const deadManSilenceMs = 2_000;
 
-/** Whether the dead-man's heartbeat was seen recently enough to start or resume anything. */
 export function deadManAlive(here: LocalState, now: Now): boolean {
   return now.bootMs - here.deadManSeenMs <= deadManSilenceMs;
 }

@@ -1,4 +1,4 @@
-/** The copies of a guest that are heard of, and how fresh that knowledge is. */
+/** The advertised copies of a guest, and how fresh those adverts are. */
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
@@ -7,7 +7,7 @@ import type { GuestState } from "./state.ts";
 import { guestKey } from "./state.ts";
 import type { Copy } from "./survivor-order.ts";
 
-/** Copies that are heard to run, this host's own included. */
+/** Returns the copies that are advertised as running, plus this host's own. */
 export function copiesOf(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
@@ -32,7 +32,10 @@ export function copiesOf(context: ControllerContext, g: GuestState, promise: Pro
   return copies;
 }
 
-/** Heard recently enough to be believed: three refreshes, and never less than D_A. */
+/**
+ * Whether the host was seen alive recently enough to trust its adverts: within three refresh intervals, or D_A if that
+ * is longer.
+ */
 export function isFresh(context: ControllerContext, host: string, now: Now): boolean {
   return isRecent(context, context.gossip.heardMs(host), now);
 }
@@ -46,15 +49,19 @@ function isRecent(context: ControllerContext, heardMs: number | undefined, now: 
   return heardMs !== undefined && now.bootMs - heardMs < freshMs(context);
 }
 
-/** The voters do not call it late: what it last said to run runs still, however long ago it was heard. */
+/**
+ * Whether the voters still grant the host a lease. If so, the guests that it last advertised are still running, however
+ * old the advert is.
+ */
 function holdsLease({ gossip, gathering, holder, membership }: ControllerContext, host: string, now: Now): boolean {
   const inc = gossip.store.hosts.get(host)?.inc ?? 0;
   return gathering.isMember(host) && holder.late.fenceableFromMs(membership.voterIds, host, inc) > now.bootMs;
 }
 
 /**
- * Another host is heard to run it without a claim: a copy that is being adopted, which must not be duplicated. What has just come counts
- * too, also where its host has not spoken of itself since: after a heal this may be the first word.
+ * Whether another host advertises the guest as running without a claim. Such a copy is being adopted and must not be
+ * duplicated. A recent guest advert counts even without a recent host advert, because it may arrive first after a
+ * partition heals.
  */
 export function runsElsewhere(context: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
@@ -65,7 +72,10 @@ export function runsElsewhere(context: ControllerContext, g: GuestState, now: No
   return false;
 }
 
-/** Another host says that it owns this very guest, which runs here too: started by hand, whatever this host's policy says of it. */
+/**
+ * Whether another host advertises that it owns this guest, with the same UUID. The local copy was then started
+ * manually, whatever this host's policy contains.
+ */
 export function isAnothers(context: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of context.gossip.store.guest(g.guest))
     if (host !== context.self && advert.owner === host && advert.mode === "quorum" && isFresh(context, host, now))

@@ -1,4 +1,7 @@
-/** Where the guests go that leave this host in order. All that leave for one reason are planned together, so that they do not all name the same empty host. */
+/**
+ * Chooses destinations for the guests that leave this host in an orderly way. Guests that leave for the same reason are
+ * planned together, so that they do not all choose the same empty host.
+ */
 
 import { canGoLive } from "../move/departure.ts";
 import { planLeaving } from "../placement/plan.ts";
@@ -11,12 +14,15 @@ import { whereItGoes } from "./planning.ts";
 import { excludes, obstacleOn } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
-/** An heir stays one while it is well and the guest is still leaving, which each guest's look says at least this often: an operator was shown it. */
+/**
+ * A destination is kept while it stays healthy and the guest is still leaving, because the operator has been shown it.
+ * Each evaluation of the guest renews it for this long.
+ */
 const heirMs = 12_000;
-/** Where there was none, one is looked for again after this long. */
+/** Retry interval if no destination was found. */
 const noHeirMs = 500;
 
-/** The host that the plan gives an owned guest to; undefined when no other can have it. */
+/** Returns the planned destination of an owned guest; undefined if no other host can take it. */
 export function destinationOf(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
   if (!stands(context, g, now)) nameHeirs(context, g, now);
   const host = g.plannedDestination?.host;

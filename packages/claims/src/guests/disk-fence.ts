@@ -1,6 +1,7 @@
 /**
- * The owner before may have writes under way that its storage delivers much later. Where the operator set a `disk_fence`, the guest is not started before
- * that host is kept from its disks: by the operator's command, by his word that the host is off, or because it has begun anew.
+ * The previous owner may have writes in flight that its storage delivers much later. With `disk_fence`, the guest is
+ * not started until that host is cut off from the disks: by the configured command, by `confirm-dead`, or because it
+ * has begun a new incarnation.
  */
 import { type Unfenced, unfencedOf, withUnfenced } from "../claimant/unfenced.ts";
 import type { HostEvent } from "../events.ts";
@@ -12,7 +13,7 @@ import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { type GuestState, setPhase } from "./state.ts";
 
-/** Does what is due before a start. True while the start has to wait. */
+/** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
 export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
   const isKept = promise.diskFence !== undefined || promise.acquiresDisks === true;
@@ -39,7 +40,7 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   return true;
 }
 
-/** The operator's command ended. */
+/** Handles the result of the disk fence command. */
 export function onDiskFenced(
   context: ControllerContext,
   g: GuestState,
@@ -64,7 +65,7 @@ export function onDiskFenced(
   context.outbox.note({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 
-/** An operator vouches for its end, or it says itself that it has begun anew, with nothing of before. */
+/** Whether a former owner can no longer write: an operator confirmed it dead, or it advertises a newer incarnation. */
 function isOut(context: ControllerContext, former: Unfenced): boolean {
   return (context.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(context, former);
 }
@@ -73,14 +74,17 @@ function hasRejoined({ gossip }: ControllerContext, { host, inc }: Unfenced): bo
   return (gossip.store.hosts.get(host)?.inc ?? 0) > inc;
 }
 
-/** Hosts that lost the guest without stopping it. One that has rejoined may run other guests on the same storage, and must not be cut off. */
+/**
+ * Returns the hosts that lost the guest without stopping it. A host that has rejoined is excluded: it may run other
+ * guests on the same storage, and must not be cut off.
+ */
 export function formerOwners(context: ControllerContext, g: GuestState): readonly Unfenced[] {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || g.promise?.acquiresDisks !== true) return [];
   return [...g.fencedOwners, ...unfencedOf(claim.runId)].filter((former) => !hasRejoined(context, former));
 }
 
-/** The guest has started here, so its disks were taken from them. */
+/** Clears the former owners once the guest has started here, because the start took the disks from them. */
 export function forgetFormerOwners(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (promise.acquiresDisks !== true) return;
   const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
@@ -88,7 +92,7 @@ export function forgetFormerOwners(context: ControllerContext, g: GuestState, pr
   g.fencedOwners = [];
 }
 
-/** On the disk at once, and at the voters with the next repetition of the claim, which is due now. */
+/** Persists the new list of unfenced hosts, and schedules an immediate refresh that sends it to the voters. */
 function remember(context: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
   const claim = ownedClaim(g);
   if (claim === undefined) return;
@@ -100,7 +104,7 @@ function remember(context: ControllerContext, g: GuestState, hosts: readonly Unf
   context.wakeGuest(g, now.bootMs);
 }
 
-/** An operator vouches that a host is off: what it had under way will never arrive. */
+/** Records an operator's confirmation that a host is off, so that none of its pending writes can still arrive. */
 export function confirmOff({ here }: Pick<ControllerContext, "here">, host: HostId, inc: number): void {
   here.confirmedOff.set(host, Math.max(here.confirmedOff.get(host) ?? 0, inc));
 }

@@ -1,6 +1,6 @@
 /**
- * The most that a drain may do to each guest. The terms are stored with the drain, so no failure or restart widens them.
- * A cordon is the narrowest case: the host is closed in the same way, but its guests stay.
+ * Drain terms: the most that a drain may disrupt each guest. They are stored with the drain, so no failure or restart
+ * widens them. A cordon is the narrowest case: the host is closed to new guests in the same way, but its guests stay.
  */
 import type { StartEvent } from "../events.ts";
 import type { DrainLimit, DrainTerms } from "../move/move-state.ts";
@@ -9,13 +9,16 @@ import type { GuestId } from "../types.ts";
 import type { ControllerContext, LocalState } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
-/** Of a drain that an older release stored. */
+/** The terms of a drain that an older release stored. */
 const defaultTerms: DrainTerms = { live: [], down: [] };
 
-/** The drain follows its terms within seconds. Older ones are those of an interrupted command. */
+/** A drain follows its terms within seconds. Terms older than this belong to an interrupted command. */
 const offerMs = 60_000;
 
-/** For so long after a handover, plus the time to fence its destination, a guest may return. After that the operator may be at work on this host. */
+/**
+ * A guest may return for this long after its handover, plus the time needed to fence its destination. After that the
+ * operator may be working on this host.
+ */
 const takeBackMs = 120_000;
 
 export function storedDrain({
@@ -40,13 +43,16 @@ export function drainLimit({ here, rules }: ControllerContext, guest: GuestId): 
   return rules.drainLimit(live.includes(guest) ? "live" : "boot");
 }
 
-/** The terms arrive ahead of the drain, whose message between hosts has no field for them. */
+/** Stores the terms ahead of the drain, because the drain message between hosts has no field for them. */
 export function offerTerms(context: ControllerContext, terms: DrainTerms, now: Now): void {
   if (context.here.draining) storeTerms(context, terms);
   else context.here.offeredTerms = { terms, untilMs: now.bootMs + offerMs };
 }
 
-/** Without terms, the caller is taken to accept the present situation: only guests that are `stranded` now may stay down. */
+/**
+ * Begins a drain. Without terms, the caller is assumed to accept the current situation: only the guests that are
+ * `stranded` now may stay down.
+ */
 export function beginDrain(context: ControllerContext, stranded: () => readonly GuestId[], now: Now): void {
   const { here } = context;
   const { offeredTerms: offered, draining: isRepeated } = here;
@@ -65,7 +71,7 @@ export function endDrain({ here, outbox }: ControllerContext): void {
   outbox.persist({ kind: "draining", value: null });
 }
 
-/** The time that the operator gave the guest's live migration is over. */
+/** Allows the drain to restart the guest, because the time that the operator gave its live migration is over. */
 export function allowBoot(context: ControllerContext, guest: GuestId): void {
   const { live, ...rest } = context.here.drainTerms;
   if (live.includes(guest)) storeTerms(context, { ...rest, live: live.filter((other) => other !== guest) });
@@ -79,14 +85,17 @@ export function noteHandedOver(context: ControllerContext, guest: GuestId, now: 
   storeTerms(context, here.drainTerms);
 }
 
-/** Whether the drain keeps this host from claiming the guest. It does not for one that it has just handed over and that may not stay down. */
+/**
+ * Whether the drain keeps this host from claiming the guest. A guest that was just handed over and may not stay down is
+ * exempt.
+ */
 export function isDrainedOf(context: ControllerContext, guest: GuestId, now: Now): boolean {
   const { here, rules } = context;
   if (!here.draining) return false;
   return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(context, guest) !== "down");
 }
 
-/** Whether placement must pass this host over. */
+/** Whether placement must skip this host. */
 export function isClosed({ draining, cordon }: LocalState): boolean {
   return draining || cordon !== undefined;
 }
@@ -97,8 +106,8 @@ export function setCordon(context: ControllerContext, isOn: boolean): void {
 }
 
 /**
- * Whether the cordon keeps this host from claiming the guest. It does not for an operator's takeover, for a handover that was under way, or for a guest that
- * last ran here: after a reboot or a stop, that one may have no other host.
+ * Whether the cordon keeps this host from claiming the guest. Exempt are a takeover by an operator, a handover that was
+ * in progress, and a guest that last ran here, which may have no other host after a reboot or a stop.
  */
 export function isCordonedOff(
   { here, self }: ControllerContext,
@@ -108,13 +117,13 @@ export function isCordonedOff(
   return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
 }
 
-/** Covers a guest that arrived after the cordon began, such as by a takeover. */
+/** Adds a released guest to the cordon's list, in case it arrived after the cordon began, for example by a takeover. */
 export function noteReleased(context: ControllerContext, guest: GuestId): void {
   const { cordon } = context.here;
   if (cordon?.has(guest) === false) storeCordon(context, [...cordon, guest]);
 }
 
-/** A guest that another host has taken is new to this one from then on. */
+/** Removes a guest from the cordon's list once another host has taken it. */
 export function noteTakenElsewhere(context: ControllerContext, { guest, known }: GuestState): void {
   const { cordon } = context.here;
   if (cordon?.has(guest) !== true || (known?.owner ?? context.self) === context.self) return;

@@ -1,6 +1,7 @@
 /**
- * A guest that runs here although policy promises it no more. Its owner keeps it for a while, for policy reaches hosts one by one and may be taken back.
- * Once all hosts agree, it is libvirt's alone: no claim, no dead-man, and production from before Berth should a policy promise it again.
+ * Handles a running guest that was removed from policy. Its owner keeps it for a while, because policy reaches hosts
+ * one by one and may be reverted. Once all hosts agree, the guest becomes unmanaged: it has no claim and no dead-man
+ * protection, and is adopted if policy promises it again.
  */
 import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
@@ -10,12 +11,12 @@ import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 import { proposeRelease } from "./stopping.ts";
 
-/** Gives the claim up while the guest runs on, if it is time. True when it is done; else looked at again in time. */
+/** Releases the claim and leaves the guest running, once that is due. Returns true if it did. */
 export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   const { samePolicySinceMs } = context.here;
   if (claim === undefined || g.promise !== undefined || samePolicySinceMs === undefined) return false;
-  // One that Berth itself has paused is resumed first.
+  // A guest that Berth itself paused is resumed first.
   if (g.observed?.state !== "running" && claim.pausedByHand !== true) return false;
   const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
   if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || othersWantOthers(context)) return false;
@@ -31,13 +32,18 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
   return true;
 }
 
-/** One text can promise other guests on another host: here it may only warn, after `abortclasses` for instance. That host would start this one. */
+/**
+ * Whether another host promises a different set of guests, and so might start this one. The same policy text can
+ * evaluate differently, for example after `abortclasses`.
+ */
 function othersWantOthers({ gathering, gossip, here }: ControllerContext): boolean {
   const adverts = gathering.others.flatMap(({ host }) => gossip.store.hosts.get(host) ?? []);
   return adverts.some((advert) => (hostMarks(advert).policy ?? here.policy) !== here.policy);
 }
 
-/** Policy promises its UUID or one of its disks under another name: that guest would start beside it. */
+/**
+ * Whether policy promises the guest's UUID or one of its disks under another name, which would start as a second copy.
+ */
 function isRenamed({ all }: ControllerContext, g: GuestState): boolean {
   const uuid = g.observed?.uuid;
   const disks = new Set(g.lastPromise?.disks);

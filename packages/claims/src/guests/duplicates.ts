@@ -1,10 +1,10 @@
-/** The same UUID on two hosts raises an alarm, even for guests that no policy promises. */
+/** Raises an alarm when the same UUID runs on two hosts, even if no policy promises the guest. */
 import type { Now } from "../time.ts";
 import type { GuestId } from "../types.ts";
 import { hostsRunning } from "./adverts.ts";
 import type { ControllerContext } from "./context.ts";
 
-/** Which duplicates were told already: an alarm is raised once for each set of hosts. */
+/** Raises one alarm for each UUID and set of hosts. */
 export class DuplicateWatch {
   readonly #context: ControllerContext;
   readonly #told = new Map<string, string>();
@@ -13,7 +13,7 @@ export class DuplicateWatch {
     this.#context = context;
   }
 
-  /** Something was heard or seen of this UUID. */
+  /** Checks a UUID after one of its adverts or observations has changed. */
   look(uuid: string, guest: GuestId, now: Now): void {
     const hosts = hostsRunning(this.#context, uuid, now).join(", ");
     if (!hosts.includes(", ")) {

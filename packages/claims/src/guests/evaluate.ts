@@ -1,6 +1,6 @@
 /**
- * One look at one guest: what policy wants, what the registers say, what runs and whether the lease holds are compared, and at
- * most one act is ordered. Each case has a file of its own.
+ * Evaluates one guest: compares policy, the register, the observed state and the lease, and issues at most one action.
+ * Each case has its own file.
  */
 
 import { evaluateArrival } from "../move/arrival.ts";
@@ -20,7 +20,6 @@ import { effectivePromise, type GuestState, isActive, setPhase } from "./state.t
 import { proposeRelease } from "./stopping.ts";
 import { evaluateUnowned } from "./unowned.ts";
 
-/** Looks at the guest and does what is due. */
 export function evaluate(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is === "owned" || isActive(g) || g.promise === undefined) g.vacancy = undefined;
   if (!evaluateArrival(context, g, now)) evaluateClaim(context, g, now);
@@ -68,7 +67,10 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
   if (!isActive(g)) evaluateAbsent(context, g, promise, now);
 }
 
-/** Promised for the first time and running already: it is adopted. Looked at once, when both are known. */
+/**
+ * Adopts a guest that is promised for the first time and already running. Checked once, when both policy and
+ * observation are known.
+ */
 function meetNew(context: ControllerContext, g: GuestState, now: Now): void {
   if (!g.isNew || !context.here.observedOnce) return;
   g.isNew = false;
@@ -77,8 +79,9 @@ function meetNew(context: ControllerContext, g: GuestState, now: Now): void {
 }
 
 /**
- * Policy changed between quorum and gossip. What a host granted to itself is no claim for the voters: the copy is claimed like one found
- * running, and stops with the lease meanwhile, for another host may claim the guest first. The other way round it simply goes on.
+ * Handles a policy change between quorum and gossip mode. A claim from gossip mode is not valid at the voters, so the
+ * copy is adopted, and meanwhile stops with the lease because another host may claim the guest first. On a change to
+ * gossip mode the guest simply continues.
  */
 function changeMode(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const owned = ownedClaim(g);
@@ -88,7 +91,7 @@ function changeMode(context: ControllerContext, g: GuestState, promise: Promised
     return;
   }
   const { registered, ...rest } = owned;
-  // No host can have taken it from the voters without a fence, and that would have ended the incarnation.
+  // The register still names this host: replacing the claim needs a fence, which would have ended this incarnation.
   if (registered === owned.epoch && owned.inc === context.holder.identity.inc) {
     setClaim(context, g, { is: "owned", claim: { ...rest, by: "quorum" } });
     return;
@@ -99,9 +102,10 @@ function changeMode(context: ControllerContext, g: GuestState, promise: Promised
 }
 
 /**
- * Owned, promised no more, and the agent has restarted since: what was promised is forgotten. One that runs is kept: suspended without a
- * lease, as the dead-man does anyway, and resumed with the next one. One that is off is given up, for others may promise it.
- * A second copy of another host's guest is stopped like one that is promised.
+ * Builds a substitute promise for an owned guest that was removed from policy before the agent restarted. If it runs,
+ * it is kept: suspended without a lease, as the dead-man would do anyway, and resumed with the next lease. If it is
+ * off, it is released, because other hosts may promise it. A stray copy of another host's guest also gets one, so that
+ * it is stopped like a promised guest.
  */
 function leftOver(g: GuestState, isStray: boolean): PromisedGuest | undefined {
   const owned = ownedClaim(g);

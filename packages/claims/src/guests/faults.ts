@@ -1,4 +1,4 @@
-/** Failures inside a guest whose process runs on. They count as crashes. */
+/** Handles a failure inside a guest whose process keeps running. It counts as a crash. */
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
 import { force, isFree } from "./actions.ts";

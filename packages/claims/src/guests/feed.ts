@@ -1,4 +1,4 @@
-/** The dead-man's list: what must stop when the lease runs out (protocol, step 4). */
+/** Builds the dead-man's file, which lists the guests that must stop when the lease expires (protocol, step 4). */
 import type { DeadManFeed, DeadManTimes, FeedGuest } from "../ready.ts";
 import type { Deadline } from "../time.ts";
 import { ownedClaim } from "./claim.ts";
@@ -7,12 +7,13 @@ import { isFrozen } from "./frozen.ts";
 import { isSurrendering } from "./lost-store.ts";
 import { effectivePromise, type GuestState, isActive } from "./state.ts";
 
-/** Long passed on both clocks: what stands in the file while there is no lease. */
+/** A deadline that has passed on both clocks, written while there is no lease. */
 export const passedDeadline: Deadline = { bootMs: 0, monoMs: 0 };
 
 /**
- * The whole file as it should stand. Until policy and the first list of domains are in, the list of this boot's last life
- * (`earlier`) stays as it is and only the deadline moves: a restart of the agent must not drop a guest from it.
+ * Builds the content of the dead-man's file. Until policy and the first list of domains have arrived, the guests of the
+ * previous agent run in this boot (`earlier`) are kept and only the deadline moves, because an agent restart must not
+ * drop a guest from the list.
  */
 export function buildFeed(
   context: ControllerContext,
@@ -24,7 +25,8 @@ export function buildFeed(
   const { inc } = context.holder.identity;
   if (!context.here.policySeen || !context.here.observedOnce) {
     if (earlier === undefined) return undefined;
-    // Frozen guests can keep the hypervisor from ever giving that list.
+    // Once fenced, drop `owned` without waiting for the list of domains: frozen guests can block the hypervisor
+    // indefinitely.
     const guests = context.holder.isFenced ? earlier.guests.map(({ owned: _, ...guest }) => guest) : earlier.guests;
     return { ...earlier, ...times, inc, deadline, guests };
   }
@@ -44,8 +46,9 @@ function deadManTimes({ rules, holder, membership, here }: ControllerContext): D
 }
 
 /**
- * Owned and arriving guests, and promised ones that have a process here; not production from before Berth that is being adopted (it may only be touched
- * once it is claimed), and not those whose policy is to run on in isolation.
+ * Whether the dead-man must stop the guest: true for owned and arriving guests, and for promised ones with a local
+ * process. Exempt are guests with `on_isolated: run`, and guests that predate Berth and are being adopted, until their
+ * claim is proposed.
  */
 function isProtected({ rules }: ControllerContext, g: GuestState): boolean {
   const promise = effectivePromise(g);
@@ -55,7 +58,7 @@ function isProtected({ rules }: ControllerContext, g: GuestState): boolean {
   return promise?.mode === "quorum" || (promise === undefined && g.earlier !== undefined);
 }
 
-/** Whether its memory may continue under this incarnation's next lease. */
+/** Whether the guest may resume with its memory under this incarnation's next lease. */
 function isOwned(context: ControllerContext, g: GuestState): boolean {
   const { holder } = context;
   const claim = ownedClaim(g);

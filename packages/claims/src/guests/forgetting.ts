@@ -1,9 +1,9 @@
 /**
- * Guests that come and go: what a host keeps of one that policy promises no more here, and for how long.
+ * Decides how long a host keeps the state of a guest that policy no longer promises here.
  *
- * Everything that a host knows of a guest without owning it or seeing it is hearsay: the registers have it too, and a host that wants the
- * guest asks them. So it can be dropped; not at once, for policy reaches hosts one by one, and who promises the guest still is
- * told meanwhile that it is free. The registers outlast it (protocol, step 18).
+ * If a host neither owns nor observes the guest, its state is only a cache: the registers have it too, and a host that
+ * wants the guest asks them. So it can be dropped, but not immediately. Policy reaches hosts one by one, and hosts that
+ * still promise the guest must learn meanwhile that it is free. The registers are kept longer (protocol, step 18).
  */
 import { forgetAfterMs } from "../collection/retention.ts";
 import type { Now } from "../time.ts";
@@ -11,10 +11,10 @@ import type { GuestId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive } from "./state.ts";
 
-/** Names that were promised once are remembered as far as there are this many besides the present ones; the last promised stay. */
+/** Limit on formerly promised names that are remembered in addition to the current ones. The most recent are kept. */
 export const promisedNamesMax = 10_000;
 
-/** One look at whether it can be forgotten now. */
+/** Whether the guest has been unused long enough to drop its state. */
 export function isForgettable(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.promise !== undefined || !isQuiet(context, g)) {
     g.quietSinceMs = undefined;
@@ -24,7 +24,7 @@ export function isForgettable(context: ControllerContext, g: GuestState, now: No
   return now.bootMs - g.quietSinceMs >= forgetAfterMs(context.here.retentionMs);
 }
 
-/** Nothing of it is here, nothing is under way, and no other part waits for anything. */
+/** Whether the guest has no local process, claim or pending work. */
 function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean {
   if (!here.policySeen || !here.observedOnce || isActive(g)) return false;
   const kept = [g.act, g.forced, g.release, g.earlier, g.arrival];
@@ -32,7 +32,10 @@ function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean 
   return !g.resumeInFlight && !g.awaitsObservation && !g.claimRequested && !claimant.isTrying(g.guest);
 }
 
-/** Puts the present names behind the earlier ones and drops the oldest of those, where there are too many. True when one is new. */
+/**
+ * Moves the current names to the end of `ever`, and drops the oldest names above the limit. Returns true if a name is
+ * new.
+ */
 export function rememberNames(ever: Set<GuestId>, present: ReadonlySet<GuestId>): boolean {
   let isNew = false;
   for (const name of present) {

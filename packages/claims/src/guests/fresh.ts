@@ -1,18 +1,22 @@
 /**
- * When guests that no host has had are planned. They are not missed yet, so the plan waits a moment for the hosts that should have a part of them:
- * members that have yet to turn up (`placement/startup-barrier.ts`), and those whose policy merely comes later than this host's.
+ * Decides when to plan guests that no host has ever had. They are not an outage yet, so the plan briefly waits for
+ * hosts that should get a share: members that have not come up (`placement/startup-barrier.ts`), and hosts that receive
+ * the policy later than this one.
  */
 import { hostMarks } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 
-/** After the last host that got this policy the next one is waited for this long, and longer for each new guest, which it has to read. */
+/**
+ * After a host receives this policy, the next host is waited for this long, plus some time for each new guest that it
+ * has to evaluate.
+ */
 const policyMs = 1_500;
 const policyEachMs = 30;
 const policyMaxMs = 30_000;
 
-/** Whether a host is still waited for that may have guests of this class. */
+/** Whether the plan still waits for a host that may match this placement key. */
 export function awaitsOthers(context: ControllerContext, placementKey: string, now: Now): boolean {
   const { gathering, here, rules } = context;
   const waitMs = Math.min(policyMaxMs, policyMs + policyEachMs * here.newlyWanted);
@@ -27,7 +31,9 @@ export function awaitsOthers(context: ControllerContext, placementKey: string, n
   });
 }
 
-/** It lives, and has another policy or is late with a renewal, as one is that is busy reading. */
+/**
+ * Whether a live host has a different policy, or is late with a renewal, as happens while it evaluates a large policy.
+ */
 function lags({ gossip, holder, membership, here }: ControllerContext, host: HostId, now: Now): boolean {
   const said = gossip.store.hosts.get(host);
   if (said === undefined || said.draining) return false;
@@ -36,8 +42,8 @@ function lags({ gossip, holder, membership, here }: ControllerContext, host: Hos
 }
 
 /**
- * Whether another member may have the guest, as far as can be known. It says so itself once it is heard. Before, where those that were heard say what they
- * match, and none of them matches this, the class is taken for this host's own.
+ * Whether another member may match the placement key. Its advert decides, once there is one. Until then, if other hosts
+ * advertise their keys and none matches, the key is assumed to be specific to this host.
  */
 function mayMatch({ gathering, gossip, self }: ControllerContext, host: HostId, placementKey: string): boolean {
   const said = gossip.store.hosts.get(host);

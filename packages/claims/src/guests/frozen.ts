@@ -1,6 +1,6 @@
 /**
- * Guests that the dead-man has frozen. It alone thaws or kills them, as its file says (`FeedGuest.owned`): a call through the hypervisor would
- * hang, and libvirt's destroy would kill a process that still waits for its storage.
+ * Whether the dead-man has frozen the guest. Only the dead-man thaws or kills it, according to `FeedGuest.owned`: a
+ * hypervisor call would hang, and libvirt's destroy would kill a process that still waits for its storage.
  */
 import type { GuestId } from "../types.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
@@ -10,7 +10,7 @@ export function isFrozen({ here }: ControllerContext, g: GuestState): boolean {
   return here.frozen.has(g.guest);
 }
 
-/** Takes the list of a heartbeat. */
+/** Applies the list of frozen guests from a dead-man heartbeat. */
 export function noteFrozen(context: ControllerContext, guests: readonly GuestId[]): void {
   const before = context.here.frozen;
   if (before.size === 0 && guests.length === 0) return;

@@ -1,7 +1,8 @@
 /**
- * Gossip mode: always one executing where a matching host lives. No votes: a host that hears of no copy and
- * that the plan gives it to says that it claims, listens for a better bid and starts. During a partition each side may run a copy, which
- * status says plainly; after the heal every host sorts the copies it hears of in the same order and all but the first go.
+ * Gossip mode: a guest always runs if a matching host is alive, without voting. A host that knows of no copy and is
+ * chosen by the plan advertises a claim, waits for competing claims, and starts the guest. During a partition each side
+ * may run a copy, which status reports. Afterwards every host sorts the known copies in the same order, and all but the
+ * first are stopped.
  */
 
 import { heldAway } from "../hold/held-guests.ts";
@@ -23,18 +24,17 @@ import { type GuestState, guestKey, isActive, isUnknown, setPhase } from "./stat
 import { proposeRelease } from "./stopping.ts";
 import { type Copy, survivor } from "./survivor-order.ts";
 
-/** How long a claim is told before it is acted on, for a better bid to arrive. */
+/** How long a claim is advertised before the guest starts, so that a competing claim can arrive. */
 const bidMs = 500;
-/** How often the absence of a better copy is checked again. */
+/** Interval at which to check for a higher-ranked copy. */
 const lookMs = 1_000;
-/** From the first sign of life of a host that returns until its reports have been exchanged. */
+/** Time from the first contact with a returning host until its adverts have been exchanged. */
 const updateMs = 1_500;
 
-/** One look at a guest in gossip mode. */
 export function evaluateGossipMode(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.claim.is === "released") {
     proposeRelease(context, g, now);
-    // Where the voters have to hear of it too, the guest does not wait for them.
+    // If the release must also reach the voters, the guest does not wait for them.
     if (g.claim.is !== "released") return;
   }
   const others = otherCopies(context, g, now);
@@ -113,8 +113,9 @@ function evaluateAbsence(
 }
 
 /**
- * Without a lease this host could not start the guest, and the owner may have lost its lease in the same outage. A claim would make it
- * destroy its paused copy, so none is made until it has had time to report.
+ * Whether an outage may merely have paused the guest on its owner. Without a lease this host could not start the guest,
+ * and the owner may have lost its lease in the same outage. A claim would make the owner destroy its paused copy, so
+ * none is made until it has had time to report.
  */
 function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const owner = g.known?.owner;
@@ -122,7 +123,10 @@ function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise
   return !isEntitled(context, promise, now) || now.bootMs < context.gathering.lastLeaseMs + updateMs;
 }
 
-/** A host that returns is heard before its reports are up to date: the copy that it last reported may be long gone. */
+/**
+ * Whether to wait before yielding. A returning host is reachable before its adverts are current, and the copy that it
+ * last advertised may be long gone.
+ */
 function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, now: Now): boolean {
   const isRecent = now.bootMs - (context.gossip.arrivedMs(host, guestKey(g.guest)) ?? 0) < updateMs;
   if (g.observed?.state !== "running" || isRecent) return false;
@@ -132,23 +136,32 @@ function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, n
   return true;
 }
 
-/** A paused copy past which another host ran the guest: its memory is old, and it must not be resumed on newer disks. */
+/**
+ * Whether another host has run the guest since this copy was paused. Its memory is then stale and must not be resumed
+ * on newer disks.
+ */
 function isPassedBy(context: ControllerContext, g: GuestState): boolean {
   const owned = ownedClaim(g);
   if (owned === undefined || g.observed?.state !== "paused" || !g.hasRun || g.known === undefined) return false;
   return g.known.epoch > owned.epoch && g.known.owner !== context.self;
 }
 
-/** It runs on after a later claim has gone. With the older epoch, its next pause would look like {@link isPassedBy}. */
+/**
+ * Whether this copy still runs after a later claim has disappeared. With the older epoch, {@link isSuperseded} would be
+ * true at its next pause.
+ */
 function hasOutlastedRival(g: GuestState): boolean {
   return g.observed?.state === "running" && (g.known?.epoch ?? 0) > (ownedClaim(g)?.epoch ?? 0);
 }
 
-/** Claims by saying so. Durable like any claim, so that a restarted agent knows that the copy is its own. */
+/**
+ * Claims the guest by advertising it. The claim is persisted like any other, so that a restarted agent recognizes its
+ * own copy.
+ */
 function claim(context: ControllerContext, g: GuestState, now: Now): void {
   const { inc } = context.holder.identity;
   const registered = g.claim.is === "released" ? g.claim.claim.registered : ownedClaim(g)?.registered;
-  // With the registered epoch, this claim would pass for the one at the voters when quorum mode returns.
+  // Exceed the registered epoch, or this claim would be mistaken for the voters' claim when quorum mode returns.
   let epoch = Math.max(g.known?.epoch ?? 0, registered ?? 0);
   for (const advert of context.gossip.store.guest(g.guest).values()) epoch = Math.max(epoch, advert.epoch);
   const value: OwnedClaim = {
@@ -164,7 +177,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): void {
   g.claimRequested = false;
 }
 
-/** Losers are suspended first, then taken down, then forgotten. */
+/** Gives way to the copy on `host`: suspends the local copy, destroys it, then drops the claim. */
 function yieldTo(context: ControllerContext, g: GuestState, host: string, now: Now): void {
   setPhase(g, "losing", `the copy on ${host} stays`);
   if (g.claim.is === "adopting") setClaim(context, g, free);
@@ -185,7 +198,10 @@ function yieldTo(context: ControllerContext, g: GuestState, host: string, now: N
   g.knownSinceMs = now.bootMs;
 }
 
-/** A copy that only claims, or is paused, counts as not started: a running one is never given up for it. */
+/**
+ * Returns the copies on other hosts. A copy that is only claimed or is paused counts as not started, so a running copy
+ * never yields to it.
+ */
 function otherCopies(context: ControllerContext, g: GuestState, now: Now): readonly Copy[] {
   const copies: Copy[] = [];
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
@@ -198,15 +214,19 @@ function otherCopies(context: ControllerContext, g: GuestState, now: Now): reado
 }
 
 /**
- * To an agent that has just started, the last report of a dead host looks new when a peer relays it. A second sign of life proves more.
- * It must also be newer than this host's claim, which may have been a failover from that very host.
+ * Whether a host has shown that it is alive. To a newly started agent, a dead host's last advert looks new when a peer
+ * relays it, so a second contact is required. That contact must also be newer than this host's claim, which may have
+ * been a failover from that host.
  */
 function isAlive({ gossip, gathering, self }: ControllerContext, g: GuestState, host: HostId): boolean {
   const claimedMs = g.known?.owner === self ? g.knownSinceMs : 0;
   return (gossip.heardMs(host) ?? 0) > Math.max(gathering.firstHeardMs(host), claimedMs);
 }
 
-/** A claim of an earlier incarnation whose copy does not run: its host has begun anew, and does not know the guest any more. */
+/**
+ * Whether the advert is a claim of an earlier incarnation without a running copy. Its host has reincarnated and no
+ * longer owns the guest.
+ */
 function isOverThere({ gossip, rules }: ControllerContext, host: HostId, advert: GuestAdvert): boolean {
   return advert.state !== "running" && rules.isOutlived(advert, gossip.store.hosts.get(host)?.inc ?? 0);
 }

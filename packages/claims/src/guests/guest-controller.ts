@@ -1,6 +1,6 @@
 /**
- * All guests of this host, looked at whenever something about them may have changed: the level, never the edge. Each look
- * compares what policy wants, what the registers say, what runs and whether the lease holds, and orders at most one act.
+ * Evaluates each guest of this host whenever something about it may have changed; the logic is level-triggered. An
+ * evaluation compares policy, the register, the observed state and the lease, and issues at most one action.
  */
 
 import type { Intent, Outcome } from "../claimant/proposal.ts";
@@ -33,14 +33,16 @@ import { WorkQueue } from "./work-queue.ts";
 
 type Callbacks = "wakeGuest" | "touch" | "awaitRoom" | "forgetName" | "feedChanged" | "advertChanged";
 
-/** All guests of one host. */
 export class GuestController {
   readonly parts: ControllerContext;
   readonly #turns: WorkQueue;
   readonly #news: Advertiser;
   readonly #promises: Promises;
   readonly #load: LoadCount;
-  /** Looked at while the dead-man was silent, which on a starved host it seems to be in every other turn. */
+  /**
+   * Guests that were evaluated while the dead-man's heartbeat was overdue, which is frequent on an overloaded host. The
+   * next heartbeat re-evaluates them.
+   */
   readonly #unguarded = new Set<GuestId>();
   /** The dead-man's file must be written again. */
   feedDirty = true;
@@ -66,20 +68,20 @@ export class GuestController {
     this.#load = new LoadCount(context);
   }
 
-  /** Boot-time moment of the next look at some guest. */
+  /** When the next evaluation is due (boot time). */
   get nextMs(): number {
     const { plans, claimPace } = this.parts.here;
     return Math.min(this.#turns.nextMs, plans.nextMs, claimPace.nextMs);
   }
 
-  /** What the last life left behind; `feed` when it was the same boot. */
+  /** Restores the state of the previous agent run. `feed` is present only if that run was in the same boot. */
   load(durable: readonly DurableRecord[], feed: DeadManFeed | undefined): void {
     for (const record of durable) if (record.kind === "promised") this.#promises.recall(record.value);
     recoverGuests(this.parts, durable, feed);
     this.touchAll();
   }
 
-  /** What a claim holds beside the guest; a question about a guest that is not owned here holds nothing. */
+  /** Returns the resource claims of a proposal. A refresh of a guest that this host does not own takes none. */
   marksOf(guest: GuestId, intent: Intent["kind"]): readonly ResourceId[] {
     const g = this.parts.all.get(guest);
     const promise = g === undefined ? undefined : effectivePromise(g);
@@ -87,13 +89,13 @@ export class GuestController {
     return promise === undefined || !holds ? [] : marksOf({ ...promise, uuid: g?.observed?.uuid ?? promise.uuid });
   }
 
-  /** Whether it is started only when no other host can reach its disks any more. */
+  /** Whether the guest may start only once no other host can reach its disks. */
   fencesDisks(guest: GuestId): boolean {
     const promise = this.parts.all.get(guest)?.promise;
     return promise?.diskFence !== undefined || promise?.acquiresDisks === true;
   }
 
-  /** Guests that are known to be owned by one of these hosts. */
+  /** Re-evaluates the guests that one of these hosts is known to own. */
   touchOwnedBy(hosts: ReadonlySet<HostId>): void {
     for (const g of this.parts.all.values()) {
       const owner = g.known?.owner ?? null;
@@ -111,7 +113,7 @@ export class GuestController {
     this.#unguarded.clear();
   }
 
-  /** The lease came or went: what waited for one is tried at once. */
+  /** Retries pending claims immediately after the lease was gained or lost. */
   onLeaseChange(): void {
     for (const g of this.parts.all.values()) if (g.claim.is !== "owned") g.nextTryMs = 0;
     this.hostDirty = true;
@@ -125,14 +127,14 @@ export class GuestController {
     this.touchAll();
   }
 
-  /** Cheap while the stops have not changed. */
+  /** Applies changed stop orders. Cheap if there are no changes. */
   applyStops(): void {
     if (!this.#promises.applyStops()) return;
     this.feedDirty = true;
     this.hostDirty = true;
   }
 
-  /** The whole list. A guest that is not in it is off. */
+  /** Applies the complete list of domains. A guest that is not listed is off. */
   onObserved(observed: readonly GuestObservation[], now: Now): void {
     const first = !this.parts.here.observedOnce;
     applyObservations(this.parts, observed, now);
@@ -157,7 +159,7 @@ export class GuestController {
     }
   }
 
-  /** An operator's wish about one guest. */
+  /** Handles an operator command for one guest. */
   wish(wish: Extract<OperatorCommand, { readonly guest: GuestId }>, now: Now): void {
     const g = stateOf(this.parts, wish.guest);
     if (wish.kind === "move" && g.claim.is === "owned" && wish.to !== this.parts.self)
@@ -174,33 +176,36 @@ export class GuestController {
     this.parts.touch(g);
   }
 
-  /** An operator vouches that a host is off. */
+  /** Records an operator's confirmation that a host is off. */
   onConfirmedOff(host: HostId, inc = this.newestIncarnation(host)): void {
     confirmOff(this.parts, host, inc);
     this.touchAll();
   }
 
-  /** The newest incarnation of a host that this host was told of. */
+  /** Returns the newest known incarnation of a host. */
   newestIncarnation(host: HostId): number {
     let inc = this.parts.gossip.store.hosts.get(host)?.inc ?? 1;
     for (const g of this.parts.all.values()) if (g.known?.owner === host) inc = Math.max(inc, g.known.inc);
     return inc;
   }
 
-  /** Another configuration holds, with another profile perhaps: the dead-man's file names its times. */
+  /** Handles a new configuration. Its profile may differ, and the dead-man's file contains the profile's times. */
   onConfigChange(now: Now): void {
     this.feedDirty = true;
-    // The new voters have the copy, all but those that missed it.
+    // Refresh the claims soon, for any new voter that missed the copy.
     for (const g of this.parts.all.values()) g.nextRefreshMs = Math.min(g.nextRefreshMs, refreshDueMs(now, refreshMs));
     this.touchAll();
   }
 
-  /** Everything of the old incarnation off and forgotten? */
+  /** Stops the old incarnation's guests. Returns true once all are gone and their claims are dropped. */
   clearOldIncarnation(now: Now): boolean {
     return clearOldIncarnation(this.parts, now);
   }
 
-  /** Looks at every guest that is due or was touched. `clearing`: an old incarnation is being taken down, owned guests wait. */
+  /**
+   * Evaluates every guest that is due or was touched. While `clearing`, an old incarnation is being stopped and owned
+   * guests are skipped.
+   */
   run(now: Now, clearing: boolean): void {
     const { all, claimant, here, holder, membership } = this.parts;
     for (const name of this.#turns.take(all, now)) {
@@ -222,7 +227,7 @@ export class GuestController {
     balanceByItself(this.parts, now);
   }
 
-  /** Gossips what changed. */
+  /** Publishes the adverts that changed. */
   advertise(now: Now): void {
     const loadChanged = this.#load.takeNews();
     this.#news.publish(this.hostDirty || loadChanged, now);

@@ -1,6 +1,6 @@
 /**
- * The lease has run out: a guest of this host may be running elsewhere from D_A on. The dead-man does this on its own; the agent
- * does it too, so that either of them alone is enough. What happens is the guest's `on_isolated`.
+ * Stops guests when the lease has expired, because they may run elsewhere from D_A on. The dead-man does this
+ * independently; the agent does it too, so that either process suffices.
  */
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
@@ -9,7 +9,7 @@ import type { ControllerContext } from "./context.ts";
 import { isFrozen, sayFrozen } from "./frozen.ts";
 import { type GuestState, isActive, setPhase } from "./state.ts";
 
-/** One look at an owned guest while there is no lease: what its `on_isolated` says. */
+/** Applies `on_isolated` to an owned guest while this host has no lease. */
 export function isolate(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   g.isolatedSinceMs ??= now.bootMs;
   if (!isActive(g)) {

@@ -1,4 +1,7 @@
-/** Why an owned guest should leave this host, and how it goes: live where it can, else shut down and started anew. */
+/**
+ * Decides whether an owned guest should leave this host, and how: by live migration if possible, otherwise by a
+ * shutdown and restart.
+ */
 
 import { isHeld } from "../hold/held-guests.ts";
 import { depart, goesLive, refuseMove, watchMove } from "../move/departure.ts";
@@ -14,14 +17,14 @@ import { crashWord } from "./runs.ts";
 import { type GuestState, isActive, whyDown } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
-/** After this many failed starts another host is given the chance. */
+/** After this many failed starts the guest is handed to another host. */
 const startFailuresMax = 3;
-/** How long a host that could not start a guest stays away from it. */
+/** How long a host avoids a guest that it could not start. */
 const avoidMs = 60_000;
-/** How often a guest that has to leave looks for a host that is ready. */
+/** Interval at which a guest that must leave checks for a ready destination. */
 const strandedLookMs = 1_000;
 
-/** Does what is due for a guest that leaves. False when it stays, at least for now. */
+/** Takes the next step for a guest that must leave. Returns false if the guest stays, at least for now. */
 export function leave(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   g.drainWaits = undefined;
   reviewRelease(context, g, now);
@@ -67,7 +70,7 @@ function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leavin
   else if (stranded !== undefined || next === undefined) why = stranded ?? "no other host can take it";
   else if (limit === "live" && wish?.boots !== true && isActive(g) && g.stoppingSinceMs === undefined)
     why = "it cannot migrate live, and the drain may not restart it";
-  // What is relayed of a dead host looks fresh until the voters have answered.
+  // A dead host's relayed adverts look fresh until the voters have replied.
   else if (now.bootMs < context.here.startedMs + settleMs && g.stoppingSinceMs === undefined && wish === undefined)
     why = "the agent has just started and is waiting for the status of the other hosts";
   else if (awaitsResume(g)) why = "resuming it first so that it can shut down";
@@ -77,26 +80,26 @@ function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leavin
   }
   g.drainWaits = why;
   context.wakeGuest(g, now.bootMs + strandedLookMs);
-  // One missed renewal of the destination is no reason to boot the guest here again.
+  // One missed renewal by the destination is no reason to restart the guest here.
   if (g.stoppingSinceMs !== undefined && next === undefined && isHeirAway(context, g, now, false)) return true;
   g.stoppingSinceMs = undefined;
   if (wish !== undefined && !awaitsResume(g)) refuseMove(context, g, why);
   return false;
 }
 
-/** `host`, or the next choice if it has failed since it was chosen. */
+/** Returns `host`, or a new destination if `host` can no longer take the guest. */
 function stillFit(context: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
   return host !== undefined && canTake(context, g, host) ? host : destinationOf(context, g, now);
 }
 
-/** Paused for a lost lease: stopping it in that state would destroy it. */
+/** Whether the guest was paused for a lost lease. Stopping it in that state would destroy it. */
 function awaitsResume(g: GuestState): boolean {
   const { observed, hasRun, promise } = g;
   if (observed?.state !== "paused" || observed.cause !== undefined || !hasRun) return false;
   return promise?.wanted === "running" && ownedClaim(g)?.pausedByHand !== true && ownedClaim(g)?.staleCopy !== true;
 }
 
-/** Owned guests that no other host would take, and not for a reason that may pass. */
+/** Returns the owned guests that no other host would take, excluding those for which the cause may be temporary. */
 export function strandedGuests(context: ControllerContext, now: Now): GuestId[] {
   const isStranded = (g: GuestState) =>
     nextHost(context, g, now) === undefined &&
@@ -107,7 +110,10 @@ export function strandedGuests(context: ControllerContext, now: Now): GuestId[] 
     .map(({ guest }) => guest);
 }
 
-/** Why a guest that runs would stay off if it were stopped for `next`. Without `next`: the obstacle that left it no host. */
+/**
+ * Explains why a running guest would stay off if it were stopped for `next`. Without `next`, returns the obstacle that
+ * leaves it without a host.
+ */
 function whyStranded(context: ControllerContext, g: GuestState, next: HostId | undefined): string | undefined {
   if (!isActive(g) || g.stoppingSinceMs !== undefined) return undefined;
   for (const host of next === undefined ? context.here.obstacles.keys() : [next]) {
@@ -123,7 +129,7 @@ function reviewRelease(context: ControllerContext, g: GuestState, now: Now): voi
     const to = stillFit(context, g, g.release.to, now);
     g.release = to === undefined ? undefined : { ...g.release, to };
     if (to === undefined) {
-      // That plan was for a restart, and the drain may still migrate the guest.
+      // That destination was planned for a restart, and the drain may still migrate the guest.
       g.plannedDestination = undefined;
       const text = `${g.guest} stays here: no other host can start it`;
       context.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
@@ -146,14 +152,17 @@ function nextHost(context: ControllerContext, g: GuestState, now: Now): HostId |
   return g.act?.kind === "move" ? g.act.to : destinationOf(context, g, now);
 }
 
-/** A drain stops no guest because the only other hosts are held, or have just missed a renewal. */
+/**
+ * Whether to wait for a destination. A drain stops no guest just because the other hosts are held or have missed a
+ * renewal.
+ */
 function awaitsHeir(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
   context.wakeGuest(g, now.bootMs + 500);
   return isHeirAway(context, g, now, true);
 }
 
-/** A host that may run the guest is late, but cannot be fenced yet; with `orHeld`, also one that is held. */
+/** Whether a host that may run the guest is late but cannot be fenced yet, or with `orHeld`, is on hold. */
 function isHeirAway(context: ControllerContext, g: GuestState, now: Now, orHeld: boolean): boolean {
   const { self, gossip, holds, holder, membership } = context;
   return [...gossip.store.hosts].some(([host, { inc, matches }]) => {
@@ -163,7 +172,7 @@ function isHeirAway(context: ControllerContext, g: GuestState, now: Now, orHeld:
   });
 }
 
-/** Why the guest should go, with the host it should go to; undefined when it stays. */
+/** Returns why the guest should leave, and its destination; undefined if it stays. */
 function reasonToLeave(
   context: ControllerContext,
   g: GuestState,
@@ -186,7 +195,10 @@ function reasonToLeave(
   return betterElsewhere(context, g, promise, heir, now);
 }
 
-/** Reasons that count only where another host can have it: better on the wrong host than on none. */
+/**
+ * Checks the reasons to leave that apply only if another host can take the guest: running on the wrong host is better
+ * than not running.
+ */
 function betterElsewhere(
   { rules }: ControllerContext,
   g: GuestState,
@@ -197,12 +209,12 @@ function betterElsewhere(
   const { short, hasTriedElsewhere, isByHand } = g.runs;
   const crashes = !isByHand && rules.triesAnotherHost(short, hasTriedElsewhere);
   const failed = (crashes || g.startFailures >= startFailuresMax) && !isActive(g);
-  // Whether another host could have it costs a plan: not for a guest that is well where it is.
+  // Finding a destination requires a plan, so skip it for a guest that has no reason to leave.
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
   const next = heir();
   if (next === undefined) return undefined;
   if (!failed) return { why: "its class is no longer defined here", next, live: true };
-  // Given up for a while, and handed over whatever later looks at it say.
+  // Avoid the guest for a while, and record the release so that later evaluations complete the handover.
   g.avoidUntilMs = now.bootMs + avoidMs;
   g.startFailures = 0;
   g.runs.hasTriedElsewhere ||= crashes;

@@ -1,6 +1,7 @@
 /**
- * What this host carries: how many guests, how much memory they are promised, and how much of it is spoken for that nothing uses yet. Kept guest by guest as each
- * is looked at, so that a fleet's worth of guests in one step is spread by what was claimed a moment before.
+ * Tracks this host's load: the number of guests, their promised memory, and the memory reserved for pending starts. It
+ * is updated after each guest's evaluation, so that the placement of many guests in one step accounts for the claims
+ * begun earlier in that step.
  */
 import type { Claimant } from "../claimant/claimant.ts";
 import type { LocalState } from "./context.ts";
@@ -8,11 +9,13 @@ import { type Counted, effectivePromise, type GuestState, isActive } from "./sta
 
 const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
 
-/** Keeps {@link LocalState.load} and {@link LocalState.memoryPendingKib} true. */
+/** Keeps {@link LocalState.load} and the related counters up to date. */
 export class LoadCount {
   readonly #claimant: Pick<Claimant, "isTrying">;
   readonly #here: LocalState;
-  /** What the others were last told: a claim under way counts before it is won, so this host's own numbers are no guide. */
+  /**
+   * The values last advertised. A claim counts as load before it is won, so changes are detected against these values.
+   */
   #told = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0 };
 
   constructor(components: { readonly claimant: Pick<Claimant, "isTrying">; readonly here: LocalState }) {
@@ -20,7 +23,7 @@ export class LoadCount {
     this.#here = components.here;
   }
 
-  /** Counts one guest anew. */
+  /** Updates the counters for one guest. */
   count(g: GuestState): void {
     const claiming = g.phase === "claiming" && this.#claimant.isTrying(g.guest);
     const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;
@@ -34,7 +37,7 @@ export class LoadCount {
     if (changed.length > 0) g.counted = now;
   }
 
-  /** Whether the others should hear of it; true once after each change. */
+  /** Whether the load must be advertised again; true once after each change. */
   takeNews(): boolean {
     const { load, memoryPendingKib, memoryPromisedKib } = this.#here;
     const now = { load, memoryPendingKib, memoryPromisedKib };

@@ -1,6 +1,7 @@
 /**
- * A guest whose host has lost its store (protocol, step 19). It cannot shut down, and its process may not even be killable. So the dead-man freezes it
- * for good, and the claim is released with this host marked as unfenced: to the next owner it is a failover.
+ * Fails over a guest whose host has lost its store (protocol, step 19). The guest cannot shut down, and its process may
+ * be unkillable. So the dead-man freezes it permanently, and the claim is released with this host listed as unfenced.
+ * The next owner treats it as a failover.
  */
 import { withUnfenced } from "../claimant/unfenced.ts";
 import type { HostEvent } from "../events.ts";
@@ -91,14 +92,20 @@ function assess(context: ControllerContext, now: Now): ReadonlyMap<GuestId, Stor
   return losses;
 }
 
-/** The one that was lost first. A guest goes on using a share that was unmounted or a key that was deleted, so `lacks` alone is no loss. */
+/**
+ * Returns the guest's store that was lost first. A guest keeps using a share that was unmounted or a key that was
+ * deleted, so `lacks` alone is not a loss.
+ */
 function lostStoreOf({ here, self }: ControllerContext, g: GuestState, { disks }: StoreUser): Span | undefined {
   const isLost = ({ is }: Span) => is === "hangs" || (is === "lacks" && g.runs.diskAgainMs > 0);
   const spans = disks.flatMap(({ store = "" }) => here.stores.byHost.get(self)?.get(store) ?? []);
   return spans.filter(isLost).sort((a, b) => a.fromMs - b.fromMs)[0];
 }
 
-/** For how long `host` has reached all stores of the guest while this host had lost one. Undefined unless it reaches them now. */
+/**
+ * Returns how long `host` has reached all of the guest's stores while this host had lost one; undefined unless it
+ * reaches them now.
+ */
 function overlapMs(
   { here }: ControllerContext,
   host: HostId,
@@ -148,7 +155,7 @@ function whyUnsafe(
   return kept !== undefined && lingers ? `its copy here would keep its locks on ${kept.store}` : undefined;
 }
 
-/** One plan for all, among the hosts that have proved to reach each guest's stores. */
+/** Plans all due guests together, each among the hosts that are proven to reach its stores. */
 function chooseHosts(
   context: ControllerContext,
   due: ReadonlyMap<GuestId, ReadonlySet<HostId>>,
@@ -169,12 +176,15 @@ function chooseHosts(
   return [...due.keys()].map((guest) => [guest, places.get(guest)?.host ?? undefined]);
 }
 
-/** Whether the dead-man is asked to freeze the guest for good. Until it has, the request can be withdrawn. */
+/**
+ * Whether the dead-man is being asked to freeze the guest permanently. The request can be withdrawn until the freeze is
+ * confirmed.
+ */
 export function isSurrendering(g: GuestState): boolean {
   return g.storeLoss?.next !== undefined;
 }
 
-/** True while nothing else is to be done with an owned guest. */
+/** Returns true while an owned guest waits for its permanent freeze, so that nothing else is done to it. */
 export function awaitsSurrender(context: ControllerContext, g: GuestState, now: Now): boolean {
   const loss = g.storeLoss;
   if (loss?.next === undefined) return false;
@@ -189,7 +199,7 @@ export function awaitsSurrender(context: ControllerContext, g: GuestState, now: 
   return true;
 }
 
-/** Takes the list of a heartbeat. */
+/** Applies the list of surrendered guests from a dead-man heartbeat. */
 export function noteSurrendered(context: ControllerContext, guests: readonly GuestId[]): void {
   const before = context.here.surrendered;
   if (before.size === 0 && guests.length === 0) return;
@@ -200,7 +210,10 @@ export function noteSurrendered(context: ControllerContext, guests: readonly Gue
   }
 }
 
-/** A guest that the dead-man will never let execute again, whatever has happened since it was asked to. It kills the process when that is safe. */
+/**
+ * Releases a guest that the dead-man has frozen permanently, whatever has happened since the request. The dead-man
+ * kills the process once that is safe.
+ */
 export function evaluateSurrendered(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is === "owned") release(context, g, now);
   else proposeRelease(context, g, now);
@@ -213,7 +226,7 @@ export function evaluateSurrendered(context: ControllerContext, g: GuestState, n
 
 function release(context: ControllerContext, g: GuestState, now: Now): void {
   const { self, holder, rules, outbox } = context;
-  // After a restart of the agent nothing is known of the loss.
+  // After an agent restart the details of the loss are unknown, so assume the worst.
   const { next, lateWrites = "possible", problem = "its storage is lost" } = g.storeLoss ?? {};
   const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
   g.storeLoss = undefined;

@@ -1,4 +1,4 @@
-/** What the hypervisor shows of the guests, and what became of the acts that were ordered there. */
+/** Applies the hypervisor's observations, and the results of actions, to the guests' state. */
 
 import type { HostEvent } from "../events.ts";
 import { onMoveDone } from "../move/departure.ts";
@@ -13,12 +13,12 @@ import { onDiskFenced } from "./disk-fence.ts";
 import { noteAwaits, noteRun } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
 
-/** The whole list. A guest that is not in it is off. */
+/** Applies the complete list of domains. A guest that is not listed is off. */
 export function applyObservations(context: ControllerContext, observed: readonly GuestObservation[], now: Now): void {
   const seen = new Set<GuestId>();
   for (const observation of observed) {
     const { guest, state, autostart } = observation;
-    // What is off, starts by no hand but Berth's and was never heard of here says nothing.
+    // Ignore untracked domains that are off and have no autostart.
     if (state === "off" && autostart !== true && !context.all.has(guest)) continue;
     seen.add(guest);
     look(context, stateOf(context, guest), observation, now);
@@ -63,7 +63,6 @@ function look(context: ControllerContext, g: GuestState, observation: GuestObser
   context.touch(g);
 }
 
-/** An act ended. */
 export function noteActDone(
   context: ControllerContext,
   done: Extract<HostEvent, { kind: "act-done" }>,
@@ -96,7 +95,10 @@ export function noteActDone(
   context.outbox.note({ level: "warning", code: "ACT_FAILED", guest: act.guest, text });
 }
 
-/** No other host may have it while its process is there: only a person, or a reset of the host, can help. */
+/**
+ * Raises an alarm, because no other host may have the guest while its process exists. Only an operator or a host reset
+ * can resolve that.
+ */
 function alarmStuck({ outbox }: ControllerContext, { guest }: GuestState, { kind }: Action): void {
   const text = `${guest} is not responding: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
   outbox.note({ level: "alarm", code: "GUEST_STUCK", guest, text });

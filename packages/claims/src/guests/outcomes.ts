@@ -1,4 +1,4 @@
-/** What became of a try at the registers, and what this host makes of it. */
+/** Applies the outcome of a proposal to the guest's state. */
 
 import type { Outcome } from "../claimant/proposal.ts";
 import { runName } from "../claimant/unfenced.ts";
@@ -14,7 +14,7 @@ import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
 import { lostStoreHost } from "./store-word.ts";
 
-/** Takes note of one outcome; what to do about it is decided at the next look. */
+/** Records one outcome. The guest's next evaluation decides what to do about it. */
 export function onOutcome(context: ControllerContext, g: GuestState, outcome: Outcome, now: Now): void {
   switch (outcome.kind) {
     case "chosen":
@@ -24,7 +24,8 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       onSettled(g, outcome.value, now);
       return;
     case "elsewhere":
-      // A host that only asked has set the pause before it asks again; PREPAREs in a row would out-vote a claimant for ever.
+      // A host that only read the register keeps its retry delay, because back-to-back PREPAREs would preempt a
+      // claimant forever.
       g.nextTryMs = outcome.intent === "refresh" ? Math.max(g.nextTryMs, outcome.retryAtMs) : outcome.retryAtMs;
       onElsewhere(context, g, outcome.intent, outcome.value, now);
       if (outcome.isLeftOver === true && g.claim.is === "free") verifyClaim(context, g, now);
@@ -32,14 +33,14 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
     case "failed":
       g.nextTryMs = outcome.retryAtMs;
       if (outcome.intent === "refresh") g.nextRefreshMs = outcome.retryAtMs;
-      // A ballot that was merely too low is no answer about an owner that is not heard of: it is asked for again soon.
+      // A failed claim does not show whether a silent owner is alive, so check again soon.
       if (outcome.intent === "claim") g.silenceAskedMs = 0;
       if (outcome.intent === "refresh") askAgainAt(g, outcome.retryAtMs);
       return;
   }
 }
 
-/** The claim may have changed since it was sent, or be due again for another reason. */
+/** Postpones the next refresh, unless the claim has changed since it was sent or is due again for another reason. */
 function onSettled(g: GuestState, { inc, epoch, runId }: ClaimValue, now: Now): void {
   const claim = ownedClaim(g);
   const isCurrent = claim?.inc === inc && claim.epoch === epoch && claim.runId === runId;
@@ -68,10 +69,10 @@ function onChosen(
     else if (everywhere) g.nextRefreshMs = refreshDueMs(now, refreshSettledMs);
     return;
   }
-  // Won for an incarnation that ended meanwhile: the register stays ours to claim again, under the new one.
+  // The claim was won for an incarnation that has ended since. The new incarnation can claim the register again.
   if (value.inc !== context.holder.identity.inc || context.here.clearing) return;
   const { inc, epoch, runId } = value;
-  // A copy that never stopped is as new as its disks, whichever host claimed the guest before.
+  // A copy that never stopped is as recent as its disks, whichever host claimed the guest before.
   const neverStopped = g.claim.is === "adopting" && g.observed?.state === "running";
   const { arrival } = g;
   const hasArrived = arrival !== undefined && arrival.dropped === undefined && runName(runId) === arrival.ticket;
@@ -89,7 +90,7 @@ function onChosen(
     },
   });
   g.arrival = undefined;
-  // The last look may be older than the copy.
+  // The last observation may predate the arrival of the copy.
   if (arrival !== undefined && !isActive(g)) g.awaitsObservation = true;
   if (hasArrived) {
     g.runs.runningMs = undefined;
@@ -108,7 +109,7 @@ function onChosen(
   const cutOff = lostStoreHost(known?.runId);
   const former = known?.owner ?? cutOff;
   g.takenFrom = former === context.self ? undefined : former;
-  // It may need no fence, but it could not release its locks.
+  // The host that lost its store may need no fence, but it could not release its locks.
   const advert = cutOff === context.self ? undefined : context.gossip.store.hosts.get(cutOff ?? "");
   g.fencedOwners = cutOff === undefined || advert === undefined ? [] : [{ host: cutOff, inc: advert.inc }];
   g.nextRefreshMs = refreshDueMs(now, refreshMs);
@@ -128,7 +129,7 @@ function onElsewhere(
     if (g.claim.is === "released") setClaim(context, g, free);
     return;
   }
-  // A copy that arrives is another host's until the end of its move.
+  // An incoming copy is expected to have another owner until its migration ends.
   if (g.arrival !== undefined) return;
   const other = value !== undefined && value.owner !== null && value.owner !== context.self;
   if (intent === "refresh" && g.claim.is === "owned") loseClaim(context, g, value);
@@ -136,7 +137,10 @@ function onElsewhere(
     setClaim(context, g, { is: "lost", to: value.owner });
 }
 
-/** The registers say that an owned guest is not this host's: overruled by `confirm-dead`, or by a fence not heard of yet. */
+/**
+ * Drops a claim that the register no longer shows, because of `confirm-dead` or a fence that this host has not learned
+ * of.
+ */
 function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
   setClaim(context, g, free);
   context.outbox.note({
@@ -147,7 +151,7 @@ function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue 
   });
 }
 
-/** Takes what the registers said; they outrank gossip of the same epoch. */
+/** Records the register's value, which takes precedence over adverts of the same epoch. */
 function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
   if (g.known !== undefined && g.known.epoch > value.epoch && !isLeftOver(context, g)) return;
   if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
@@ -155,8 +159,8 @@ function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now
 }
 
 /**
- * What a host granted to itself in gossip mode outlasts a change to quorum mode in the memory of the others, with an epoch that no register has. The host
- * itself says so no longer.
+ * Whether the known claim is a leftover from gossip mode that its owner no longer advertises. Other hosts remember such
+ * a claim after a change to quorum mode, with an epoch that no register has.
  */
 function isLeftOver({ gossip, self }: ControllerContext, g: GuestState): boolean {
   const owner = g.known?.owner ?? null;

@@ -1,4 +1,4 @@
-/** A guest that this host owns under its present incarnation: keep it as policy wants it, or let it go in order. */
+/** Keeps a guest that this incarnation owns in its promised state, or hands it over in an orderly way. */
 
 import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
@@ -20,28 +20,29 @@ import { awaitsDependencies } from "./start-order.ts";
 import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
-/** Owners repeat their claims this often while a voter of the set has not acknowledged them: it may lag. */
+/** Interval at which an owner refreshes a claim that some voter, perhaps a lagging one, has not acknowledged. */
 export const refreshMs = 60_000;
 /**
- * And this often when all have. Nothing needs it: the lease proves the claim, and a voter forgets nothing. It mends what should not
- * happen, such as a voter's disk that was brought back from a backup. @default 10 min: a thousand guests are then two writes a second
+ * Refresh interval once all voters have acknowledged the claim. Safety does not need it: the lease proves the claim,
+ * and voters forget nothing. It repairs anomalies such as a voter's disk restored from a backup. @default 10 min: two
+ * writes a second for 1,000 guests
  */
 export const refreshSettledMs = 600_000;
 
-/** Moments at which claims are repeated, boot-time: the same for all guests of a host, so that they travel together. */
+/** Returns the next refresh time (boot time), aligned so that the claims of all guests of a host share messages. */
 export function refreshDueMs(now: Now, everyMs: number): number {
   return (Math.floor(now.bootMs / everyMs) + 1) * everyMs;
 }
 
-/** A guest whose class holds here no longer goes as soon as another host can have it. */
+/** Interval at which a guest whose class no longer holds here checks for another host. */
 const unwantedLookMs = 500;
 /**
- * A start that waits is tried again this soon. @default 1 s for another host's lock: it costs one QEMU that ends at once; 10 s for a file of
- * the operator's, which brings the guest back without this host
+ * Retry intervals for a start that waits. @default 1 s for another host's lock, where each try costs one short-lived
+ * QEMU process; 10 s for memory that an operator saved, and restores without Berth
  */
 const heldAgainMs = { disk: 1_000, memory: 10_000 };
 
-/** One look at an owned guest: isolate, let go, start, resume, or leave alone. */
+/** Evaluates an owned guest: isolates, releases, starts or resumes it, or leaves it as it is. */
 export function evaluateOwned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (context.rules.mustSuspend(isEntitled(context, promise, now))) {
     watchMove(context, g, true, now);
@@ -49,10 +50,10 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
     return;
   }
   g.isolatedSinceMs = undefined;
-  // Also for a guest that is leaving: a migration or a shutdown may take minutes.
+  // Refresh even if the guest is leaving, because a migration or a shutdown may take minutes.
   if (g.isVersionPending) refresh(context, g, now);
   if (awaitsSurrender(context, g, now)) return;
-  // Not even a handover: it would destroy a guest that can still shut down or migrate once it is thawed.
+  // Do not hand over a frozen guest: that would destroy a guest that can still shut down or migrate once thawed.
   if (isFrozen(context, g) && promise.wanted !== "down") {
     sayFrozen(g, true);
     return;
@@ -90,12 +91,12 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
   if (!staysPaused(context, g, now)) resume(context, g, promise, now);
 }
 
-/** The lease, or in gossip mode with `run` nothing but the own decision. */
+/** Whether this host may execute the guest: it has a lease, or the guest is in gossip mode with `on_isolated: run`. */
 export function isEntitled(context: ControllerContext, promise: PromisedGuest, now: Now): boolean {
   return context.holder.isLeased(now) || (promise.mode === "gossip" && promise.onIsolated.kind === "run");
 }
 
-/** True while a copy is there that must not be resumed. */
+/** Destroys a local copy that must not be resumed. Returns true while the copy exists. */
 function dropStaleCopy(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   if (claim?.staleCopy !== true) return false;
@@ -124,7 +125,9 @@ function ruledByGossip(g: GuestState): boolean {
   return (g.promise ?? g.lastPromise)?.mode === "gossip";
 }
 
-/** Step 8 of the protocol: start paused. The dead-man's list names it in the same batch, before the act. */
+/**
+ * Starts the guest paused (protocol, step 8). The dead-man's file lists the guest in the same batch, before the action.
+ */
 function start(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const { here } = context;
   if (!here.hypervisorUp || !deadManAlive(here, now)) {
@@ -146,7 +149,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     return;
   }
   if (fenceDisks(context, g, promise, now)) return;
-  // One that goes on from its saved memory has booted already.
+  // A guest that resumes from saved memory has already booted, so it does not wait for its dependencies.
   if (ownedClaim(g)?.saved !== true && awaitsDependencies(context, g, promise, now)) return;
   if (freeSlots(here, "starting") === 0) {
     setPhase(g, "starting", "claimed; queued behind other starts on this host");
@@ -167,7 +170,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
   );
 }
 
-/** Until when a start is put off for what the last ones came to; undefined where it may begin now. */
+/** Returns why and until when a start is delayed by earlier failures or crashes; undefined if it may begin. */
 function startWait(
   { rules }: ControllerContext,
   g: GuestState,
@@ -184,12 +187,16 @@ function startWait(
 }
 
 /**
- * A copy that failed to resume so often never will: its storage has shut it out, or its process is broken. It gives way to a new start. @default 30, about
- * two minutes: a hypervisor that is slow has answered by then, and storage that was away with the network is back
+ * A copy that has failed to resume this many times is destroyed and the guest restarted, because its storage has locked
+ * it out or its process is broken. @default 30, about two minutes: enough for a slow hypervisor to respond, and for
+ * storage to return after a network outage
  */
 const resumesMax = 30;
 
-/** Step 8 of the protocol: check lease and claim again, then resume. A process that the dead-man does not know is not resumed. */
+/**
+ * Checks lease and claim again, then resumes the guest (protocol, step 8). The dead-man knows the process before it is
+ * resumed.
+ */
 function resume(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   const leased = isEntitled(context, promise, now);
   const claim = ownedClaim(g);
@@ -204,7 +211,7 @@ function resume(context: ControllerContext, g: GuestState, promise: PromisedGues
     setPhase(g, "starting", "paused until a quorum has recorded its disks");
     return;
   }
-  // All guests of a host are resumed at once, which is what costs it the next lease where time is short.
+  // Resuming all guests at once could cost an overloaded host its next lease.
   if (promise.mode === "quorum" && context.holder.isShaky(now)) {
     context.wakeGuest(g, now.bootMs + context.membership.config.profile.renewMs / 2);
     setPhase(g, "isolated", "paused: the lease is unstable; waiting for its next renewal");

@@ -1,6 +1,7 @@
 /**
- * An owned guest that is paused although the lease holds: by the hypervisor, by an operator, or by Berth itself. Only what Berth paused is resumed at
- * once. What an operator did stands; a guest whose disk failed is tried again, ever more slowly.
+ * Handles an owned guest that is paused under a valid lease: by the hypervisor, an operator, or Berth itself. Only what
+ * Berth paused is resumed immediately. A manual pause is respected, and a guest with a disk error is resumed with
+ * backoff.
  */
 import type { Now } from "../time.ts";
 import type { GuestObservation } from "../types.ts";
@@ -11,27 +12,27 @@ import type { ControllerContext } from "./context.ts";
 import { seconds } from "./runs.ts";
 import { type GuestState, setPhase } from "./state.ts";
 
-/** Before the first resume after an I/O error, and twice as long before each further one. */
+/** Delay before the first resume after an I/O error; it doubles with each further attempt. */
 const diskPauseMs = 5_000;
-/** And no longer than this: when there is room again, the guest should go on soon. */
+/** Limit on that delay, so that the guest continues soon after space becomes available. */
 const diskPauseMaxMs = 30_000;
-/** How often it looks whether the operator's command is through. */
+/** Interval at which a guest that stays paused is checked again. */
 const lookMs = 1_000;
-/** A heartbeat that is so much younger than the pause was written after it. */
+/** A heartbeat that is read this long after a pause was certainly written after the pause. */
 const heartbeatMs = 600;
-/** A suspend that the agent's earlier life ordered, and that hung with the guest's QEMU, can still take effect so long after this life began. */
+/** A suspend from the previous agent run that hung in QEMU can still take effect this long after this run began. */
 const earlierLifeMs = 55_000;
 /** libvirt closes the job of an abandoned migration within this time. */
 const migrationCleanupMs = 2_000;
 
-/** Standing causes, in words. The hypervisor tells of the end of each by a change of state. */
+/** Status texts for the causes that keep a guest paused. The hypervisor reports the end of each as a state change. */
 const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, string>>> = {
   job: "paused by libvirt for a save, a snapshot or a migration; it resumes automatically",
   crashed: "crashed and preserved (on_crash=preserve); `berth retry` restarts it",
   watchdog: "paused by its own watchdog, as its definition specifies; `virsh resume` resumes it",
 };
 
-/** Whether it stays paused for now. Says why, and when it is looked at again. */
+/** Whether the guest stays paused for now. If so, sets its phase and schedules the next evaluation. */
 export function staysPaused(context: ControllerContext, g: GuestState, now: Now): boolean {
   const cause = g.observed?.cause;
   const isOurs = cause === "job" && isJobOver(g);
@@ -50,14 +51,15 @@ export function staysPaused(context: ControllerContext, g: GuestState, now: Now)
 }
 
 /**
- * libvirt keeps a migration as the reason of a pause until the next resume. That holds for a guest that was started paused from saved memory,
- * and for one that was suspended while a migration was being prepared, which libvirt does not resume when that is abandoned.
+ * Whether the cause `job` is outdated. libvirt reports a migration as the reason of a pause until the next resume. That
+ * affects a guest started paused from saved memory, and a guest suspended while a migration was being prepared, which
+ * libvirt does not resume if the migration is abandoned.
  */
 function isJobOver({ runs: { runningMs, pausedMs, migrationEndedMs } }: GuestState): boolean {
   return runningMs === undefined || runningMs <= migrationEndedMs || pausedMs <= migrationEndedMs + migrationCleanupMs;
 }
 
-/** It can never go on, so it counts as a crash. In a hold it is left for the operator to look at. */
+/** Destroys a guest that KVM halted, which counts as a crash. During a hold it is kept for the operator to inspect. */
 function endHalted(context: ControllerContext, g: GuestState, now: Now): void {
   const why = "halted by a KVM error; see its log in /var/log/libvirt/qemu";
   if (context.holds.ofGuest(g.guest) !== undefined) {
@@ -70,7 +72,7 @@ function endHalted(context: ControllerContext, g: GuestState, now: Now): void {
   force(context, g, "destroy", `it was ${why}`, now);
 }
 
-/** The resume that is begun now counts as a try. */
+/** Returns true during the backoff after an I/O error. Otherwise counts the resume that follows as one attempt. */
 function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
@@ -92,7 +94,7 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
   return false;
 }
 
-/** Seen running after the pause that followed its last resume: its disk is well again. */
+/** Resets the I/O error backoff once the guest has kept running through the whole delay after its last resume. */
 export function noteDiskWell(context: ControllerContext, g: GuestState, now: Now): void {
   const { runs } = g;
   if (runs.diskAgainMs === 0) return;
@@ -107,8 +109,9 @@ export function noteDiskWell(context: ControllerContext, g: GuestState, now: Now
 const byHand = "suspended manually; `virsh resume` resumes it";
 
 /**
- * Only an operator is left: neither agent nor dead-man stopped it since it was last seen running. Written down with the claim, so that a later
- * pause of the dead-man, or another life of the agent, does not make it Berth's own.
+ * Whether an operator paused the guest: neither agent nor dead-man has stopped it since it was last observed running.
+ * The result is persisted with the claim, so that a later pause by the dead-man or an agent restart does not make it
+ * Berth's own pause.
  */
 function isPausedByHand(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
@@ -133,7 +136,7 @@ function isPausedByHand(context: ControllerContext, g: GuestState, now: Now): bo
   return true;
 }
 
-/** It may have been an operator after all, who should know what became of his pause. */
+/** Logs the resume, because an operator may have paused the guest after all. */
 function noteGoesOn(context: ControllerContext, g: GuestState): void {
   const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
   if (g.reason !== why)

@@ -1,4 +1,7 @@
-/** The books of the fleet from what this host has heard: gossip, the voters' late lists, and its own plans that still stand. */
+/**
+ * Builds the placement snapshot from gossip, the voters' lists of late hosts, and this host's plans that are still
+ * valid.
+ */
 
 import type { HostAdvert } from "../messages.ts";
 import { hostMarks, isDraining } from "../placement/host-marks.ts";
@@ -10,14 +13,14 @@ import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { obstaclesOf } from "./readiness.ts";
 import { effectivePromise, type GuestState } from "./state.ts";
 
-/** Where memory is no limit a host says a number beyond all machines. */
+/** A host without a memory limit advertises at least this value. */
 const unlimitedKib = 2 ** 50;
 const noWishes: AffinityRules = {};
 
-/** Where a guest is counted, and whether that host has yet to count it itself. */
+/** The host on which a guest is counted, and whether that host's own advert does not include it yet. */
 export type Whereabouts = Pick<PlacementGuest, "host" | "isExpected" | "avoids">;
 
-/** @param whereOf where each guest is counted. @default where it is */
+/** @param whereOf where each guest is counted. @default its current host */
 export function buildPlacementSnapshot(
   context: ControllerContext,
   now: Now,
@@ -46,12 +49,12 @@ export function buildPlacementSnapshot(
   return { guests, hosts: members.map(([host, advert]) => bookedHost(context, host, advert, promised.get(host) ?? 0)) };
 }
 
-/** A host's word on what it carries is ahead of its word on those guests for so long at most. */
+/** The longest time by which a host's advertised load can precede the adverts of the guests in it. */
 const aheadMs = 2_000;
 
 /**
- * A host that has just begun to claim says that it has less memory free before it says for which guests. A plan of those same guests would count them
- * twice, and differ from the one that the host itself goes by.
+ * Removes the effect of claims in progress. A host that has just begun to claim advertises less free memory before it
+ * advertises the guests. A plan for the same guests would count them twice, and differ from that host's own plan.
  */
 export function withoutClaimsUnderWay(
   { self, gossip }: ControllerContext,
@@ -69,7 +72,7 @@ export function withoutClaimsUnderWay(
   return { guests, hosts: hosts.map(settled) };
 }
 
-/** With its owner, or where it runs without one. */
+/** Returns the guest's owner, or else a host that runs it. */
 export function whereItIs({ self, gossip }: ControllerContext, g: GuestState): Whereabouts {
   if (g.counted.load > 0 && g.arrival === undefined) return { host: self };
   if (typeof g.known?.owner === "string") return { host: g.known.owner };
@@ -93,7 +96,10 @@ function whyClosed(context: ControllerContext, host: HostId, advert: HostAdvert)
   return context.rules.shunsLateHost(isLate(context, host, advert)) ? "is unreachable from the voters" : undefined;
 }
 
-/** A majority has missed a renewal of it: it may be dying with the host whose guests are being placed. */
+/**
+ * Whether a majority has missed a renewal of the host. It may be failing together with the host whose guests are being
+ * placed.
+ */
 export function isLate(
   { holder, membership }: ControllerContext,
   host: HostId,

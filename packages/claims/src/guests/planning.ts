@@ -1,8 +1,9 @@
 /**
- * Every host makes the same plan, alone, and at once claims its own part of it.
+ * Every host computes the same plan independently, and immediately claims its own part of it.
  *
- * Looks note which guests wait; then all of them are planned together. A plan stands for longer than news takes, and while its guests go on being taken. What no host has taken by then is
- * planned again together, without a host that took nothing.
+ * Evaluations record which guests need a host, and those guests are then planned together. A plan stays valid for
+ * longer than gossip takes, and for as long as its guests keep being claimed. Guests that are still unclaimed after
+ * that are planned again, excluding any host that claimed none.
  */
 import { hostMarks, isDraining } from "../placement/host-marks.ts";
 import { type Place, plan } from "../placement/plan.ts";
@@ -18,20 +19,29 @@ import { buildPlacementSnapshot, type Whereabouts, whereItIs, withoutClaimsUnder
 import { type GuestState, setPhase } from "./state.ts";
 import type { PlansWanted, Vacancy } from "./vacancy.ts";
 
-/** A plan stands this long, and longer for each guest in it: many claims take their time, and asking beside them only makes them slower. */
+/**
+ * A plan is valid for this long, plus some time for each of its guests: many claims take a while, and competing claims
+ * only slow them down.
+ */
 const standsMs = 1_000;
 const standsEachMs = 30;
 const standsMaxMs = 30_000;
-/** A host that let a guest pass is left out for this long. */
+/** A host that did not claim its planned guest is excluded for this long. */
 const passedMs = 60_000;
-/** A guest for which there is no host is planned again this often. */
+/** Interval at which a guest without a suitable host is planned again. */
 const nowhereMs = 2_000;
-/** Guests that come free, or were taken, within this time belong to one plan: hosts come to it at slightly different moments. */
+/**
+ * Guests that become free or are claimed within this time belong to one plan, because hosts plan at slightly different
+ * times.
+ */
 const togetherMs = 2_000;
-/** How often it is seen whether fresh guests still wait for other hosts. */
+/** Interval at which to check whether never-claimed guests still wait for other hosts. */
 const freshLookMs = 100;
 
-/** The guest is any host's from `dueMs` on. Also noted where this host cannot have it: it counts in the plan of all. */
+/**
+ * Records that any host may claim the guest from `dueMs` on. This applies even if this host cannot run the guest,
+ * because all hosts must plan the same guests.
+ */
 export function noteVacant(g: GuestState, dueMs: number): Vacancy {
   const { epoch = 0, owner = null, next } = g.known ?? {};
   if (g.vacancy?.epoch !== epoch)
@@ -46,7 +56,10 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
   return g.vacancy;
 }
 
-/** It waits no more. One that a quicker host took stays in the plan that is yet to be made here, or that would differ from the others'. */
+/**
+ * Records that the guest no longer needs a host. If a faster host claimed it before this host planned, it stays in the
+ * next plan, which would otherwise differ from the other hosts' plans.
+ */
 export function noteOccupied(context: ControllerContext, g: GuestState, now: Now): void {
   noteTakenElsewhere(context, g);
   const { vacancy } = g;
@@ -62,7 +75,7 @@ function noteProgress(plans: PlansWanted, vacancy: Vacancy, owner: HostId, now: 
   const { host, progress, forMs = 0 } = vacancy.planned ?? {};
   if (owner === host) plans.tookMs.set(owner, now.bootMs);
   if (progress === undefined) return;
-  // So shortly before the end it was taken by the next plan, to which that host came a moment sooner.
+  // A claim this close to the plan's expiry belongs to the next plan, which that host computed slightly earlier.
   if (standsUntilMs(plans, vacancy) - now.bootMs < forMs / 10) vacancy.planned = undefined;
   else {
     progress.tookMs = now.bootMs;
@@ -76,7 +89,7 @@ function standsUntilMs(plans: PlansWanted, { planned, dueMs }: Vacancy): number 
   return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs;
 }
 
-/** Whether this host claims the guest now. Where not, the guest says why, and is looked at again in time. */
+/** Whether this host should claim the guest now. If not, sets the guest's phase and schedules its next evaluation. */
 export function isOwnTurn(
   context: ControllerContext,
   g: GuestState,
@@ -86,7 +99,7 @@ export function isOwnTurn(
 ): boolean {
   const { self, here, rules } = context;
   const { planned } = vacancy;
-  // No plan gives a guest to a drained or cordoned host, which comes this far only for one that it would take back.
+  // No plan assigns a guest to a drained or cordoned host, which gets here only for a guest that it would take back.
   const isOwn = planned?.host === self || (isClosed(here) && planned?.host === null);
   if (isOwn && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
   const untilMs = standsUntilMs(here.plans, vacancy);
@@ -96,7 +109,8 @@ export function isOwnTurn(
     context.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
     return false;
   }
-  // One that took others had another plan. Were it left out, each host would leave out another, and no two plans would agree again.
+  // A host that claimed other guests merely had a different plan. Excluding it would make each host exclude a different
+  // one, and the plans would never agree again.
   if (typeof planned?.host === "string" && planned.host !== self && planned.progress?.takers.has(planned.host) !== true)
     vacancy.passed.set(planned.host, now.bootMs + passedMs);
   vacancy.planned = undefined;
@@ -130,7 +144,7 @@ function makeRoom({ all, outbox, touch }: ControllerContext, { guest }: GuestSta
   }
 }
 
-/** Makes the plan that the looks of this step have asked for, if it is time. */
+/** Computes the plan that this step's evaluations requested, if it is due. */
 export function makePlan(context: ControllerContext, now: Now): void {
   const { plans } = context.here;
   if (!plans.isUrgent && now.bootMs < plans.nextMs) return;
@@ -167,7 +181,7 @@ function planBatch(context: ControllerContext, batch: readonly GuestState[], now
     const g = all.get(guest);
     if (g?.vacancy === undefined) continue;
     const stoppingMs = Math.max(0, ...(place.stops ?? []).flatMap((name) => all.get(name) ?? []).map(shutdownMsOf));
-    // All that have no host are planned again at one moment, so that priority decides who gets room that has come free.
+    // All guests without a host are planned again at the same time, so that priority decides which gets freed capacity.
     const forMs = place.host === null ? nowhereMs - (now.bootMs % nowhereMs) : usualMs + stoppingMs;
     const settledMs = g.vacancy.isFresh ? (gathering.readyMs(place.host ?? "") ?? 0) : 0;
     g.vacancy.planned = {
@@ -180,7 +194,10 @@ function planBatch(context: ControllerContext, batch: readonly GuestState[], now
   }
 }
 
-/** Its owner has begun anew: it is left to that host first, which may still have to get its lease or read its policy. */
+/**
+ * Reserves the guest for its owner if that host has begun a new incarnation. The host may still need to get its lease
+ * or read its policy.
+ */
 function goesHome(context: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
   const { vacancy, known, promise } = g;
   const host = known?.owner ?? "";
@@ -199,13 +216,13 @@ function goesHome(context: ControllerContext, g: GuestState, usualMs: number, no
 function avoided(context: ControllerContext, g: GuestState, now: Now): readonly HostId[] {
   const hosts = [...(g.vacancy?.passed ?? [])].filter(([, untilMs]) => untilMs > now.bootMs).map(([host]) => host);
   if (g.promise?.eligible !== true || avoidsUntilMs(g) > now.bootMs) hosts.push(context.self);
-  // No voter may be there to call them late.
+  // In gossip mode there may be no voters to report hosts as late, so avoid hosts without fresh adverts.
   if (g.promise?.mode === "gossip")
     hosts.push(...[...context.gossip.store.hosts.keys()].filter((host) => !isFresh(context, host, now)));
   return hosts;
 }
 
-/** Where it will be once what is planned and under way is done. */
+/** Returns where the guest will be once planned and running moves have completed. */
 export function whereItGoes(context: ControllerContext, g: GuestState, now: Now): Whereabouts {
   const is = whereItIs(context, g);
   const heir =

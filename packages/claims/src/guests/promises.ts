@@ -1,4 +1,7 @@
-/** What policy promises on this host, and the names that it ever did: a guest that runs and was never promised is production from before Berth. */
+/**
+ * Tracks the promises of this host's policy, and every name that it has ever promised. A running guest that was never
+ * promised predates Berth.
+ */
 import { hashText } from "../placement/rendezvous.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../types.ts";
@@ -8,11 +11,10 @@ import { rememberNames } from "./forgetting.ts";
 import { forgetFailures, retry } from "./runs.ts";
 import { isActive } from "./state.ts";
 
-/** The promises of one host. */
 export class Promises {
   readonly #context: ControllerContext;
   readonly #ever = new Set<GuestId>();
-  /** As policy has them, without stops. */
+  /** The promises as policy states them, without stop orders applied. */
   #promised: readonly PromisedGuest[] = [];
   #stopsVersion = 0;
 
@@ -20,7 +22,7 @@ export class Promises {
     this.#context = context;
   }
 
-  /** From the disk. */
+  /** Restores the names that were promised in earlier agent runs. */
   recall(names: readonly GuestId[]): void {
     for (const name of names) this.#ever.add(name);
   }
@@ -29,7 +31,7 @@ export class Promises {
     if (this.#ever.delete(guest)) this.#persist();
   }
 
-  /** The whole set; replaces the one before. */
+  /** Replaces the complete set of promises. */
   take(promised: readonly PromisedGuest[], now: Now): void {
     const { all, here, advertChanged } = this.#context;
     here.policySeen = true;
@@ -49,14 +51,15 @@ export class Promises {
       here.newlyWanted = wanted.filter((p) => (all.get(p.guest)?.promise?.wanted ?? "down") === "down").length;
     }
     for (const promise of promised) this.#takeOne(this.#withStop(promise), now);
-    // Before the first look it is not known what runs: a life that ends before it must leave these names new to the next one.
+    // Before the first observation it is unknown what runs. If this agent run ends before then, the names must still be
+    // new to the next run.
     if (here.observedOnce) this.#remember(names);
     const matches = new Set(promised.filter((p) => p.eligible).map((p) => p.placementKey));
     here.matches = [...matches].sort();
     here.prefers = [...new Set(promised.flatMap((p) => p.preferred ?? []))].sort();
   }
 
-  /** Takes over stops that began or ended. False if there are none. */
+  /** Applies stop orders that began or ended. Returns false if nothing changed. */
   applyStops(): boolean {
     const { all, holds, touch } = this.#context;
     if (holds.stops.version === this.#stopsVersion) return false;
@@ -88,13 +91,13 @@ export class Promises {
     g.promise = promise;
     g.lastPromise = promise;
     if (isActive(g)) advertChanged(g);
-    // Hosts that got this policy sooner may have claimed it.
+    // Hosts that received this policy earlier may already have claimed the guest.
     if (isUnknown)
       for (const [origin, body] of gossip.store.guest(g.guest))
         learnFromGossip(this.#context, g, { origin, body }, now);
   }
 
-  /** The first look has been taken: from now on these names are known. */
+  /** Records the promised names as known, once the first observation has arrived. */
   looked(): void {
     const promised = [...this.#context.all.values()].filter((g) => g.promise !== undefined);
     this.#remember(new Set(promised.map((g) => g.guest)));

@@ -1,4 +1,4 @@
-/** Which hosts cannot start a guest, as each host's agent has found. A host that reports nothing counts as ready. */
+/** Records which guests a host cannot start, as reported by its agent. A host that reports nothing counts as ready. */
 import type { HostEvent, StartObstacle } from "../events.ts";
 import type { PlacementGuest } from "../placement/snapshot.ts";
 import type { GuestId, HostId } from "../types.ts";
@@ -17,7 +17,7 @@ export function onReadiness(
     const [was, is] = [before.get(guest), after.get(guest)];
     const g = was?.why === is?.why && was?.kind === is?.kind ? undefined : context.all.get(guest);
     if (g === undefined) continue;
-    // A plan that found no host, or chose one that is not ready, is made again at once.
+    // Plan again immediately if the plan found no host, or chose one that is not ready.
     const planned = g.vacancy?.planned?.host;
     if (g.vacancy !== undefined && (planned === null || (planned === host && excludes(is))))
       g.vacancy.planned = undefined;
@@ -25,12 +25,15 @@ export function onReadiness(
   }
 }
 
-/** A first check takes milliseconds, so placement does not wait for it: all hosts must come to the same plan. */
+/**
+ * Whether an obstacle excludes its host from placement. A pending first check does not: it takes only milliseconds, and
+ * all hosts must compute the same plan.
+ */
 export function excludes(obstacle: StartObstacle | undefined): obstacle is StartObstacle {
   return obstacle !== undefined && obstacle.kind !== "unchecked";
 }
 
-/** Why `host` cannot start the guest; undefined where it can. */
+/** Why `host` cannot start the guest; undefined if it can. */
 export function obstacleOn({ here }: ControllerContext, host: HostId, guest: GuestId): StartObstacle | undefined {
   return here.obstacles.get(host)?.get(guest);
 }
@@ -40,7 +43,7 @@ export function ownObstacle(context: ControllerContext, g: GuestState): string |
   return isActive(g) ? undefined : obstacleOn(context, context.self, g.guest)?.why;
 }
 
-/** For placement; undefined where no host has an obstacle. */
+/** Returns the guest's obstacles by host, for placement; undefined if there are none. */
 export function obstaclesOf({ here }: ControllerContext, guest: GuestId): PlacementGuest["obstacles"] {
   let found: Record<HostId, StartObstacle> | undefined;
   for (const [host, byGuest] of here.obstacles) {

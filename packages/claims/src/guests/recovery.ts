@@ -1,4 +1,7 @@
-/** What the agent's last life left behind of its guests: claims on the disk, and the dead-man's list where it was the same boot. */
+/**
+ * Restores the guests' state from the previous agent run: the claims in the store, and the dead-man's list if the boot
+ * is the same.
+ */
 
 import { runName } from "../claimant/unfenced.ts";
 import type { DeadManFeed } from "../ready.ts";
@@ -9,7 +12,6 @@ import { bidMs } from "./adoption.ts";
 import type { Claim } from "./claim.ts";
 import { type ControllerContext, stateOf } from "./context.ts";
 
-/** Takes it over. */
 export function recoverGuests(
   context: ControllerContext,
   durable: readonly DurableRecord[],
@@ -39,7 +41,10 @@ export function recoverGuests(
   }
 }
 
-/** An older agent may have left such a record beside a claim that came after it: the claim counts. */
+/**
+ * Restores a release or adoption unless the guest is owned. An older agent may have left such a record next to a newer
+ * claim.
+ */
 function recallBesideOwned(context: ControllerContext, guest: GuestId, claim: Claim): void {
   const g = stateOf(context, guest);
   if (g.claim.is !== "owned") g.claim = claim;

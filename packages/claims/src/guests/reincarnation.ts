@@ -1,7 +1,7 @@
 /**
- * A new incarnation (protocol, step 9): fenced by a majority, or after a reboot. Everything that the old one owned is taken down
- * and confirmed gone *first*; the new one would be granted leases, and the dead-man's deadline would move on for a copy
- * that runs under a claim which is no longer this host's.
+ * Prepares a new incarnation after a fence or a reboot (protocol, step 9). Every guest of the old incarnation is
+ * destroyed and confirmed gone *first*. Otherwise the new incarnation's leases would advance the dead-man's deadline
+ * for a copy whose claim this host has lost.
  */
 import type { Now } from "../time.ts";
 import { force } from "./actions.ts";
@@ -10,14 +10,17 @@ import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import { type GuestState, isActive, setPhase } from "./state.ts";
 
-/** Owned by votes, or on the dead-man's list of this boot although the store knows nothing of it (a wiped disk). */
+/**
+ * Whether the guest belongs to the old incarnation: it has a quorum claim, or is on this boot's dead-man list without a
+ * record in the store (a wiped disk).
+ */
 function isOld(g: GuestState): boolean {
   const { claim } = g;
   if (claim.is === "owned") return claim.claim.by === "quorum";
   return claim.is !== "released" && g.earlier !== undefined;
 }
 
-/** Takes the old incarnation's guests down; true when none is left and the next incarnation may begin. */
+/** Destroys the old incarnation's guests. Returns true once none is left and the next incarnation may begin. */
 export function clearOldIncarnation(context: ControllerContext, now: Now): boolean {
   const { here, rules } = context;
   if (here.frozen.size > 0) context.feedChanged();

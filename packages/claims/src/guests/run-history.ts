@@ -1,39 +1,41 @@
-/** What is remembered of a guest's runs on this host; `runs.ts` and `pauses.ts` judge by it. */
+/** The history of a guest's runs on this host, used by `runs.ts` and `pauses.ts`. */
 
-/** One guest's runs. Moments are boot-time. */
+/** Times are boot time. */
 export interface Runs {
-  /** Since when its process has been here; undefined while it is off. */
+  /** Since when the guest has had a process on this host; undefined while it is off. */
   sinceMs: number | undefined;
-  /** When it was last seen running; undefined while this life has not seen this process run. */
+  /** When the guest was last observed running; undefined if this agent run has not seen this process run. */
   runningMs: number | undefined;
-  /** When it was first seen paused since. */
+  /** When the current pause was first observed. */
   pausedMs: number;
-  /** When this host last ordered it to be suspended. */
+  /** When this host last issued a suspend for the guest. */
   suspendedMs: number;
-  /** When this host's last migration of it ended. */
+  /** When this host's last migration of the guest ended. */
   migrationEndedMs: number;
-  /** Runs in a row that ended by themselves soon after they began. */
+  /** The number of consecutive runs that ended by themselves soon after starting. */
   short: number;
-  /** It came here because it crashed on another host. */
+  /** The guest moved here because it crashed on another host. */
   hasTriedElsewhere: boolean;
-  /** An operator ended the last one, which says nothing against the host. */
+  /** An operator ended the last run, which is no evidence against this host. */
   isByHand: boolean;
-  /** Why this run is about to end, where that makes it a crash: KVM gave up on it, its guest agent is silent, or its watchdog expired. */
+  /**
+   * Set if this run is about to end as a crash: KVM halted the guest, its guest agent is unresponsive, or its watchdog
+   * expired.
+   */
   failure: "halted" | "silent" | "watchdog" | undefined;
-  /** Until when a shutdown of this run may be the answer to a request of Berth. */
+  /** Until when a shutdown of this run may be the response to a request from Berth. */
   askedUntilMs: number;
-  /** This run is up, as its promise means that. */
+  /** This run is up, as defined by the guest's promise. */
   isUp: boolean;
   endedMs: number;
-  /** How the last one ended, in words. */
+  /** How the last run ended, as status text. */
   ended: string;
-  /** Resumes in a row after which its disk failed again. */
+  /** The number of consecutive resumes after an I/O error. */
   diskTries: number;
-  /** When it is resumed again although its disk failed; 0 while there was no such failure. */
+  /** When to resume the guest after an I/O error; 0 if there was none. */
   diskAgainMs: number;
 }
 
-/** Nothing has happened yet. */
 export function noRuns(): Runs {
   return {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },

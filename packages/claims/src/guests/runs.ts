@@ -1,6 +1,6 @@
 /**
- * How the runs of an owned guest begin, pause and end, as far as that decides when Berth starts or resumes it again. A guest that does not stay up
- * is tried ever more slowly, and once on another host.
+ * Tracks how the runs of an owned guest begin, pause and end, to decide when Berth restarts or resumes it. A guest that
+ * keeps crashing is restarted with backoff, and tried once on another host.
  */
 
 import type { StartAwaits } from "../events.ts";
@@ -13,10 +13,13 @@ import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
-/** A run that ends by itself within this time did not stay up. @default 10 min */
+/** A run that ends by itself within this time counts as short. @default 10 min */
 const shortMs = 600_000;
 
-/** In the release of a guest that goes because it crashes: the next host keeps it. */
+/**
+ * The note in the release of a guest that leaves because it keeps crashing. The next host does not pass the guest on
+ * again.
+ */
 export const crashWord = "crashing";
 
 const endings: Readonly<Record<string, string>> = {
@@ -27,7 +30,7 @@ const endings: Readonly<Record<string, string>> = {
   destroyed: "was destroyed manually",
 };
 
-/** Takes note of a look at the guest, before anything else learns of it. */
+/** Updates the run history from an observation. Must be called before `g.observed` is replaced. */
 export function noteRun(context: ControllerContext, g: GuestState, seen: GuestObservation | undefined, now: Now): void {
   if (seen?.unknownReason !== undefined) return;
   const { runs } = g;
@@ -35,7 +38,7 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
   const isThere = seen !== undefined && seen.state !== "off";
   if (isThere && g.observed?.state !== seen.state) runs.pausedMs = now.bootMs;
   if (isThere) {
-    // The previous agent may have asked it to shut down.
+    // The previous agent run may have asked the guest to shut down.
     if (!context.here.observedOnce) runs.askedUntilMs = now.bootMs + shutdownMsOf(g);
     runs.sinceMs ??= now.bootMs;
     if (now.bootMs - runs.sinceMs >= shortMs) forgetCrashes(g);
@@ -71,7 +74,9 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
   });
 }
 
-/** The process runs on, but the guest boots again: one run has crashed, and the next begins. */
+/**
+ * Records a watchdog reset: the process continues but the guest reboots, so one run has crashed and the next begins.
+ */
 export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestState, now: Now): void {
   const forMs = now.bootMs - (runs.sinceMs ?? now.bootMs);
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
@@ -82,7 +87,10 @@ export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestS
   outbox.note({ level: "warning", code: "GUEST_CRASHED", guest, text });
 }
 
-/** Orders a stop if the guest's promise asks for one after a shutdown from inside. False if it is to be restarted. */
+/**
+ * Issues a stop order if the promise requires one after a shutdown from inside the guest. Returns false if the guest is
+ * to be restarted.
+ */
 function stopItself({ holds: { stops } }: ControllerContext, { guest, promise }: GuestState, now: Now): boolean {
   if (promise?.staysOff !== true || promise.mode !== "quorum" || promise.wanted === "down") return false;
   const order = { guest, by: "the guest itself", serial: 0 };
@@ -91,13 +99,13 @@ function stopItself({ holds: { stops } }: ControllerContext, { guest, promise }:
   return true;
 }
 
-/** Its memory belongs to this claim: while that holds, no other host has written to the disks. */
+/** Ties the saved memory to this claim. While the claim lasts, no other host has written to the disks. */
 function noteSaved(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim !== undefined) setClaim(context, g, { is: "owned", claim: { ...claim, saved: true } });
 }
 
-/** What was written down of a pause or a save is over with the next run. */
+/** Clears the claim's `saved` flag once the guest has a process, and its `pausedByHand` flag once it runs. */
 function forgetMarks(context: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
   const claim = ownedClaim(g);
   if (claim?.saved !== true && (claim?.pausedByHand !== true || state !== "running")) return;
@@ -106,7 +114,9 @@ function forgetMarks(context: ControllerContext, g: GuestState, state: GuestObse
   setClaim(context, g, { is: "owned", claim: stays ? { ...rest, pausedByHand } : rest });
 }
 
-/** A start that goes on from no memory is another run: an operator's pause of the one before says nothing of it. */
+/**
+ * Clears `pausedByHand` before a fresh boot, because a manual pause of the previous run does not apply to the new one.
+ */
 export function forgetPause(context: ControllerContext, g: GuestState): void {
   const claim = ownedClaim(g);
   if (claim?.pausedByHand !== true) return;
@@ -114,7 +124,10 @@ export function forgetPause(context: ControllerContext, g: GuestState): void {
   setClaim(context, g, { is: "owned", claim: rest });
 }
 
-/** Owned, and stopped by neither agent nor dead-man: the latter leaves guests alone while the lease holds. */
+/**
+ * Whether an owned guest ended without being stopped by the agent or the dead-man. The dead-man stops nothing while the
+ * lease is valid.
+ */
 function endedByItself({ holder, holds }: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.claim.is !== "owned" || g.forced?.kind === "destroy" || g.stoppingSinceMs !== undefined) return false;
   if (g.act?.kind === "move" || holds.ofGuest(g.guest) !== undefined) return false;
@@ -131,7 +144,10 @@ export function forgetFailures(g: GuestState): void {
   g.startFailures = 0;
 }
 
-/** An operator's word, or another definition: what went wrong so far says nothing of the next start. */
+/**
+ * Resets the failure history after `berth retry` or a changed definition, because earlier failures no longer predict
+ * the next start.
+ */
 export function retry(context: ControllerContext, g: GuestState, now: Now): void {
   forgetFailures(g);
   g.isImmovable = false;
@@ -141,17 +157,17 @@ export function retry(context: ControllerContext, g: GuestState, now: Now): void
   if (isKept) force(context, g, "destroy", "it was preserved after a crash; retrying", now);
 }
 
-/** What its last runs say of it, for status; empty while all is well. */
+/** Describes recent crashes for status; empty if the guest is not crashing repeatedly. */
 export function runsText({ runs }: GuestState): string {
   return runs.short > 1 ? `it ${runs.ended} soon after each of its last ${runs.short} starts` : "";
 }
 
-/** Milliseconds as a person reads them. */
+/** Formats a duration as whole seconds, at least 1. */
 export function seconds(ms: number): string {
   return `${Math.max(1, Math.round(ms / 1_000))} s`;
 }
 
-/** What a start waits for, for status. */
+/** Describes what a start waits for, for status. */
 export function awaitsText({ takenFrom, lockedDisk }: GuestState, awaits: StartAwaits): string {
   if (awaits === "memory")
     return "its memory was saved to a file manually; `virsh restore` resumes it from there, `virsh start` boots it";
@@ -163,7 +179,7 @@ export function awaitsText({ takenFrom, lockedDisk }: GuestState, awaits: StartA
   return `${disk} is still locked by ${takenFrom ?? "another process"}; it starts ${end}`;
 }
 
-/** Told once for each wait, however often the start is tried. */
+/** Logs what a start waits for. Called once per wait, however often the start is retried. */
 export function noteAwaits({ outbox }: ControllerContext, g: GuestState, awaits: StartAwaits): void {
   const code = awaits === "disk" ? "DISK_HELD" : "MEMORY_SAVED";
   outbox.note({ level: "warning", code, guest: g.guest, text: `${g.guest} waits: ${awaitsText(g, awaits)}` });

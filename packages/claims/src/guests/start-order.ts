@@ -1,7 +1,9 @@
 /**
- * A guest that depends on others is claimed at once and started when they are up, or have had their time. Only starts wait.
+ * Start order: a guest with dependencies is claimed immediately, and started once they are up or have timed out. Only
+ * starts wait.
  *
- * Owners tell how far a guest is behind the name of its run, where hosts of the released format take it for part of that name. Late news only delays.
+ * An owner advertises a guest's boot stage as a suffix of the run id, which older releases treat as part of the id. A
+ * stale advert only delays a start.
  */
 import type { Now } from "../time.ts";
 import type { GuestId, PromisedGuest } from "../types.ts";
@@ -10,7 +12,7 @@ import { type GuestState, isUnknown, setPhase } from "./state.ts";
 
 const lookMs = 250;
 
-/** Whether its start has to wait. */
+/** Whether the guest's start must wait for its dependencies. */
 export function awaitsDependencies(
   context: ControllerContext,
   g: GuestState,
@@ -25,7 +27,8 @@ export function awaitsDependencies(
   g.startWait = wait;
   if (wait.isOver) return false;
   for (const { guest, stage } of stages) {
-    // Its time begins when it runs, once. One that waits itself has a limit of its own.
+    // The timeout restarts once when a dependency begins to run. A dependency that is itself waiting has its own
+    // timeout.
     if (wait.begun.has(guest) || stage === "off") continue;
     if (stage === "booting" || context.all.get(guest)?.promise?.after !== undefined) wait.sinceMs = now.bootMs;
     if (stage === "booting") wait.begun.add(guest);
@@ -49,7 +52,7 @@ function stageOf(
   const g = all.get(guest);
   if (g?.promise?.wanted !== "running") return "up";
   for (const [host, { state, runId, inc, owner, epoch }] of gossip.store.guest(guest)) {
-    // The last word of a host that has died says "running" for ever.
+    // A dead host's last advert shows "running" forever.
     const isGone = host !== self && Number.isFinite(holder.late.fenceableFromMs(membership.voterIds, host, inc));
     if (isGone || (owner !== null && owner !== host) || epoch < (g.known?.epoch ?? 0)) continue;
     if (runId.endsWith("\twaits")) return "waits";
@@ -58,7 +61,7 @@ function stageOf(
   return "off";
 }
 
-/** Keeps what is told of an owned guest true, after each look at it. */
+/** Updates the advertised boot stage of an owned guest. Called after each evaluation. */
 export function noteStage(context: ControllerContext, g: GuestState, now: Now): void {
   const { runs, observed, promise } = g;
   const up = promise?.up ?? 0;

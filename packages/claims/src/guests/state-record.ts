@@ -7,19 +7,22 @@ import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
 import type { GuestState } from "./state.ts";
 
-/** The version in this host's claim; undefined where it has no claim, or the guest no record. */
+/** Returns the state version in this host's claim; undefined if there is no claim or no state record. */
 export function claimedVersion(g: GuestState): StateVersion | undefined {
   return stateVersionOf(ownedClaim(g)?.runId);
 }
 
-/** An agent that ended during a start, or whose start was reported as failed, leaves a paused copy of which there is no record. */
+/**
+ * Whether the guest has no state record under this claim. An agent that exited during a start, or a start that was
+ * reported as failed, leaves a paused copy without one.
+ */
 export function needsRecord(g: GuestState): boolean {
   const claim = ownedClaim(g);
   if (claim?.by !== "quorum" || claim.staleCopy === true || g.act?.kind === "start-paused") return false;
   return (claimedVersion(g)?.epoch ?? 0) < claim.epoch;
 }
 
-/** Persists the version with the claim, and repeats the claim at the voters now. */
+/** Persists the new state version with the claim, and refreshes the claim at the voters immediately. */
 export function onRecorded(
   context: ControllerContext,
   event: Extract<HostEvent, { kind: "recorded" }>,
@@ -41,7 +44,7 @@ export function onRecorded(
   context.touch(g);
 }
 
-/** A majority has the claim as this host has it. */
+/** Called once a majority has the claim with its current state version. */
 export function onVersionConfirmed(context: ControllerContext, g: GuestState): void {
   g.isVersionPending = false;
   const claim = ownedClaim(g);

@@ -1,4 +1,4 @@
-/** What this host keeps of one guest: policy, what runs, what it owns, and what it is doing about it. */
+/** This host's state for one guest: its promise, observed state, claim and pending actions. */
 
 import type { Unfenced } from "../claimant/unfenced.ts";
 import type { LockedDisk, StartAwaits } from "../events.ts";
@@ -11,69 +11,71 @@ import { noRuns, type Runs } from "./run-history.ts";
 import type { StoreLoss } from "./store-loss.ts";
 import type { Vacancy } from "./vacancy.ts";
 
-/** What a host does for only so many guests at a time. */
+/** The operations that a host performs for only a limited number of guests at a time. */
 export type BatchKind = "claiming" | "starting";
 
-/** What one guest adds to {@link Circumstances} of the same names. */
+/** One guest's contribution to the `LocalState` counters of the same names. */
 export type Counted = Readonly<Record<"load" | "memoryPendingKib" | "memoryPromisedKib" | BatchKind, number>>;
 
-/** One guest, as this host sees it now. */
+/** Kept in memory only. */
 export interface GuestState {
   readonly guest: GuestId;
-  /** Absent once policy no longer promises it; the last one is kept in `lastPromise` while it is owned. */
+  /**
+   * Absent once policy no longer promises the guest. `lastPromise` keeps the previous promise while the guest is owned.
+   */
   promise: PromisedGuest | undefined;
   lastPromise: PromisedGuest | undefined;
-  /** Absent before the first observation of this life and while it is off. */
+  /** Absent before this agent run's first observation, and while the guest is off. */
   observed: GuestObservation | undefined;
   claim: Claim;
-  /** The newest claim heard of, by gossip or from the registers. */
+  /** The newest known claim, from gossip or from the register. */
   known: ClaimValue | undefined;
   knownSinceMs: number;
   /** In gossip mode: since when another host's copy has outranked the one that runs here. */
   outrankedSinceMs: number | undefined;
-  /** Since when policy does not promise it any more (boot-time). */
+  /** When the guest was removed from policy (boot time). */
   droppedMs: number;
-  /** What it adds to the load of this host, as last counted (`load.ts`). */
+  /** The guest's contribution to this host's load, as last counted (`load.ts`). */
   counted: Counted;
-  /** Not before this moment (boot-time) the registers are asked again. */
+  /** The earliest time (boot time) for the next proposal. */
   nextTryMs: number;
   nextRefreshMs: number;
   /** The claim names a state version that no majority is known to have yet. */
   isVersionPending: boolean;
-  /** By the last record made under this claim. */
+  /** According to the last state record under this claim, no other host has a current replica. */
   hasSoleReplica: boolean;
-  /** When the registers were last asked about an owner that does not confirm its claim (boot-time). */
+  /** When (boot time) the register was last read because the named owner does not advertise its claim. */
   doubtedMs: number;
-  /** When the voters were last asked for a claim because its owner was not heard of any more (boot-time). */
+  /** When (boot time) a claim was last proposed because the owner had gone silent. */
   silenceAskedMs: number;
-  /** The one act under way, and the force that may overtake it. */
+  /** The action in progress. Only a forced suspend or destroy may overtake it. */
   act: Action | undefined;
   actSinceMs: number;
-  /** An act ended; nothing is begun before the next observation shows what it did. */
+  /** An action has ended, and no other begins until an observation shows its effect. */
   awaitsObservation: boolean;
-  /** Force that was ordered, and from when on (boot-time) it is ordered again. */
+  /** The forced action that was issued, and when (boot time) to repeat it. */
   forced: { readonly kind: "suspend" | "destroy"; readonly againMs: number } | undefined;
   resumeInFlight: boolean;
-  /** The act that is in flight, when it is the only one that can be: if it was never begun, none is. */
+  /** The id of the resume in flight, if no other can be. If that resume never began, none is in flight. */
   onlyResume: number | undefined;
-  /** The copy has executed, or was found here: it has a memory that can grow old. */
+  /** The copy has executed, or was found here, so it has memory that can become stale. */
   hasRun: boolean;
-  /** Promised for the first time ever: if it runs already, it is production from before Berth. */
+  /** The guest is promised here for the first time. If it is already running, it predates Berth. */
   isNew: boolean;
   vacancy: Vacancy | undefined;
-  /** Where the plan sends it from here, and until when (boot-time) that stands. */
+  /** The guest's planned destination, and until when (boot time) that plan is valid. */
   plannedDestination: { readonly host: HostId | undefined; readonly untilMs: number } | undefined;
-  /** Its last move could not be live. */
+  /** The last attempt showed that the guest cannot migrate live. */
   isImmovable: boolean;
-  /** Its start waits for other guests (`start-order.ts`): since when, and which of them have begun to run. */
+  /** Set while the start waits for dependencies (`start-order.ts`): since when, and which of them have begun to run. */
   startWait: { sinceMs: number; readonly begun: Set<GuestId>; isOver: boolean } | undefined;
-  /** What those that wait for it are told while it is not up. */
+  /** The boot stage that is advertised to dependent guests until this guest is up. */
   stage: "waits" | "booting" | undefined;
   arrival: Arrival | undefined;
   departure: Departure | undefined;
-  /** Why the drain of this host leaves it here for now. */
+  /** Why the drain of this host has not moved the guest yet. */
   drainWaits: string | undefined;
-  /** An operator's or a drain's wish to give the guest up. */
+  /** A pending request to release the guest, for example from an operator or a drain. */
   release:
     | {
         readonly to: HostId | undefined;
@@ -83,32 +85,37 @@ export interface GuestState {
         readonly byDrain?: true;
       }
     | undefined;
-  /** An operator's wish to have it here. */
+  /** An operator has requested the guest for this host. */
   claimRequested: boolean;
   stoppingSinceMs: number | undefined;
   isolatedSinceMs: number | undefined;
   startFailures: number;
-  /** Why its last start here failed, until one succeeds. */
+  /** Why the last start on this host failed; cleared by a successful start. */
   startProblem: string | undefined;
-  /** Its start waits for something that no host can hurry. */
+  /** What the start waits for, if another host would have to wait too. */
   awaits: StartAwaits | undefined;
   lockedDisk: LockedDisk | undefined;
-  /** The host that had it before this one. */
+  /** The guest's previous owner. */
   takenFrom: HostId | undefined;
   /** Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest has run here. */
   fencedOwners: readonly Unfenced[];
-  /** It runs here, and a store of it does not respond. */
+  /** Set while the guest runs here and one of its stores does not respond. */
   storeLoss: StoreLoss | undefined;
   readonly runs: Runs;
-  /** Suspends, resumes and destroys that failed in a row, without any change to be seen. */
+  /** The number of consecutive suspends, resumes and destroys that failed without an observed change. */
   failures: number;
-  /** When the last act failed (boot-time). */
+  /** When the last action failed (boot time). */
   failedMs: number;
-  /** An earlier life of this boot had it on the dead-man's list: Berth's own, never production from before Berth. */
+  /**
+   * The guest's entry in the dead-man's file of an earlier agent run in this boot. Such a guest is Berth's own and is
+   * never adopted.
+   */
   earlier: FeedGuest | undefined;
-  /** This host failed to start it and leaves it to others until then (boot-time). */
+  /** Until when (boot time) this host leaves the guest to others, after failing to start it or releasing it. */
   avoidUntilMs: number;
-  /** Since when (boot-time) nothing has been promised, owned, seen or under way; undefined while something is. */
+  /**
+   * Since when (boot time) the guest has had no promise, claim, process or pending work; undefined while it has any.
+   */
   quietSinceMs: number | undefined;
   phase: GuestPhase;
   reason: string;
@@ -116,7 +123,6 @@ export interface GuestState {
 
 const nothingCounted: Counted = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0, claiming: 0, starting: 0 };
 
-/** A guest of which nothing is known yet. */
 export function newGuestState(guest: GuestId): GuestState {
   return {
     guest,
@@ -173,33 +179,34 @@ export function newGuestState(guest: GuestId): GuestState {
   };
 }
 
-/** The hypervisor has a process for it. */
+/** Whether the hypervisor has a process for the guest. */
 export function isActive(g: GuestState): boolean {
   return g.observed !== undefined && g.observed.state !== "off";
 }
 
-/** It may be running, and it may be dead: it is fenced like a running guest, and nothing else is done to it. */
+/**
+ * Whether the hypervisor cannot tell the guest's state. Such a guest is fenced like a running one, and nothing else is
+ * done to it.
+ */
 export function isUnknown(g: GuestState): boolean {
   return g.observed?.unknownReason !== undefined;
 }
 
-/** The promise that governs it: the present one, or the last one of a guest that is still owned. */
+/** Returns the current promise, or the last promise of a guest that is still owned. */
 export function effectivePromise(g: GuestState): PromisedGuest | undefined {
   return g.promise ?? g.lastPromise;
 }
 
-/** Why a guest is wanted down. */
 export function whyDown({ stoppedBy }: PromisedGuest): string {
   return stoppedBy === undefined ? "policy wants it down" : `it is stopped by ${stoppedBy}`;
 }
 
-/** Where the guest stands, in one word and one sentence. */
 export function setPhase(g: GuestState, phase: GuestPhase, reason: string): void {
   g.phase = phase;
   g.reason = reason;
 }
 
-/** The host that is believed to own the guest, when there is one. */
+/** Returns the guest's known owner, if it has one. */
 export function ownerOf(g: GuestState): { readonly host: HostId; readonly inc: number } | undefined {
   return g.known === undefined || g.known.owner === null ? undefined : { host: g.known.owner, inc: g.known.inc };
 }

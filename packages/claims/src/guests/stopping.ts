@@ -1,7 +1,7 @@
 /**
- * Release and hand-over (protocol, step 10), in this order and no other: the guest is stopped; its process is confirmed gone; the
- * claim is durably forgotten; only then the voters are told. Told first and forgotten later, a crash in between would
- * leave a host that believes it owns what another one runs.
+ * Release and handover (protocol, step 10), strictly in this order: the guest is stopped, its process is confirmed
+ * gone, the claim is deleted from disk, and only then is the release sent to the voters. If the release came first, a
+ * crash in between would leave this host believing that it owns a guest that another host runs.
  */
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
@@ -14,20 +14,23 @@ import { noteHandedOver, noteReleased } from "./drain-terms.ts";
 import { effectivePromise, type GuestState, isActive, setPhase } from "./state.ts";
 import { claimedVersion } from "./state-record.ts";
 
-/** Why a guest goes, and to whom. */
+/** Why a guest leaves this host, and its destination. */
 export interface Leaving {
   readonly why: string;
   readonly next: string | undefined;
-  /** It takes its memory along where it can. */
+  /** The guest should migrate live if it can. */
   readonly live?: true;
   /** See `ReleasedClaim.word`. */
   readonly word?: string;
 }
 
-/** A guest that did not hear that it shall shut down is asked again; a short time allows for six times. @default 10 s */
+/**
+ * Interval at which an ignored shutdown request is repeated. It shrinks so that six requests fit into a short shutdown
+ * time. @default 10 s
+ */
 const askAgainMs = 10_000;
 
-/** Stops an owned guest, then gives it up. */
+/** Stops an owned guest, then releases it. */
 export function stop(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
   if (!context.here.observedOnce) return;
   const shutdownMs = shutdownMsOf(g);
@@ -56,7 +59,7 @@ function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leavin
   context.wakeGuest(g, now.bootMs + againMs);
 }
 
-/** Forgets, then tells: the record and the first message leave in one batch, the record first. */
+/** Deletes the claim, then proposes the release. Both are in one batch, which persists before it sends. */
 export function releaseClaim(
   context: ControllerContext,
   g: GuestState,
@@ -94,7 +97,10 @@ export function releaseClaim(
   proposeRelease(context, g, now);
 }
 
-/** Tells the voters; repeated until a majority knows, across restarts. In gossip mode there are only the peers to tell. */
+/**
+ * Sends the release to the voters, repeatedly and across restarts, until a majority has it. A claim made in gossip mode
+ * is released by advert only.
+ */
 export function proposeRelease(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.claim.is !== "released") return;
   const released = g.claim.claim;

@@ -1,15 +1,15 @@
-/** What `lost-store.ts` keeps of stores, and of a guest that has lost one. */
+/** The state that `lost-store.ts` keeps for stores, and for a guest that has lost one. */
 import type { LateWrites, StoreReport, StoreUser } from "../store-report.ts";
 import type { HostId } from "../types.ts";
 
-/** A store's state on one host, and the boot times here between which it held. */
+/** A store's state on one host, and the interval during which it held, in this host's boot time. */
 export interface Span extends StoreReport {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
 export interface StoreKnowledge {
-  /** Undefined where guests never move for a lost store. */
+  /** Undefined if guests never fail over for a lost store. */
   readonly failoverMs: number | undefined;
   readonly byHost: Map<HostId, ReadonlyMap<string, Span>>;
   /** The guests of this host that use a store which does not respond. */
@@ -19,9 +19,9 @@ export interface StoreKnowledge {
 export interface StoreLoss {
   readonly problem: string;
   readonly lateWrites: LateWrites;
-  /** What becomes of the guest. */
+  /** Status text for what will happen to the guest. */
   readonly outlook: string;
-  /** The host that is to have it. That decision is void after `untilMs`. */
+  /** The chosen destination. The decision expires at `untilMs`. */
   readonly next?: HostId;
   readonly untilMs: number;
 }

@@ -1,4 +1,7 @@
-/** In a release, in place of a run's name: the owner gave the guest up without stopping it, because it had lost its store. */
+/**
+ * Prefix of the note, written in place of the run id, with which an owner releases a guest that it could not stop
+ * because its store was lost.
+ */
 import type { HostId } from "../types.ts";
 
 const prefix = "lost store on ";

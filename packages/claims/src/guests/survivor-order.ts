@@ -1,22 +1,22 @@
 /**
- * Which of several copies survives: a total order on immutable fields only, so that every host that sees the
- * same copies picks the same one, whenever it looks.
+ * Chooses which of several copies survives. The order is total and uses only immutable fields, so every host that sees
+ * the same copies picks the same one at any time.
  */
 import { rendezvousScore } from "../placement/rendezvous.ts";
 import type { GuestId, HostId, PromisedGuest } from "../types.ts";
 
-/** One copy of a guest, by the fields that the order looks at. */
+/** The fields of a guest's copy that the survivor order compares. */
 export interface Copy {
   readonly host: HostId;
   /** The registers name this host as the owner. */
   readonly holdsClaim: boolean;
   readonly classMatch: boolean;
-  /** Signed start; infinity for a copy that has not started. */
+  /** The advertised start time; infinity for a copy that has not started. */
   readonly startedAtMs: number;
   readonly epoch: number;
 }
 
-/** Negative when `a` survives `b`: claim, class, `keep`, rendezvous score, peer id. */
+/** Negative if `a` outranks `b`. Compares claim, class, `keep`, rendezvous score and peer id, in that order. */
 export function compareCopies(guest: GuestId, keep: PromisedGuest["keep"], a: Copy, b: Copy): number {
   if (a.holdsClaim !== b.holdsClaim) return a.holdsClaim ? -1 : 1;
   if (a.classMatch !== b.classMatch) return a.classMatch ? -1 : 1;
@@ -28,7 +28,6 @@ export function compareCopies(guest: GuestId, keep: PromisedGuest["keep"], a: Co
   return a.host < b.host ? -1 : 1;
 }
 
-/** The copy that stays. */
 export function survivor(guest: GuestId, keep: PromisedGuest["keep"], copies: readonly Copy[]): Copy | undefined {
   return [...copies].sort((a, b) => compareCopies(guest, keep, a, b))[0];
 }

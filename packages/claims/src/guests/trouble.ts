@@ -1,15 +1,18 @@
-/** What keeps an owned guest from running as policy wants, for reports: a promise is not kept because nothing is left to do about it. */
+/**
+ * Explains, for reports, why an owned guest is not running as promised. A promise does not count as kept just because
+ * no action is pending.
+ */
 import { lossText } from "./lost-store.ts";
 import { awaitsText, runsText } from "./runs.ts";
 import { type GuestState, isActive } from "./state.ts";
 
-/** One sentence; undefined while it runs, is on its way, or is another host's. */
+/** Returns one sentence, or undefined if the guest is running, starting normally, or not owned by this host. */
 export function troubleOf(g: GuestState): string | undefined {
   const { promise, claim, runs } = g;
   if (promise?.wanted !== "running" || claim.is !== "owned") return undefined;
   if (g.storeLoss !== undefined && isActive(g)) return lossText(g.storeLoss);
   if (runs.short > 1) return runsText(g);
-  // Each further try is listed as paused for a moment.
+  // During each retry the hypervisor briefly lists the guest as paused.
   if (g.awaits !== undefined && g.act?.kind === "start-paused") return awaitsText(g, g.awaits);
   if (isActive(g)) return g.phase === "suspended" ? g.reason : undefined;
   return g.awaits === undefined ? g.startProblem : awaitsText(g, g.awaits);

@@ -1,7 +1,7 @@
 /**
- * A promised guest that runs (or is paused) here although this host does not own it: being adopted, started by hand, or left
- * over from a lost claim. A copy that is not being adopted is suspended at once; it is destroyed only when the registers
- * themselves name another owner, or when policy wants it down anyway.
+ * Handles a promised guest that has a process here but is not owned: it is being adopted, was started manually, or
+ * remains from a lost claim. A copy that is not being adopted is suspended immediately. It is destroyed only if the
+ * register itself names another owner, or if policy wants it down anyway.
  */
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
@@ -13,10 +13,10 @@ import type { ControllerContext } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 
-/** How often the registers are asked about a copy that no host owns and this one cannot. */
+/** Interval at which the register is read for an unowned copy that this host cannot claim. */
 const askAgainMs = 5_000;
 
-/** One look at such a copy: adopt, suspend, ask, or destroy. */
+/** Evaluates an unowned copy: adopts, suspends or destroys it, or reads its register. */
 export function evaluateUnowned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.claim.is === "adopting" && adopt(context, g, promise, g.claim, now)) return;
   if (g.observed?.state === "running") force(context, g, "suspend", "this host does not own it", now);
@@ -35,13 +35,14 @@ export function evaluateUnowned(context: ControllerContext, g: GuestState, promi
   ask(context, g, promise, now);
 }
 
-/** Claims the copy where this host may have it, else only asks whose it is. */
+/** Claims the guest if this host may have it, and otherwise only reads its register. */
 function ask(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.nextTryMs <= now.bootMs) {
     g.nextTryMs = now.bootMs + askAgainMs;
-    // Handed to a host that does not come for it: after a while every host may have it, as where it is off.
+    // If the host named in a release does not claim the guest in time, any host may, as for a guest that is off.
     const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
-    // Left to this host by the registers, it can be handed on only once it is claimed: also where its class holds elsewhere by now.
+    // If the register names this host, the guest can be handed on only after it is claimed here, even if its class no
+    // longer holds.
     const isLeft = g.known?.owner === context.self && mayAdopt(context, now);
     if ((isLeft || mayClaim(context, g, promise, now)) && !runsElsewhere(context, g, now))
       context.claimant.propose(g.guest, { kind: "claim", evenIfReserved }, ownerOf(g));

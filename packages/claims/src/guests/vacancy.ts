@@ -1,38 +1,38 @@
-/** What is kept of a guest while it is any host's to take. */
+/** The state of a guest while any host may claim it. */
 import type { Place } from "../placement/plan.ts";
 import type { HostId } from "../types.ts";
 
-/** One guest that waits for a host. Moments are boot-time. */
+/** A guest that needs a host. Times are boot time. */
 export interface Vacancy {
-  /** The claim that was known when it began to wait. */
+  /** The epoch that was known when the guest began to wait. */
   readonly epoch: number;
-  /** From when on it may be claimed. */
+  /** From when the guest may be claimed. */
   dueMs: number;
-  /** No host has had it, so it is not missed. */
+  /** No host has had the guest, so waiting causes no outage. */
   readonly isFresh: boolean;
   planned?: Planned | undefined;
-  /** Hosts that did not take it in their time, and until when they are left out. */
+  /** The hosts that did not claim the guest in time, and until when each is excluded. */
   readonly passed: Map<HostId, number>;
-  /** When another host was heard to have taken it before this one had made its plan. */
+  /** When this host learned that another host had claimed the guest before this host had planned it. */
   takenMs?: number | undefined;
 }
 
-/** Where the plan sends a guest, since when, and for how long that stands. */
+/** A guest's planned host, when it was planned, and for how long the plan is valid. */
 export interface Planned extends Place {
   readonly sinceMs: number;
   readonly forMs: number;
-  /** Shared by all guests that one plan has placed: when the last of them was seen taken, and by which hosts any were. */
+  /** Shared by all guests of one plan: when one of them was last seen claimed, and which hosts claimed any. */
   readonly progress?: { tookMs: number; readonly takers: Set<HostId> };
 }
 
-/** The plans that looks have asked for. */
+/** The plans that evaluations have requested. */
 export interface PlansWanted {
-  /** When each host was last seen to take a guest that was left to it (boot-time). */
+  /** When (boot time) each host was last seen to claim a guest that was planned for it. */
   readonly tookMs: Map<HostId, number>;
-  /** For a guest that is missed. */
+  /** A guest that had an owner needs a plan immediately. */
   isUrgent: boolean;
-  /** For fresh guests, by their placement keys. */
+  /** The placement keys of never-claimed guests that wait for a plan. */
   readonly fresh: Set<string>;
-  /** When it is next seen whether those are still to wait (boot-time). */
+  /** When (boot time) to check next whether those guests must still wait. */
   nextMs: number;
 }

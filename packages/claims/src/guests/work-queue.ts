@@ -1,4 +1,4 @@
-/** When each guest is looked at: at once when something about it changed, at the moment that it asked for, and now and then without a reason. */
+/** Schedules guest evaluations: immediately after a change, at a requested time, and periodically as a fallback. */
 
 import { priorityOf } from "../placement/snapshot.ts";
 import { Schedule } from "../schedule.ts";
@@ -7,23 +7,22 @@ import type { GuestId } from "../types.ts";
 import { freeSlots, type LocalState } from "./context.ts";
 import type { BatchKind, GuestState } from "./state.ts";
 
-/** In so long every guest is looked at once, whether anything asks for it or not. Milliseconds. */
+/** Every guest is evaluated once within this period, even without a trigger. */
 const sweepMs = 5_000;
-/** Of more guests, so many in that time. */
+/** Limit on the guests swept per period. */
 const sweptMax = 250;
 
 const portions: readonly BatchKind[] = ["claiming", "starting"];
 
-/** The order of the looks. */
 export class WorkQueue {
   readonly #here: LocalState;
   readonly #dirty = new Set<GuestId>();
   readonly #schedule = new Schedule();
-  /** Guests whose turn it is, once there is room for them; the longest waiting first. */
+  /** Guests that wait for a free slot, longest waiting first. */
   readonly #awaitRoom = { claiming: new Set<GuestId>(), starting: new Set<GuestId>() };
   #sweep: Iterator<GuestId> | undefined;
   #sweptMs: number | undefined;
-  /** The guest that is being looked at, and the earliest moment for which this look has asked. */
+  /** The guest being evaluated, and the earliest wake time that this evaluation has requested. */
   #looking: { readonly guest: GuestId; wakeMs: number } | undefined;
 
   constructor(components: { readonly here: LocalState }) {
@@ -34,7 +33,10 @@ export class WorkQueue {
     this.#dirty.add(guest);
   }
 
-  /** One moment per guest: the earliest of those that one look asks for, and in place of what the look before asked for. */
+  /**
+   * Sets the guest's wake time. The earliest request of one evaluation wins, and replaces that of the previous
+   * evaluation.
+   */
   wake(guest: GuestId, atMs: number): void {
     const looking = this.#looking?.guest === guest ? this.#looking : undefined;
     if (looking !== undefined) looking.wakeMs = Math.min(looking.wakeMs, atMs);
@@ -45,7 +47,7 @@ export class WorkQueue {
     this.#awaitRoom[portion].add(guest);
   }
 
-  /** Carries out one look. */
+  /** Runs one evaluation of the guest. */
   look(guest: GuestId, work: () => void): void {
     this.#looking = { guest, wakeMs: Number.POSITIVE_INFINITY };
     work();
@@ -57,7 +59,7 @@ export class WorkQueue {
     for (const portion of portions) this.#awaitRoom[portion].delete(guest);
   }
 
-  /** Boot-time moment of the next look. */
+  /** When the next evaluation is due (boot time). */
   get nextMs(): number {
     const isDue =
       this.#dirty.size > 0 ||
@@ -65,7 +67,7 @@ export class WorkQueue {
     return isDue ? 0 : this.#schedule.nextMs;
   }
 
-  /** Those whose turn it is now, the higher priority first. */
+  /** Returns the guests that are due, highest priority first. */
   take(all: ReadonlyMap<GuestId, GuestState>, now: Now): readonly GuestId[] {
     for (const name of this.#schedule.take(now.bootMs)) this.#dirty.add(name);
     this.#takeSome(all, now);
@@ -75,7 +77,10 @@ export class WorkQueue {
     return names.sort((a, b) => priorityOf(all.get(b)?.promise) - priorityOf(all.get(a)?.promise));
   }
 
-  /** Every guest is looked at once in a while, so that nothing hangs on a wake that was not thought of: some with each step. */
+  /**
+   * Queues a few guests at each step, so that every guest is evaluated periodically and a missed wake-up cannot stall
+   * it.
+   */
   #takeSome(all: ReadonlyMap<GuestId, unknown>, now: Now): void {
     const count = Math.floor((Math.min(sweptMax, all.size) * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
     if (this.#sweptMs !== undefined && count < 1 && all.size > 0) return;
@@ -88,7 +93,7 @@ export class WorkQueue {
     }
   }
 
-  /** Guests that waited for room are looked at again as far as there is some. */
+  /** Queues as many waiting guests as there are free slots. */
   #admit(waiting: Set<GuestId>, most: number): void {
     let room = most;
     for (const name of waiting) {

@@ -1,13 +1,18 @@
-/** What a hold means for the look at one guest. */
+/** The effect of holds on the evaluation of one guest. */
 import type { ControllerContext } from "../guests/context.ts";
 import { type GuestState, isActive } from "../guests/state.ts";
 
-/** Berth neither starts, stops nor moves it. It still pauses with its host's lease, and goes on with the next. */
+/**
+ * Whether the guest is held, so that Berth neither starts, stops nor moves it. It still pauses when its host's lease
+ * expires, and resumes with the next lease.
+ */
 export function isHeld({ holds, rules }: ControllerContext, { guest }: GuestState): boolean {
   return rules.leavesHeldAlone(holds.ofGuest(guest) !== undefined);
 }
 
-/** Why this host does not ask for the guest, whatever became of its owner; undefined where no hold is in the way. */
+/**
+ * Returns why a hold keeps this host from claiming the guest, regardless of its owner's state; undefined if none does.
+ */
 export function heldAway(
   { self, holds, rules, here, gossip, holder, membership }: ControllerContext,
   g: GuestState,
@@ -16,26 +21,26 @@ export function heldAway(
   if (!rules.mayClaimHeld(holds.ofGuest(g.guest), self)) return "held: no other host takes it";
   const { owner = null, inc = 0 } = g.known ?? {};
   if (owner === null || owner === self) return undefined;
-  // In quorum mode the owner's long lease keeps the others away.
+  // In quorum mode, the owner's long lease already keeps other hosts away.
   const restarts = g.promise?.mode === "gossip" && holds.restartOf(owner) !== undefined;
   if (!restarts && !rules.awaitsHeldHost(holds.holdsHost(owner))) return undefined;
   if ((here.confirmedOff.get(owner) ?? 0) >= inc) return undefined;
   if (restarts) return `owned by ${owner}, whose agent is restarting`;
-  // Of the incarnation that has the claim the voters know best: it may have been confirmed dead before this agent started.
+  // Also trust the voters about the claim's incarnation: it may have been confirmed dead before this agent started.
   const isReborn =
     (gossip.store.hosts.get(owner)?.inc ?? 0) > inc ||
     holder.late.fenceableFromMs(membership.voterIds, owner, inc) === 0;
   return isReborn || g.promise?.mode === "gossip" ? `owned by ${owner}, which is held` : undefined;
 }
 
-/** The host goes down, and nothing is left that its long lease keeps running. */
+/** Whether the host is powering off and its long lease no longer keeps any guest running. */
 export function isSwitchedOff({ here, all }: ControllerContext): boolean {
   return (
     here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.act === undefined))
   );
 }
 
-/** Whether a long lease would keep anything of the guest. */
+/** Whether the guest has a claim or a local copy that a long lease would protect. */
 export function hasCopyOrClaim(g: GuestState): boolean {
   return g.claim.is === "owned" || (isActive(g) && g.promise !== undefined);
 }

@@ -1,12 +1,16 @@
-/** What is said and stored of holds (protocol, step 15). Hosts of a release without holds are sent none of it. */
+/**
+ * The messages and stored types of holds (protocol, step 15). They are never sent to hosts whose release lacks holds.
+ */
 import type { GuestId, HostId, VoterId } from "../types.ts";
 
-/** What is held still. */
 export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;
 
 const restartSuffix = " (restart)";
 
-/** Announces the restart of an agent (`restart-grace.ts`). No host has such a name, so release 0.2.0 only passes it on. */
+/**
+ * Returns the subject that announces an agent restart (`restart-grace.ts`). No host has such a name, so release 0.2.0
+ * only relays it.
+ */
 export function restartSubject(host: HostId): HoldSubject {
   return `host/${host}${restartSuffix}`;
 }
@@ -15,23 +19,31 @@ export function isRestart({ subject }: Pick<HoldOrder, "subject">): boolean {
   return subject.startsWith("host/") && subject.endsWith(restartSuffix);
 }
 
-/** The longest hold, ms. */
 export const holdMaxMs = 24 * 3_600_000;
-/** So many holds can be in force, and as many that are over are remembered: all of them travel in one message. */
+/** Limit on active holds, and on ended holds that are remembered, so that all fit into one message. */
 export const holdsMax = 64;
 
-/** An operator's order. It says what is wanted; what keeps guests running is the long lease that each host gets for it. */
+/**
+ * An operator's hold order. It only states intent: guests keep running because of the long lease that each host obtains
+ * for it.
+ */
 export interface HoldOrder {
   readonly subject: HoldSubject;
-  /** Of two orders about one subject the higher one counts. */
+  /** Of two orders for one subject, the higher serial wins. */
   readonly serial: number;
-  /** 0 when it is over. */
+  /** 0 once the hold has ended. */
   readonly remainingMs: number;
-  /** Of a guest: the one host that may claim it. Of a restart: present if the quorum is lost meanwhile, so that all hosts need a long lease. */
+  /**
+   * For a guest: the only host that may claim it. For a restart: present if the restart costs the quorum, so that all
+   * hosts need a long lease.
+   */
   readonly owner?: HostId;
 }
 
-/** The stops in force may take so many bytes, enough for about 200, and so may the lifted ones: all travel in one message with the holds. */
+/**
+ * Size limit of the active stop orders, enough for about 200, and likewise of the lifted ones. All share one message
+ * with the holds.
+ */
 const stopBytesMax = 20_000;
 
 export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]): boolean {
@@ -39,22 +51,22 @@ export function fitsOneMessage(stops: readonly Pick<StopOrder, "guest" | "by">[]
   return stops.reduce((sum, { guest, by }) => sum + 75 + bytesOf(guest) + bytesOf(by), 0) <= stopBytesMax;
 }
 
-/** An operator's order to keep a guest off, whatever policy says. */
+/** An operator's order to keep a guest off, regardless of policy. */
 export interface StopOrder {
   readonly guest: GuestId;
-  /** Of two orders about one guest the higher one counts. */
+  /** Of two orders for one guest, the higher serial wins. */
   readonly serial: number;
   readonly by: string;
-  /** 0 once it is lifted; absent for a stop without an end. */
+  /** 0 once the stop is lifted; absent for an indefinite stop. */
   readonly remainingMs?: number;
 }
 
-/** The sender's stops, where it has any. They are left out for a host of a release without stops. */
+/** The sender's stop orders, if any. They are omitted for hosts whose release lacks stop orders. */
 export interface WithStops {
   readonly stops?: readonly StopOrder[];
 }
 
-/** HOLD: the orders that a host knows, and the lease that it wants for them. */
+/** HOLD: carries the orders that a host knows, and requests the long lease that they require. */
 export interface Hold extends WithStops {
   readonly kind: "hold";
   readonly fleet: string;
@@ -63,12 +75,12 @@ export interface Hold extends WithStops {
   readonly inc: number;
   readonly nonce: string;
   readonly attempt: number;
-  /** Replaces the long lease before; 0 gives it back. */
+  /** Replaces the previous long lease; 0 returns it. */
   readonly leaseMs: number;
   readonly orders: readonly HoldOrder[];
 }
 
-/** Answer to HOLD; with `attempt` 0 a voter's call for one. */
+/** The reply to HOLD. With `attempt` 0 it is a voter's unsolicited request for a HOLD. */
 export interface HoldReply extends WithStops {
   readonly kind: "hold-reply";
   readonly fleet: string;
@@ -89,8 +101,14 @@ export interface StoredLease {
   readonly remainingMs: number;
 }
 
-/** What is left is written down this often. After a restart the count goes on from there: later, never sooner. */
+/**
+ * Interval at which the remaining time is persisted. A restart continues from the stored value, so it can only lengthen
+ * the time.
+ */
 export const notedMs = 60_000;
 
-/** Another host's count of the same order is taken when it is shorter by more than the way of a message. */
+/**
+ * Another host's remaining time for the same order is adopted if it is shorter by more than this allowance for message
+ * delay.
+ */
 export const skewMs = 2_000;

@@ -1,7 +1,7 @@
 /**
- * The holds that operators have ordered, as far as this host has heard. Safety rests on none of this: see `long-lease.ts`.
+ * The hold orders that this host knows. Safety does not depend on them: see `long-lease.ts`.
  *
- * An order that is over is kept, or a host that was switched off meanwhile would bring it back.
+ * An ended order is kept, because a host that was switched off meanwhile would otherwise bring it back.
  */
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
@@ -20,23 +20,23 @@ import {
 import { StopOrders } from "./stop-orders.ts";
 
 interface Kept extends Omit<HoldOrder, "remainingMs"> {
-  /** Boot-time; 0 when it is over. */
+  /** When the hold ends (boot time); 0 once it has ended. */
   readonly untilMs: number;
 }
 
-/** What an order comes to, the same on all hosts that agree. */
+/** Returns a fingerprint of the orders that is equal on all hosts that agree on them. */
 export function ordersText(orders: readonly HoldOrder[]): string {
   return orders.map(({ subject, serial, remainingMs }) => `${subject} ${serial} ${remainingMs > 0}`).join("\n");
 }
 
-/** One host's table of them; its voter reads the same. */
+/** This host's table of hold orders, shared with its voter. */
 export class HoldOrders {
   readonly #outbox: Outbox;
   #kept = new Map<HoldSubject, Kept>();
   #notedMs: number;
   #version = 0;
   readonly stops: StopOrders;
-  /** Boot-time moment at which one ends, or what is left is written down. */
+  /** When (boot time) the next hold ends or the remaining times are next persisted. */
   nextMs = Number.POSITIVE_INFINITY;
 
   constructor(components: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
@@ -53,12 +53,12 @@ export class HoldOrders {
     return this.#version + this.stops.version;
   }
 
-  /** Nothing was ever held or stopped. */
+  /** Whether there has never been a hold or a stop order. */
   get isEmpty(): boolean {
     return this.#kept.size === 0 && this.stops.isEmpty;
   }
 
-  /** Until when (boot-time) the host is held, by itself or with the fleet; 0 when it is not. */
+  /** Returns until when (boot time) the host is held, individually or with the fleet; 0 if it is not. */
   hostUntilMs(host: HostId): number {
     if (this.isEmpty) return 0;
     return Math.max(this.#kept.get("fleet")?.untilMs ?? 0, this.#kept.get(`host/${host}`)?.untilMs ?? 0);
@@ -68,7 +68,6 @@ export class HoldOrders {
     return this.hostUntilMs(host) > 0;
   }
 
-  /** The hold of one guest; undefined when there is none. */
   ofGuest(guest: GuestId): Pick<HoldOrder, "owner"> | undefined {
     const found = this.isEmpty ? undefined : this.#kept.get(`guest/${guest}`);
     return found !== undefined && found.untilMs > 0 ? found : undefined;
@@ -79,7 +78,7 @@ export class HoldOrders {
     return found !== undefined && found.untilMs > 0 ? found : undefined;
   }
 
-  /** Until when (boot-time) the restart of another voter may leave `host` without a quorum; 0 when none does. */
+  /** Returns until when (boot time) another voter's restart may leave `host` without a quorum; 0 if none may. */
   quorumGapUntilMs(host: HostId): number {
     let untilMs = 0;
     for (const order of this.#kept.values())
@@ -99,7 +98,7 @@ export class HoldOrders {
     }));
   }
 
-  /** An operator's own word: above all that is known of the subject. */
+  /** Adds a local order, with a serial above all known orders for its subject. */
   order(order: HoldOrder, now: Now): void {
     this.merge([{ ...order, serial: Math.max(order.serial, (this.#kept.get(order.subject)?.serial ?? 0) + 1) }], now);
   }
@@ -126,7 +125,7 @@ export class HoldOrders {
     const all = [...new Map([...before, ...news.map((order) => [order.subject, order] as const)]).values()];
     all.sort((a, b) => b.serial - a.serial || (a.subject < b.subject ? -1 : 1));
     const [inForce, over] = [all.filter(({ untilMs }) => untilMs > 0), all.filter(({ untilMs }) => untilMs === 0)];
-    // However many hosts restart at once, they displace no operator's hold.
+    // Restart announcements never displace an operator's hold, however many hosts restart at once.
     const fitting = new Set(inForce.toSorted((a, b) => Number(isRestart(a)) - Number(isRestart(b))).slice(0, holdsMax));
     const remembered = [...inForce.filter((order) => fitting.has(order)), ...over.slice(0, holdsMax)];
     this.#kept = new Map(remembered.map((order) => [order.subject, order]));

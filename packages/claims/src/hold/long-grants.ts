@@ -1,4 +1,7 @@
-/** The voter's side of a hold: long leases are written down, for waiting D_A after a restart does not make up for hours (protocol, step 15). */
+/**
+ * The voter's side of a hold. Long leases are persisted, because a quarantine of D_A after a restart does not cover a
+ * lease of hours (protocol, step 15).
+ */
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
@@ -10,11 +13,14 @@ interface Grant extends Omit<StoredLease, "remainingMs"> {
   readonly expires: Deadline;
 }
 
-/** The long leases of one voter. One that is over is kept for its number: a request that comes late must not set it again. */
+/**
+ * One voter's long leases. An expired lease is kept for its attempt number, so that a delayed request cannot set it
+ * again.
+ */
 export class LongGrants {
   readonly #parts: { readonly rules: Rules; readonly outbox: Outbox };
   readonly #grants = new Map<HostId, Grant>();
-  /** Boot-time moment at which what is left is written down again. */
+  /** When (boot time) the remaining times are next persisted. */
   #nextMs = Number.POSITIVE_INFINITY;
 
   constructor(parts: { readonly rules: Rules; readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
@@ -25,18 +31,18 @@ export class LongGrants {
     }
   }
 
-  /** What is left of the host's long lease; 0 when it has none. */
+  /** Returns the remaining time of the host's long lease; 0 if it has none. */
   remainingMs(host: HostId, now: Now): number {
     const expires = this.#grants.get(host)?.expires;
     return expires === undefined ? 0 : Math.max(0, voterRemainingMs(expires, now));
   }
 
-  /** Hosts whose long lease runs. */
+  /** Returns the hosts with an unexpired long lease. */
   holders(now: Now): readonly HostId[] {
     return [...this.#grants.keys()].filter((host) => this.remainingMs(host, now) > 0);
   }
 
-  /** Sets the lease as asked. False for a request that a later one has overtaken. */
+  /** Sets the host's long lease as requested. Returns false for a request that a later one has overtaken. */
   set(host: HostId, { inc, life, attempt, leaseMs }: Hold, profile: Profile, now: Now): boolean {
     const { rules } = this.#parts;
     const before = this.#grants.get(host);
@@ -47,7 +53,7 @@ export class LongGrants {
     return true;
   }
 
-  /** An operator vouches that this incarnation is over, and all before it. */
+  /** Ends the long lease of this or an earlier incarnation, after an operator has confirmed the host dead. */
   end(host: HostId, inc: number, now: Now): void {
     if ((this.#grants.get(host)?.inc ?? Number.POSITIVE_INFINITY) > inc) return;
     this.#grants.delete(host);

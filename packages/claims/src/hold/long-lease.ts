@@ -1,8 +1,9 @@
 /**
- * The host's side of a hold: one lease for all of its time, counted from before it was asked for like any other (protocol, step 15).
+ * The host's side of a hold: one lease for its whole duration, counted like any other from before it was requested
+ * (protocol, step 15).
  *
- * Each request replaces the one before at the voters. So a host cuts its own lease, and with it the dead-man's deadline, before it asks for less,
- * and from then on no answer to an earlier request counts.
+ * Each request replaces the previous one at the voters. So before a host asks for less, it shortens its own lease and
+ * with it the dead-man's deadline, and from then on ignores replies to earlier requests.
  */
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
@@ -13,12 +14,14 @@ import type { HostId, VoterId } from "../types.ts";
 import type { Hold, HoldReply } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 
-/** Requests whose answers are still waited for. */
+/** Limit on the requests whose replies are still accepted. */
 const attemptsMax = 8;
-/** Voters that have not answered when a majority has are asked only this often: they may be gone, or of a release without holds. */
+/**
+ * Retry interval for the remaining voters once a majority has replied. They may be down, or run a release without
+ * holds.
+ */
 const stragglerMs = 30_000;
 
-/** What it needs of its host. */
 export interface LongLeaseDependencies {
   readonly self: HostId;
   readonly hypervisor: boolean;
@@ -29,41 +32,41 @@ export interface LongLeaseDependencies {
   readonly holds: HoldOrders;
 }
 
-/** Keeps the voters told of the orders, and this host's lease as long as they say. */
+/** Sends the hold orders to the voters, and keeps this host's lease as long as the orders require. */
 export class LongLease {
   readonly #deps: LongLeaseDependencies;
   readonly #attempts = new Map<number, { readonly until: Deadline | undefined; readonly acks: VoterId[] }>();
-  /** Voters that have granted what is wanted now. */
+  /** The voters that have granted the current request. */
   readonly #agreed = new Set<VoterId>();
   #wanted = "";
   #lastAttempt = 0;
   #isGranted = false;
   #isGivenBack = false;
-  /** Until when (boot-time) this host wants a long lease for its own restart, whatever the orders say. */
+  /** Until when (boot time) this host needs a long lease for its own restart, regardless of the orders. */
   ownUntilMs = 0;
-  /** Boot-time moment of the next request. */
+  /** When the next request is due (boot time). */
   nextMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: LongLeaseDependencies) {
     this.#deps = deps;
   }
 
-  /** A majority has the orders that this host has, and has granted the lease that they call for. */
+  /** Whether a majority has this host's orders, and has granted the lease that they require. */
   get isSettled(): boolean {
     return this.#isGranted || this.#deps.holds.isEmpty;
   }
 
-  /** The voter has the present orders, and has granted the lease that they call for. */
+  /** Whether the voter has the current orders, and has granted the lease that they require. */
   hasAgreed(voter: VoterId): boolean {
     return this.#agreed.has(voter);
   }
 
-  /** This host is about to be switched off: its next incarnation shall not have to wait for the end of the hold. */
+  /** Returns the long lease before a power-off, so that the next incarnation need not wait for the hold to end. */
   giveBack(): void {
     this.#isGivenBack = true;
   }
 
-  /** True when something changed that guests are judged by. */
+  /** Returns true if something changed that requires the guests to be evaluated again. */
   tick(now: Now): boolean {
     const { self, hypervisor, holds, holder, membership, rules } = this.#deps;
     if (holds.isEmpty) return false;
@@ -79,7 +82,7 @@ export class LongLease {
     }
     if (now.bootMs < this.nextMs) return isNew;
     this.nextMs = now.bootMs + (this.#isGranted ? stragglerMs : membership.config.profile.renewMs);
-    // The incarnation of an earlier boot is not this one's to speak for: the disk may be a copy, and the original alive.
+    // Send no request for an earlier boot's incarnation: this disk may be a copy, and the original may be alive.
     if (hypervisor && holder.isPaused) return isNew;
     const untilMs = Math.max(holds.hostUntilMs(self), holds.quorumGapUntilMs(self), this.ownUntilMs);
     const leaseMs = hypervisor && !this.#isGivenBack ? Math.max(0, untilMs - now.bootMs) : 0;

@@ -1,10 +1,10 @@
 /**
- * A planned stop of the agent costs no pause: the host takes a long lease first, and its next agent returns it. This affects timing
- * only, since safety rests on `long-lease.ts` as for any hold.
+ * Avoids a pause during a planned agent restart: the host first takes a long lease, and the next agent run returns it.
+ * This affects only timing; safety rests on `long-lease.ts`, as for any hold.
  *
- * The stop is announced among the holds, under a subject of its own. So the next agent finds it in the store, an operator's hold is
- * never touched, and of two voters that stop together at least one learns of the other. A voter that would take the quorum with
- * it asks all hosts for a long lease, and stays until they have one.
+ * The restart is announced as a hold order under its own subject. So the next agent run finds it in the store, an
+ * operator's hold is never affected, and of two voters that stop together at least one learns of the other. A voter
+ * whose exit would cost the quorum asks all hosts to take a long lease, and waits until they have one.
  */
 import type { Holder } from "../holder/holder.ts";
 import type { Membership } from "../membership.ts";
@@ -18,7 +18,9 @@ import { restartSubject } from "./hold-messages.ts";
 import type { HoldOrders } from "./hold-orders.ts";
 import type { LongLease } from "./long-lease.ts";
 
-/** Every change of the orders makes each host ask again. The last voter of a quorum stays this long to answer. */
+/**
+ * Each change of the orders makes every host send a new request. The last voter of a quorum stays this long to reply.
+ */
 const lingerMs = 250;
 
 interface Dependencies {
@@ -32,13 +34,13 @@ interface Dependencies {
   readonly voter: Voter | undefined;
 }
 
-/** Moments are boot-time. */
+/** A planned stop of this agent. Times are boot time. */
 interface Stop {
   readonly sinceMs: number;
   readonly untilMs: number;
   readonly stamp: number;
   coversAll: boolean;
-  /** The version of the orders, and since when it has stood with all hosts covered. */
+  /** The version of the orders, and since when it has been unchanged with all hosts covered by long leases. */
   quiet?: { readonly version: number; readonly sinceMs: number } | undefined;
 }
 
@@ -55,7 +57,10 @@ export class RestartGrace {
     deps.longLease.ownUntilMs = Math.min(announced?.untilMs ?? 0, earlierFeed?.deadline.bootMs ?? 0);
   }
 
-  /** A host without guests takes no long lease: it would only delay its own reboot, and voter changes. */
+  /**
+   * Begins a planned stop. A host without guests takes no long lease, which would only delay its own reboot and voter
+   * changes.
+   */
   begin({ forMs, stamp }: { readonly forMs: number; readonly stamp: number }, hasGuests: boolean, now: Now): void {
     const { hypervisor, holder, longLease } = this.#deps;
     if (hypervisor && !holder.isLeased(now)) return;
@@ -65,7 +70,7 @@ export class RestartGrace {
     this.#announce(this.#stop, now);
   }
 
-  /** Whether the agent gains nothing by staying. */
+  /** Whether the agent may exit, because waiting longer would gain nothing. */
   mayStop(now: Now): boolean {
     const stop = this.#stop;
     if (stop === undefined) return true;
@@ -114,7 +119,10 @@ export class RestartGrace {
     );
   }
 
-  /** Returns the long lease once a majority answers, and ends the other hosts' once they have reached this voter. */
+  /**
+   * Returns the long lease once a majority replies, and ends the other hosts' long leases once they have reached this
+   * voter.
+   */
   #return(now: Now): void {
     const { self, rules, holder, holds, longLease, voter } = this.#deps;
     if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByPresent(now))) return;

@@ -1,7 +1,8 @@
 /**
- * Guests that an operator has stopped (protocol, step 15). These orders spread as holds do, but need no lease and may have no end.
+ * Stop orders: guests that an operator has stopped (protocol, step 15). They spread like hold orders, but need no lease
+ * and may be indefinite.
  *
- * A lifted stop is remembered, or a host that was off meanwhile would bring it back.
+ * A lifted stop is kept, because a host that was off meanwhile would otherwise bring it back.
  */
 import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
@@ -10,21 +11,21 @@ import type { GuestId, VoterId } from "../types.ts";
 import { fitsOneMessage, notedMs, type StopOrder, skewMs } from "./hold-messages.ts";
 
 interface Kept extends Omit<StopOrder, "remainingMs"> {
-  /** Boot-time; 0 once it is lifted, infinite without an end. */
+  /** When the stop ends (boot time); 0 once it is lifted, and infinity if it is indefinite. */
   readonly untilMs: number;
 }
 
-/** One host's table; its voter reads the same. */
+/** This host's table of stop orders, shared with its voter. */
 export class StopOrders {
   readonly #outbox: Outbox;
   #kept = new Map<GuestId, Kept>();
   /** The serials that each voter last reported from its disk. */
   readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
-  /** Counting from an earlier moment only overstates the remaining times. */
+  /** The time of the last tick. Counting from an earlier time only overstates the remaining times. */
   #ticked: Now;
   /** Grows with every change. */
   version = 0;
-  /** Boot-time moment at which a stop ends, or the remaining times are persisted. */
+  /** When (boot time) the next stop ends or the remaining times are next persisted. */
   nextMs = Number.POSITIVE_INFINITY;
 
   constructor(components: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
@@ -40,7 +41,7 @@ export class StopOrders {
     return this.#kept.size === 0;
   }
 
-  /** Who stopped the guest; undefined unless a stop is in force. */
+  /** Returns who stopped the guest; undefined unless a stop is in force. */
   stoppedBy(guest: GuestId): string | undefined {
     const found = this.#kept.get(guest);
     return found !== undefined && found.untilMs > 0 ? found.by : undefined;
@@ -54,12 +55,12 @@ export class StopOrders {
     );
   }
 
-  /** For a message. A fleet that never stopped a guest sends no such field. */
+  /** Returns the `stops` field of a message. It is omitted if no guest was ever stopped. */
   field(now: Now = this.#ticked): { readonly stops?: readonly StopOrder[] } {
     return this.isEmpty ? {} : { stops: this.list(now) };
   }
 
-  /** Whether the sender of `orders` lacks nothing of this table. */
+  /** Whether the sender of `orders` has every order of this table. */
   isKnownFrom(orders: readonly StopOrder[] = []): boolean {
     const theirs = new Map(orders.map((order) => [order.guest, order]));
     return [...this.#kept.values()].every(({ guest, serial, untilMs }) => {
@@ -68,7 +69,7 @@ export class StopOrders {
     });
   }
 
-  /** A new order from this host, which outranks all that it knows of the guest. */
+  /** Adds a local order, with a serial above all known orders for its guest. */
   order(order: StopOrder, now: Now): void {
     this.merge([{ ...order, serial: Math.max(order.serial, (this.#kept.get(order.guest)?.serial ?? 0) + 1) }], now);
   }
@@ -82,7 +83,7 @@ export class StopOrders {
     this.#reported.set(voter, new Map(orders.map(({ guest, serial }) => [guest, serial])));
   }
 
-  /** The voters that have persisted this order. */
+  /** Returns the voters that have reported this order as persisted. */
   votersWith({ guest, serial }: StopOrder): VoterId[] {
     return [...this.#reported].filter(([, serials]) => serials.get(guest) === serial).map(([voter]) => voter);
   }
@@ -128,7 +129,7 @@ function kept({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, n
   return { ...order, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
 }
 
-/** Of one order, the shorter count wins: a host that was off has not counted that time. */
+/** For the same serial, the shorter remaining time wins, because a host that was off has not counted that time. */
 function replaces(other: Kept, own: Kept | undefined): boolean {
   if (own === undefined || other.serial !== own.serial) return other.serial > (own?.serial ?? -1);
   return own.untilMs > 0 && (other.untilMs === 0 || other.untilMs < own.untilMs - skewMs);

@@ -1,9 +1,9 @@
 /**
- * The right of this host to run anything at all: one lease, renewed every R, whatever the number of guests.
+ * This host's lease, which it needs to run any guest. One lease covers all guests and is renewed every R.
  *
- * The only subtle thing is from when it counts. A voter counts D_A from when it heard us, we count T_fence from *before*
- * we spoke; so ours ends first however long messages took. An answer is worth something only for the request it
- * answers, in this life, and only while the lease it grants has not run out (protocol, step 3).
+ * A voter counts D_A from when it received the request, and the host counts T_fence from *before* it sent it. So the
+ * lease ends at the host first, however long messages take. A reply counts only for the request that it answers, in
+ * this agent run, and only while the lease that it grants has not expired (protocol, step 3).
  */
 import type { ExtendedLease, OwnLease } from "../lease-extender/types.ts";
 import type { Membership } from "../membership.ts";
@@ -17,8 +17,8 @@ import type { HostId, VoterId } from "../types.ts";
 import { OverdueHosts } from "./overdue-hosts.ts";
 
 /**
- * A lease that came back twice within this time is not trusted before it is renewed once. Milliseconds.
- * @default 30 s: an overload that takes a lease takes the next one within some seconds
+ * A lease that was regained twice within this time counts as unstable until it is renewed once more.
+ * @default 30 s: an overload that costs one lease costs the next within seconds
  */
 const shakyMs = 30_000;
 
@@ -28,18 +28,17 @@ interface Attempt {
   readonly acks: VoterId[];
 }
 
-/** What the holder needs of its host. */
 export interface HolderDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly membership: Membership;
 }
 
-/** What an answer to a renewal brought. */
+/** What a RENEW reply changed. */
 export interface RenewNews {
-  /** A lease that was too short to claim under is long enough now, or this voter has turned against the incarnation. */
+  /** The lease has become long enough to claim under, or this voter has started to refuse the incarnation. */
   readonly changed: boolean;
-  /** Hosts of which the voter says something else than before. */
+  /** The hosts whose entry in the voter's list of late hosts has changed. */
   readonly late: ReadonlySet<HostId>;
 }
 
@@ -53,7 +52,7 @@ export class Holder {
   #attempts = new Map<number, Attempt>();
   #lastAttempt = 0;
   #validUntil: Deadline | undefined;
-  /** The same without the keeper's extensions. */
+  /** The end of the lease without the lease extender's extensions. */
   #renewedUntil: Deadline | undefined;
   #heldUntil: Deadline | undefined;
   #ordered: Pick<OwnLease, "cfg" | "validUntil"> | undefined;
@@ -63,11 +62,14 @@ export class Holder {
   #cornered = false;
   #nextRenewMs = 0;
   #paused = false;
-  /** Number of the configuration whose voters granted the last renewal; undefined before the first one of this life. */
+  /**
+   * The number of the configuration that granted the last renewal; undefined before the first renewal of this agent
+   * run.
+   */
   #grantedBy: number | undefined;
-  /** Since when the lease is held without a gap; boot-time. */
+  /** Since when (boot time) the lease has been held without a gap. */
   #heldSinceMs = 0;
-  /** When the lease came back after it had run out, and until when it held then; boot-time. */
+  /** The last two times (boot time) at which an expired lease was regained, each with its end at that time. */
   #regained: readonly { readonly atMs: number; readonly untilMs: number }[] = [];
 
   constructor(
@@ -84,7 +86,7 @@ export class Holder {
     return this.#identity;
   }
 
-  /** End of the lease; absent before the first one of this boot. */
+  /** The end of the lease; undefined before the first lease of this boot. */
   get validUntil(): Deadline | undefined {
     return (this.#heldUntil?.bootMs ?? 0) > (this.#validUntil?.bootMs ?? 0) ? this.#heldUntil : this.#validUntil;
   }
@@ -93,23 +95,23 @@ export class Holder {
     return this.#paused;
   }
 
-  /** A majority has granted a long lease. */
+  /** Records a long lease that a majority has granted. */
   hold(until: Deadline): void {
     this.#heldUntil = until;
   }
 
-  /** The long lease ends then at the latest. */
+  /** Shortens the long lease so that it ends at `until` at the latest. */
   cutHold(until: Deadline): void {
     if (this.#heldUntil !== undefined) this.#heldUntil = earlier(this.#heldUntil, until);
   }
 
-  /** The keeper extends only a running lease, so there was no gap, however late this report is. */
+  /** The lease extender extends only a valid lease, so there was no gap, however late this report arrives. */
   onExtended({ inc, deadline }: ExtendedLease): void {
     if (inc === this.#identity.inc && this.#validUntil !== undefined)
       this.#validUntil = later(this.#validUntil, deadline);
   }
 
-  /** Tells the keeper of each change of the lease, which also shows that this agent is not stuck. */
+  /** Passes each change of the lease to the lease extender, which also proves that this agent is not stuck. */
   orderKeeper(bootId: string): void {
     const { number: cfg, voters, profile } = this.#deps.membership.config;
     const validUntil = this.#paused || this.isFenced ? undefined : this.#validUntil;
@@ -119,25 +121,25 @@ export class Holder {
     this.#deps.outbox.order({ kind: "own", lease });
   }
 
-  /** A lease is held and neither clock has reached its end. */
+  /** Whether there is a lease and neither clock has reached its end. */
   isLeased(now: Now): boolean {
     const { validUntil } = this;
     return validUntil !== undefined && !this.#deps.rules.holderPassed(validUntil, now);
   }
 
-  /** Whether the present configuration has granted a renewal in this life. */
+  /** Whether the current configuration has granted a renewal in this agent run. */
   get wasGrantedByPresent(): boolean {
     return this.#grantedBy === this.#deps.membership.config.number;
   }
 
-  /** Whether the present voter set has granted the lease, as opposed to the one before, whose lease runs on for a while. */
+  /** Whether the lease is valid and comes from the current voter set, and not from the previous one. */
   isGrantedByPresent(now: Now): boolean {
     return this.isLeased(now) && this.wasGrantedByPresent;
   }
 
   /**
-   * The lease was lost twice within a short time and has come back, but was not renewed since: whatever took it may take it again.
-   * Never after a first loss, and over with the next renewal.
+   * Whether the lease was regained twice within a short time and has not been renewed since, so that it may be lost
+   * again. Never true after a single loss.
    */
   isShaky(now: Now): boolean {
     const [last, before] = this.#regained;
@@ -145,32 +147,35 @@ export class Holder {
     return now.bootMs - before.atMs < shakyMs && this.#validUntil.bootMs <= last.untilMs;
   }
 
-  /** The lease is held, and has been for as long as one lasts: what a host that starts is busy with is over. */
+  /** Whether the lease has been held for T_fence without a gap, which suggests that any start-up load is over. */
   isSteady(now: Now): boolean {
     return this.isLeased(now) && now.bootMs - this.#heldSinceMs >= this.#deps.membership.config.profile.fenceMs;
   }
 
-  /** A renewal was not granted by the time of the next one: the voters, or this host, have too much to do. */
+  /**
+   * Whether a renewal was not granted before the next was due, which suggests that the voters or this host are
+   * overloaded.
+   */
   isStrained(now: Now): boolean {
     const { fenceMs, renewMs } = this.#deps.membership.config.profile;
     const until = later(this.#renewedUntil ?? this.#validUntil ?? now, this.#heldUntil ?? now);
     return this.isLeased(now) && holderRemainingMs(until, now) < fenceMs - 2 * renewMs;
   }
 
-  /** What is left of the lease, 0 when none. Milliseconds. */
+  /** The remaining lease time; 0 without a lease. */
   remainingMs(now: Now): number {
     return this.isLeased(now) ? Math.max(0, holderRemainingMs(this.validUntil ?? now, now)) : 0;
   }
 
   /**
-   * A majority has fenced this incarnation or granted it to another machine, or the voters are divided about it for too long:
-   * everything off, then {@link reincarnate}.
+   * Whether a majority has fenced this incarnation or granted it to another machine, or the voters have been split on
+   * it for too long. All guests must then be stopped before {@link reincarnate}.
    */
   get isFenced(): boolean {
     return this.#cornered || this.#deps.rules.isQuorum(this.#deps.membership.voterIds, this.#fencedBy);
   }
 
-  /** Voters of the present set that answered within T_fence. */
+  /** Counts the voters of the current set that replied within T_fence. */
   votersHeard(now: Now): number {
     const { membership } = this.#deps;
     const recent = (heard: Now | undefined) =>
@@ -178,17 +183,22 @@ export class Holder {
     return membership.voterIds.filter((voter) => recent(this.#heard.get(voter))).length;
   }
 
-  /** Boot-time moment of the next renewal. */
+  /** When the next renewal is due (boot time). */
   get nextRenewMs(): number {
     return this.#paused ? Number.POSITIVE_INFINITY : this.#nextRenewMs;
   }
 
-  /** Renewing waits while old guests are not confirmed off: a new boot must not be granted anything before (protocol, step 9). */
+  /**
+   * Suspends renewals while old guests are not confirmed off. A new boot must not get a lease before then (protocol,
+   * step 9).
+   */
   pause(paused: boolean): void {
     this.#paused = paused;
   }
 
-  /** Renews when it is time, or would be within `aheadMs`: an early renewal is worth as much as any (protocol, step 3). */
+  /**
+   * Renews if that is due, or will be within `aheadMs`. An early renewal is as valid as any other (protocol, step 3).
+   */
   tick(now: Now, aheadMs = 0): void {
     this.#watchCorner(now);
     if (this.#paused || now.bootMs + aheadMs < this.#nextRenewMs) return;
@@ -196,9 +206,9 @@ export class Holder {
   }
 
   /**
-   * Fenced by a minority that never became more, and now too few of the others are left: those that answer do not grant, and
-   * those that grant do not fence. Its guests could run nowhere again; so it gives the incarnation up. Voters that were lost
-   * for a moment have D_A to come back, for this costs the memory of its suspended guests.
+   * Gives up the incarnation if a minority has fenced it and too few other voters are reachable. No majority would then
+   * grant a lease or complete the fence, so its guests could never run again. Unreachable voters get D_A to return,
+   * because giving up loses the memory of the suspended guests.
    */
   #watchCorner(now: Now): void {
     const { rules, membership, outbox } = this.#deps;
@@ -221,12 +231,14 @@ export class Holder {
     });
   }
 
-  /** Renews now: after a new configuration, a new incarnation, or a heal. */
+  /** Makes a renewal due immediately: after a new configuration, a new incarnation, or a reconnect. */
   renewSoon(): void {
     this.#nextRenewMs = 0;
   }
 
-  /** A link to a voter is back: a renewal that was lost with it is repeated now. While the last one stands granted, nothing is sent. */
+  /**
+   * Repeats a renewal that may have been lost with the link to a voter. Sends nothing if the last renewal was granted.
+   */
   onConnected(host: HostId, now: Now): void {
     const { voters, profile } = this.#deps.membership.config;
     const isGranted =
@@ -238,7 +250,8 @@ export class Holder {
     const { outbox, membership } = this.#deps;
     const { renewMs, fenceMs } = membership.config.profile;
     this.#lastAttempt += 1;
-    // New voters may not be active yet, and a longer profile's renewal period can outlast the lease of the one before.
+    // Renew early during a change: new voters may not be active yet, and a longer profile's renewal interval can exceed
+    // the previous profile's lease.
     const isChanging = this.#grantedBy !== undefined && !this.wasGrantedByPresent && this.isLeased(now);
     const periodMs = isChanging ? Math.min(renewMs, Math.max(50, this.remainingMs(now) / 4)) : renewMs;
     this.#nextRenewMs = now.bootMs + periodMs;
@@ -257,7 +270,6 @@ export class Holder {
     for (const { host } of membership.config.voters) outbox.send(host, request);
   }
 
-  /** One voter's answer. */
   onRenewReply(reply: RenewReply, now: Now): RenewNews {
     this.#heard.set(reply.voter, now);
     const late = this.late.learn(reply.voter, reply.late, now);
@@ -285,8 +297,8 @@ export class Holder {
   }
 
   /**
-   * Step 3 of the protocol: a majority for one attempt, in time, makes the lease T_fence long from before the sending. True when there was
-   * too little of a lease to claim under before.
+   * A timely majority for one attempt extends the lease to T_fence from before the request was sent (protocol, step 3).
+   * Returns true if the lease was previously too short to claim under.
    */
   #onAck(reply: RenewReply, now: Now): boolean {
     const { rules, membership } = this.#deps;
@@ -308,9 +320,9 @@ export class Holder {
   }
 
   /**
-   * Another machine was granted this very incarnation. Which of the two is the copy cannot be told from here, and need not
-   * be: the one that is refused takes everything down and asks as a new incarnation, which waits while the other lives. A
-   * host whose disk was wiped comes back the same way.
+   * Handles a voter that granted this incarnation to another machine. It does not matter which machine is the clone:
+   * the refused one stops all its guests and starts a new incarnation, which must wait while the other is alive. A host
+   * whose disk was wiped rejoins the same way.
    */
   #onClone(voter: VoterId): void {
     this.#deps.outbox.note({
@@ -336,7 +348,10 @@ export class Holder {
     });
   }
 
-  /** A new incarnation: durable before it is used, with a nonce of its own. Only after everything is confirmed off. */
+  /**
+   * Begins a new incarnation with its own nonce, and persists it before use. Call only once all guests are confirmed
+   * off.
+   */
   reincarnate(init: { readonly nonce: string; readonly bootId: string }): Identity {
     const inc = Math.max(this.#identity.inc, this.#fencedInc) + 1;
     this.#identity = { ...this.#identity, inc, nonce: init.nonce, bootId: init.bootId };
@@ -356,7 +371,7 @@ export class Holder {
     return this.#identity;
   }
 
-  /** Another voter set: attempts and fences of the old one do not count for the new one. The lease stays valid. */
+  /** Drops the attempts and fences of the old voter set, which do not count in the new one. The lease stays valid. */
   onConfigChange(): void {
     this.#attempts = new Map();
     this.#forgetFences();

@@ -1,20 +1,19 @@
 /**
- * From when on could a majority of voters fence a host? Each voter names the hosts that missed renewals in its answers
- * to ours; this keeps the latest word of each voter and turns it into one moment per host.
+ * Computes from when a majority of voters would fence a host. Each voter lists the late hosts in its RENEW replies; the
+ * latest list of each voter is kept and combined into one time per host.
  */
 import type { LateHost } from "../messages.ts";
 import { majority, reachedByMajority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
 
-/** What the voters' late lists say. */
 export class OverdueHosts {
-  /** Per voter, per host: boot-time moment from which the voter would fence the incarnation. */
+  /** By voter and host: from when (boot time) the voter would fence the incarnation. */
   readonly #byVoter = new Map<VoterId, Map<HostId, Moment>>();
-  /** Per voter: hosts that it would have fenced when it was first heard in this life. */
+  /** By voter: the hosts that it would already have fenced at its first reply in this agent run. */
   readonly #goneAtFirst = new Map<VoterId, ReadonlySet<HostId>>();
 
-  /** One voter's whole list replaces what it said before. The hosts of which it says something else now. */
+  /** Replaces a voter's list of late hosts, and returns the hosts whose entry changed. */
   learn(voter: VoterId, late: readonly LateHost[], now: Now): ReadonlySet<HostId> {
     if (!this.#goneAtFirst.has(voter))
       this.#goneAtFirst.set(voter, new Set(late.filter((l) => l.remainingMs === 0).map(({ host }) => host)));
@@ -27,7 +26,7 @@ export class OverdueHosts {
     return differing(before ?? new Map(), list);
   }
 
-  /** A voter said that a host is live for another `remainingMs`: that is later than we thought. */
+  /** Updates one host's entry from a voter's FENCE reply. */
   correct(voter: VoterId, late: LateHost, now: Now): void {
     const list = this.#byVoter.get(voter) ?? new Map<HostId, Moment>();
     list.set(late.host, { inc: late.inc, fromMs: fromMs(late, list.get(late.host), now) });
@@ -35,11 +34,12 @@ export class OverdueHosts {
   }
 
   /**
-   * Boot-time moment from which a majority of `voters` would fence `host` at incarnation `inc`; infinity when too few
-   * of them call it late. An owner of an older incarnation than the voters know is gone already.
+   * Returns from when (boot time) a majority of `voters` would fence `host` at incarnation `inc`; infinity if too few
+   * report it as late. An incarnation older than the one that a voter knows has already ended.
    *
-   * A voter that was away when the incarnation began knows an older one, and would fence the new one with it: whose lease it has, it
-   * does not ask. It counts, but not alone, and not before one that knows the incarnation: what it said may be older than that.
+   * A voter that was away when the incarnation began lists an older one, and would fence the new one too, because it
+   * tracks leases per host. Such a voter counts, but only together with and no earlier than a voter that knows the
+   * incarnation, since its report may predate the incarnation.
    */
   fenceableFromMs(voters: readonly VoterId[], host: HostId, inc: number): number {
     const moments: number[] = [];
@@ -54,14 +54,20 @@ export class OverdueHosts {
     return Math.max(knownFromMs, reachedByMajority(voters.length, moments));
   }
 
-  /** Voters that do not name a host which one that knows the incarnation would fence now: it lives there, or they never met it. */
+  /**
+   * If some voter that knows the incarnation would fence it now, returns the voters that do not list the host. They
+   * either still grant it a lease or have never seen it.
+   */
   silentOn(voters: readonly VoterId[], host: HostId, inc: number, now: Now): readonly VoterId[] {
     const said = (voter: VoterId) => this.#byVoter.get(voter)?.get(host);
     const isGone = voters.map(said).some((late) => late !== undefined && late.inc >= inc && late.fromMs <= now.bootMs);
     return isGone ? voters.filter((voter) => said(voter) === undefined) : [];
   }
 
-  /** A majority of `voters` would have fenced it when they were first heard: it was gone before this life began. */
+  /**
+   * Whether a majority of `voters` would already have fenced the host at their first reply, so that it was gone before
+   * this agent run began.
+   */
   wasGone(voters: readonly VoterId[], host: HostId): boolean {
     const sure = voters.filter((voter) => this.#goneAtFirst.get(voter)?.has(host) === true);
     return sure.length >= majority(voters.length);
@@ -89,7 +95,7 @@ function differing(before: ReadonlyMap<HostId, Moment>, now: ReadonlyMap<HostId,
   return hosts;
 }
 
-/** When it has passed already it stays where it was: who waits his rank from then on must not wait anew with every answer. */
+/** A time that has already passed is kept, so that waits that count from it do not restart with every reply. */
 function fromMs(late: LateHost, before: Moment | undefined, now: Now): number {
   const passed = before !== undefined && before.inc === late.inc && before.fromMs <= now.bootMs;
   return passed && late.remainingMs === 0 ? before.fromMs : now.bootMs + late.remainingMs;

@@ -1,8 +1,8 @@
 /**
- * Extends running leases from a thread of its own, so that nothing else the agent does can delay them (protocol, step 17).
+ * Extends valid leases from a separate thread, so that nothing else the agent does can delay them (protocol, step 17).
  *
- * It never begins a lease, at the holder or at the voter, and so has nothing to persist. It is silent while ordinary renewals
- * are on time.
+ * It never begins a lease, at the holder or at the voter, and so has nothing to persist. It sends nothing while
+ * ordinary renewals are on time.
  */
 import { productionRules, type Rules } from "../rules.ts";
 import { after, holderRemainingMs, later, type Now } from "../time.ts";
@@ -11,13 +11,13 @@ import type { ExtendedLease, ExtenderCommand, ExtenderReport, Extension, Grant, 
 
 export interface KeeperPorts {
   now(): Now;
-  /** Call `wake` when boot time shows this moment; replaces the previous request. */
+  /** Requests a call of `wake` at this boot time; replaces the previous request. */
   wakeAt(bootMs: number, now: Now): void;
-  /** Every order that the protocol machine has given until this call. */
+  /** Returns every command that the protocol machine has issued up to this call. */
   takeOrders(): readonly ExtenderCommand[];
-  /** The protocol machine must find it in any `takeReports` that begins after this call. */
+  /** The report must be visible to any `takeReports` that begins after this call. */
   report(report: ExtenderReport): void;
-  /** For the dead-man. */
+  /** Passes the extended deadline to the dead-man. */
   publish(lease: ExtendedLease): void;
   send(to: HostId, request: Extension): void;
 }
@@ -36,7 +36,7 @@ export class LeaseExtender {
   readonly #ports: KeeperPorts;
   readonly #rules: Rules;
   readonly #grants = new Map<HostId, Grant>();
-  /** The newest request that was granted to each host: an older one is a replay. */
+  /** The newest request granted to each host. An older request is a replay. */
   readonly #granted = new Map<HostId, Extension>();
   readonly #attempts = new Map<number, Attempt>();
   #own: OwnLease | undefined;
@@ -49,7 +49,7 @@ export class LeaseExtender {
     this.#rules = rules;
   }
 
-  /** Call when the timer fires and when orders arrive. */
+  /** Call when the timer fires and when commands arrive. */
   wake(): void {
     const now = this.#ports.now();
     this.#takeOrders();
@@ -62,7 +62,7 @@ export class LeaseExtender {
     this.#ports.wakeAt(Math.max(dueMs, this.#retryMs), now);
   }
 
-  /** `from` is authenticated. Returns the reply to a request that is granted. */
+  /** Handles a message whose sender is authenticated. Returns the reply if it is a request that is granted. */
   receive(from: HostId, message: Extension): Extension | undefined {
     if (message.kind === "extend") return this.#onRequest(from, message);
     this.#onReply(from, message);
@@ -102,7 +102,7 @@ export class LeaseExtender {
     for (const { host } of voters) this.#ports.send(host, { kind: "extend", cfg, inc, nonce, life, attempt });
   }
 
-  /** Step 3 applies as it does to a renewal. */
+  /** Protocol step 3 applies to an extension as it does to a renewal. */
   #onReply(from: HostId, reply: Extension): void {
     const own = this.#own;
     const attempt = this.#attempts.get(reply.attempt);
@@ -115,7 +115,7 @@ export class LeaseExtender {
     if (!rules.isQuorum(voters, attempt.acks)) return;
     const now = this.#ports.now();
     const deadline = after(rules.leaseStart(attempt.sentAt, now), own.profile.fenceMs);
-    // After a gap guests were paused, which the protocol machine must notice: it regains the lease itself.
+    // After a gap the guests were paused. The protocol machine must notice that, so it regains the lease itself.
     if (rules.holderPassed(own.validUntil, now) || deadline.bootMs <= own.validUntil.bootMs) return;
     this.#own = { ...own, validUntil: deadline };
     const lease = { bootId: own.bootId, inc: own.inc, deadline };
@@ -124,9 +124,9 @@ export class LeaseExtender {
   }
 
   /**
-   * The voter decides on another thread, and no lock is shared. It reads the clock and then the reports; this reports and then
-   * reads the clock. So if the old grant has not expired at that second reading, the voter learns of the new one before it can
-   * see the old one expire.
+   * The voter runs on another thread, and no lock is shared. The voter reads the clock and then the reports; this
+   * method reports and then reads the clock. So if the old grant has not expired at that second reading, the voter
+   * learns of the new grant before it can see the old one expire.
    */
   #onRequest(from: HostId, request: Extension): Extension | undefined {
     const now = this.#ports.now();
@@ -139,7 +139,7 @@ export class LeaseExtender {
       last === undefined || !isSameLease(last, request)
         ? -1
         : last.life - request.life || last.attempt - request.attempt;
-    // A copy that came over a second network is answered there too.
+    // A duplicate that arrived over a second network is answered there too.
     if (age >= 0) return age === 0 ? reply : undefined;
     if (!this.#rules.extendsGrant(grant.expires, now)) return undefined;
     const expires = later(grant.expires, after(now, grant.grantMs));

@@ -1,4 +1,7 @@
-/** What the lease keeper exchanges with its own host's protocol machine and with the keepers of other hosts. */
+/**
+ * What the lease extender exchanges with its own host's protocol machine and with the extenders of other hosts. `life`
+ * is the number of the agent run.
+ */
 import { type Deadline, later } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 
@@ -9,14 +12,14 @@ interface LeaseName {
   readonly nonce: string;
 }
 
-/** This host's lease, which the keeper extends when a renewal is late. */
+/** This host's lease, which the extender extends when a renewal is late. */
 export interface OwnLease extends Pick<Configuration, "voters" | "profile">, LeaseName {
   readonly bootId: string;
   readonly life: number;
   readonly validUntil: Deadline;
 }
 
-/** A lease that this host's voter has granted, and that the keeper may extend by `grantMs` while it lasts. */
+/** A lease that this host's voter has granted, and that the extender may extend by `grantMs` while it is valid. */
 export interface Grant extends LeaseName {
   readonly host: HostId;
   readonly expires: Deadline;
@@ -24,20 +27,20 @@ export interface Grant extends LeaseName {
 }
 
 export type ExtenderCommand =
-  /** `giveUpMs` is boot time: without a newer order by then, the agent counts as stuck. The loop sets it. */
+  /** `giveUpMs` (boot time): without a newer command by then, the agent counts as stuck. `HostLoop` sets it. */
   | { readonly kind: "own"; readonly lease: OwnLease | undefined; readonly giveUpMs?: number }
   | { readonly kind: "grant"; readonly grant: Grant }
-  /** Without a host, every grant. */
+  /** Without `host`, revokes every grant. */
   | { readonly kind: "revoke"; readonly host?: HostId };
 
-/** A reply repeats its request. */
+/** An extension request or its reply, which repeats the request's fields. Sent between hosts. */
 export interface Extension extends LeaseName {
   readonly kind: "extend" | "extended";
   readonly life: number;
   readonly attempt: number;
 }
 
-/** This host's lease as the keeper has extended it. */
+/** This host's lease after an extension. */
 export interface ExtendedLease {
   readonly bootId: string;
   readonly inc: number;
@@ -48,7 +51,10 @@ export type ExtenderReport =
   | ({ readonly kind: "own" } & ExtendedLease)
   | ({ readonly kind: "grant" } & Pick<Grant, "host" | "cfg" | "inc" | "expires">);
 
-/** The dead-man's file, with the keeper's deadline if that is later and belongs to the same incarnation. */
+/**
+ * Returns the dead-man's file with the extended deadline, if that is later and belongs to the same boot and
+ * incarnation.
+ */
 export function withExtension<Feed extends Omit<ExtendedLease, "inc"> & { readonly inc?: number }>(
   feed: Feed | undefined,
   lease: ExtendedLease | undefined,

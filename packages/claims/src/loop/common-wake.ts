@@ -1,11 +1,14 @@
 import type { HostEvent } from "../events.ts";
 
-/** How much of a renewal's time the common wake-up looks ahead. @default 0.9: one that comes late by the rest brings no renewal twice */
+/**
+ * The fraction of the renewal interval that the common wake-up looks ahead. @default 0.9, so that a wake-up that is up
+ * to 10% late causes no double renewal
+ */
 const aheadShare = 0.9;
 
 /**
- * The event for the moment of the day at which all hosts of a fleet wake up, once in each renewal's time. What would soon be due and may be
- * done early is done then, so that renewals leave together. A host that misses it loses nothing.
+ * Returns the event for the wall-clock instant, once per renewal interval, at which all hosts of a fleet wake up. Work
+ * that is nearly due and may run early is done then, so that renewals are sent together. Missing it is harmless.
  */
 export function commonWake(renewMs: number): HostEvent {
   return { kind: "wake", aheadMs: renewMs * aheadShare };

@@ -1,39 +1,46 @@
 /**
- * Gossip that waits a moment before it is published.
+ * Batches gossip before it is published.
  *
- * One guest that is claimed and started is news five times within some milliseconds, and each publication is signed, sent
- * to every host, verified and passed on: work of about a millisecond on every host, just while votes about the same guest
- * are on their way. So pushes wait, the newest word of each key replaces the older one, and votes go first. Gossip may come
- * late or not at all, so nothing rests on when it leaves.
+ * Claiming and starting one guest changes its advert five times within milliseconds. Each publication is signed, sent
+ * to every host, verified and relayed, which costs each host about a millisecond just while the votes on that guest are
+ * in flight. So pushes are delayed, the newest entry for each key replaces older ones, and votes go first. Gossip may
+ * be late or lost anyway, so nothing depends on when it is sent.
  *
- * On a host that is short of time they wait longer: the timer itself tells, by coming late. What flips from one state to
- * another and back meanwhile is told once, so that a fleet in trouble does not drown in the news of it.
+ * On an overloaded host, detected by a late timer, the delay grows. A state that flips back and forth meanwhile is
+ * published once, so that an overloaded fleet is not also flooded with gossip.
  */
 import { entriesPerMessage, type GossipEntry, type GossipPush } from "../messages.ts";
 
-/** Time as it passes where the loop runs. */
 export interface HoldTimer {
-  /** Milliseconds that pass, from any beginning. */
+  /** The current time, from an arbitrary origin. */
   nowMs(): number;
-  /** Calls `work` once, `ms` from now. @returns what takes it back */
+  /** Calls `work` once after `ms`. @returns a function that cancels the call */
   after(ms: number, work: () => void): () => void;
 }
 
-/** How long news waits on a calm host. @default 20 ms: longer than a claim takes, and a hundredth of the pause between two digests */
+/**
+ * The batching delay on a host without overload. @default 20 ms: longer than a claim takes, and 1% of the digest
+ * interval
+ */
 export const gossipHoldMs = 20;
-/** How long at most. @default 2 s: the pause between two digests, and two of them before a silent host is no longer believed */
+/**
+ * The maximum delay. @default 2 s: one digest interval, which leaves two more before a silent host's adverts become
+ * stale
+ */
 export const gossipHoldMaxMs = 2_000;
-/** A timer that is later than this tells of a loop that is held up; less is a busy moment of the machine. Milliseconds. */
+/** A timer that fires later than this indicates an overloaded event loop; less is ordinary jitter. */
 const lateMs = 25;
-/** How many times the timer's lateness news waits, so that publishing takes a tenth of the loop's time at most. */
+/** The delay is this multiple of the timer's lateness, so that publishing takes at most a tenth of the loop's time. */
 const patience = 10;
-/** Every publication is work for every host: beyond so many, patience and the longest wait grow with the fleet, by this factor at most. */
+/**
+ * Every publication is work for every host. Above this fleet size the delays grow in proportion, by at most
+ * {@link scaleMax}.
+ */
 const fewHosts = 10;
 const crowdMax = 8;
-/** After so long without news the wait is that of a calm host again. */
+/** After this long without a publication, the delay is reset to its minimum. */
 const forgottenMs = 30_000;
 
-/** What waits to be published. */
 export class GossipBatcher {
   readonly #publish: (push: GossipPush) => void;
   readonly #timer: HoldTimer;
@@ -51,12 +58,12 @@ export class GossipBatcher {
     this.#timer = timer;
   }
 
-  /** Takes a push; it leaves with the next publication. */
+  /** Queues a push for the next publication. */
   take(push: GossipPush): void {
     this.#head = push;
     for (const entry of push.entries) {
       const id = `${entry.origin}\n${entry.key}`;
-      // Last said, last sent: a host speaks of its guests before it speaks of itself.
+      // Keep the order of the latest updates, so that a host's guest adverts precede its host advert.
       this.#entries.delete(id);
       this.#entries.set(id, entry);
     }
@@ -66,7 +73,7 @@ export class GossipBatcher {
     this.#takeBack = this.#timer.after(this.#holdMs, () => this.#fire());
   }
 
-  /** Publishes what waits, now: in as many messages as it needs, under the newest configuration. */
+  /** Publishes the queued entries immediately, in as many messages as needed, under the newest configuration. */
   flush(): void {
     this.#takeBack?.();
     this.#takeBack = undefined;
@@ -80,7 +87,7 @@ export class GossipBatcher {
     }
   }
 
-  /** The host is awake and says other things: what waits leaves with them, unless it is short of time. */
+  /** Flushes together with other outgoing messages, unless the host is overloaded. */
   flushIfCalm(): void {
     if (this.#holdMs === gossipHoldMs) this.flush();
   }
@@ -89,7 +96,7 @@ export class GossipBatcher {
     this.#firedMs = this.#timer.nowMs();
     const byMs = this.#firedMs - this.#dueMs;
     const crowd = Math.min(crowdMax, Math.max(1, this.#hosts() / fewHosts));
-    // In a crowd one timer that is only a little late says nothing of how short time is.
+    // In a large fleet, one slightly late timer does not show that the overload has eased.
     const lastingMs = this.#holdMs * Math.min(2, crowd - 1);
     const wantedMs = byMs > lateMs ? Math.max(lastingMs, byMs * patience * crowd) : this.#holdMs / 2;
     this.#holdMs = Math.min(gossipHoldMaxMs * crowd, Math.max(gossipHoldMs, wantedMs));

@@ -1,9 +1,10 @@
 /**
- * Executes a host machine's output in the order of `ready.ts`. The agent supplies real ports, the simulator virtual ones.
+ * Executes the output of a host's state machine in the order of `ready.ts`. The agent supplies real ports, the
+ * simulator virtual ones.
  *
- * An event goes in with one reading of the clocks. Its output waits until its own records and all earlier ones are durable; then
- * the dead-man's file is replaced, messages are sent and actions begin. What concerns the lease waits only for the records that it
- * depends on.
+ * Each event is handled with one reading of the clocks. Its output waits until its own records and all earlier ones are
+ * durable; then the dead-man's file is replaced, messages are sent and actions begin. Lease traffic waits only for the
+ * records that it depends on.
  */
 import type { HostEvent } from "../events.ts";
 import type { Host } from "../host.ts";
@@ -12,32 +13,35 @@ import type { Action, DeadManFeed, LogEvent, Ready, Send } from "../ready.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Deadline, Now } from "../time.ts";
 
-/** No port blocks: each answers through a callback or a later event. */
+/** No port blocks: each responds through a callback or a later event. */
 export interface LoopPorts {
   now(): Now;
-  /** Hand in a `wake` when boot time shows this moment; replaces the previous request. */
+  /** Requests a `wake` event at this boot time; replaces the previous request. */
   wakeAt(bootMs: number, now: Now): void;
   /** Calls `done` once all records are durable. Several calls may be pending; they complete in order. */
   persist(records: readonly DurableRecord[], done: () => void): void;
-  /** Called in order, before anything of that batch is sent. */
+  /** Reports that a batch's records are durable. Called in order, before any message of that batch is sent. */
   stored(records: readonly DurableRecord[]): void;
   feed(feed: DeadManFeed): void;
   send(send: Send): void;
-  /** Begins an action; its end comes back as an event, in a later turn. */
+  /** Begins an action. Its result arrives later as an event, never synchronously. */
   act(act: Action): void;
   note(note: LogEvent): void;
-  /** The lease keeper must find it in any `takeOrders` that begins after this call. */
+  /** The command must be visible to any `takeCommands` of the lease extender that begins after this call. */
   order(order: ExtenderCommand): void;
-  /** Every report that the lease keeper has made until this call. */
+  /** Returns every report that the lease extender has made up to this call. */
   takeReports(): readonly ExtenderReport[];
-  /** The loop has ended: a clock, the machine or a port threw. */
+  /** The loop has ended because a clock, the state machine or a port threw. */
   failed(error: unknown): void;
 }
 
-/** An agent that has executed nothing for this long is stuck. It gives up its lease, so that working hosts take over its guests. */
+/** An agent that has executed no batch for this long is stuck. It gives up its lease, so that its guests fail over. */
 export const stuckMs = 60_000;
 
-/** Whose leases must wait until a record of this kind is durable: everyone's, those of the host that it names, or nobody's. */
+/**
+ * Whose leases must wait until a record of this kind is durable: those of all hosts, of the host that it names, or of
+ * none.
+ */
 const dependents: Readonly<Record<DurableRecord["kind"], "all" | "host" | "none">> = {
   ...{ identity: "all", config: "all", "voter-disk": "all", "voter-active": "all", "voter-host": "host" },
   ...{ owned: "none", released: "none", adopting: "none", promised: "none", draining: "none", holds: "none" },
@@ -63,12 +67,12 @@ interface Batch {
   readonly number: number;
 }
 
-/** One run of a host's machine. */
+/** Drives a host's state machine for one agent run. */
 export class HostLoop {
   readonly #machine: Pick<Host, "step" | "takeReady">;
   readonly #ports: LoopPorts;
   readonly #batches: Batch[] = [];
-  /** By host, or for everyone: the last waiting batch that their leases depend on. */
+  /** By host, or for all hosts: the number of the last pending batch that their leases depend on. */
   readonly #blockedUpTo = new Map<string, number>();
   #taken = 0;
   #fed: DeadManFeed | undefined;
@@ -86,11 +90,11 @@ export class HostLoop {
     return this.#ended;
   }
 
-  /** Events after the end are ignored. */
+  /** Events are ignored once the loop has ended. */
   handle(event: HostEvent): void {
     if (this.#ended) return;
     this.#orFail(() => {
-      // The clock first: then no lease looks expired that the keeper has extended (protocol, step 17).
+      // Read the clock before the reports, so that no extended lease appears expired (protocol, step 17).
       const now = this.#ports.now();
       const reports = this.#ports.takeReports();
       if (reports.length > 0) this.#step({ kind: "leases-extended", reports }, now);
@@ -104,7 +108,7 @@ export class HostLoop {
     this.#batches.length = 0;
   }
 
-  /** Ends the loop after a failed write: what reached the disk is unknown. */
+  /** Ends the loop after a failed write, because it is unknown what reached the disk. */
   fail(error: unknown): void {
     if (this.#ended) return;
     this.end();
@@ -133,7 +137,10 @@ export class HostLoop {
     this.#executeWritten();
   }
 
-  /** A fence, a seal or a new configuration ends the keeper's right to extend at once, also for grants that still wait here. */
+  /**
+   * A fence, a seal or a new configuration revokes the lease extender's grants immediately, including those in pending
+   * batches.
+   */
   #revokeGrants(records: readonly DurableRecord[]): void {
     const isAll = records.some(({ kind }) => kind === "voter-sealed" || kind === "voter-active" || kind === "config");
     const hosts = isAll

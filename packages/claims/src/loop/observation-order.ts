@@ -1,34 +1,36 @@
 /**
- * The order of looks at a hypervisor and ends of acts.
+ * Orders hypervisor observations relative to action results.
  *
- * A list says nothing of an act that ended after it was asked for. So acts that end while a list is being made wait until it is
- * through, and then the next list is asked for: every list that is handed over was asked for after every end that was handed over
- * before. At most one list is being made at a time.
+ * An observation may not reflect an action that ended after it was requested. So results that arrive during an
+ * observation are held until it completes, and another observation follows. Every delivered observation was thus
+ * requested after all previously delivered results. At most one observation is in progress.
  */
 export class ObservationOrder {
   readonly #ended: (() => void)[] = [];
   #looking = false;
   #again = false;
 
-  /** Whether a list may be asked for now; otherwise one follows the present one. */
+  /** Returns whether an observation may begin. If not, another is requested after the current one. */
   request(): boolean {
     if (this.#looking) this.#again = true;
     return !this.#looking;
   }
 
-  /** A list is being made from now on. */
   begin(): void {
     this.#looking = true;
     this.#again = false;
   }
 
-  /** `tell` hands the end of an act over: now, or after the list that is being made. */
+  /** Calls `deliver` for an action's result: immediately, or after the observation in progress. */
   actEnded(tell: () => void): void {
     if (this.#looking) this.#ended.push(tell);
     else tell();
   }
 
-  /** The list is made, or failed: `tell` hands it over, then come the ends that waited. @returns whether to look again soon */
+  /**
+   * Ends an observation, successful or not: calls `deliver`, then delivers the held results. @returns whether to
+   * observe again soon
+   */
   end(tell: () => void): boolean {
     this.#looking = false;
     tell();

@@ -1,4 +1,7 @@
-/** The destination's side of a move: expect a copy, keep it paused, and claim it on the owner's word or drop it. */
+/**
+ * The destination's side of a live migration: expects a copy, keeps it paused, and either claims it once the owner
+ * confirms the migration or destroys it.
+ */
 
 import { runName } from "../claimant/unfenced.ts";
 import { claimDueMs } from "../guests/absent.ts";
@@ -11,14 +14,17 @@ import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { type Arrival, type ArrivalEvent, slowHandoverMs } from "./move-state.ts";
 
-/** The owner's word comes by gossip within milliseconds; after this long, and as often, the registers are asked for it. */
+/**
+ * The owner's confirmation normally arrives by gossip within milliseconds. Otherwise the register is read at this
+ * interval.
+ */
 const askMs = 1_000;
-/** So long it is waited for. The copy may hold the locks of disks that its owner needs to start the guest anew. */
+/** Timeout for the owner's confirmation. The copy may hold disk locks that the owner needs to restart the guest. */
 const wordMs = 8_000;
-/** A process that was being made when the move failed has appeared by then. */
+/** A process that was being created when the migration failed appears within this time. */
 const lingerMs = 1_000;
 
-/** Why this host does not take the guest now; undefined when it does. */
+/** Returns why this host refuses an incoming migration of the guest; undefined if it accepts. */
 export function refusesArrival(context: ControllerContext, guest: GuestId, from: HostId, now: Now): string | undefined {
   const { self, here, all, claimant } = context;
   const g = all.get(guest);
@@ -46,7 +52,7 @@ export function refusesArrival(context: ControllerContext, guest: GuestId, from:
     : `${self} does not have enough free memory`;
 }
 
-/** An offer, or the end of the journey. */
+/** Handles a migration offer, or the end of the transfer. */
 export function onArrival(context: ControllerContext, event: ArrivalEvent, now: Now): void {
   const g = context.all.get(event.guest);
   if (g === undefined) return;
@@ -72,17 +78,17 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
   context.feedChanged();
 }
 
-/** One look at a guest that may be on its way here. False when it is not. */
+/** Evaluates a guest that may be migrating to this host. Returns false if it is not. */
 export function evaluateArrival(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { arrival } = g;
   if (arrival === undefined) return false;
-  // `virsh migrate` lets it run when it has arrived.
+  // `virsh migrate` resumes the guest on arrival.
   if (g.observed?.state === "running") force(context, g, "suspend", "its claim has not been transferred yet", now);
   const why = reasonToDrop(context, g, arrival, now);
   if (why !== undefined) drop(context, g, arrival, why, now);
   if (arrival.dropped !== undefined) return clearAway(context, g, arrival.dropped, now);
   setPhase(g, "arriving", `migrating here from ${arrival.from}`);
-  // While this host cannot ask, it cannot miss the word either.
+  // Restart the timeout while this host has no lease, because it cannot read the register.
   if (arrival.overMs !== undefined && !context.holder.isLeased(now)) arrival.overMs = now.bootMs;
   const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(context, g));
   const atMs = Math.max(hasWord(g, arrival) ? 0 : askedMs, g.nextTryMs);
@@ -91,7 +97,10 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
   return true;
 }
 
-/** Without the ticket the guest would have to boot here, and a host that cannot start it fences nobody for that. */
+/**
+ * Claims the migrated copy. Without the ticket the guest would have to boot here, so a host that cannot start it
+ * requires the ticket and fences nobody.
+ */
 function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): void {
   const needsTicket = !context.rules.claimsDespite(obstacleOn(context, context.self, g.guest)?.why);
   const owner = needsTicket ? undefined : ownerOf(g);
@@ -104,7 +113,7 @@ function hasWord({ known }: GuestState, { ticket }: Arrival): boolean {
 
 function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arrival, now: Now): string | undefined {
   if (g.promise?.mode !== "quorum" || g.promise.wanted === "down") return "its promise has changed";
-  // After a `reset-quorum` the registers may have forgotten who ran it since the word was given.
+  // After a `reset-quorum` the register may no longer show whether another host ran the guest since the confirmation.
   if (context.here.clearing || arrival.inc !== context.holder.identity.inc) return "this host was fenced";
   const taken = context.claimant.takenBy(g.guest);
   if (hasWord(g, arrival)) return taken;
@@ -115,7 +124,10 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
     : undefined;
 }
 
-/** A source that has neither restarted nor reported the guest since may still be writing its release to a slow disk. */
+/**
+ * Returns how long to wait for the confirmation. A source that has neither restarted nor reported the guest since may
+ * still be writing its release to a slow disk.
+ */
 function patienceMs({ gossip }: ControllerContext, g: GuestState, { from, sourceLife, overMs }: Arrival): number {
   if (!isActive(g)) return wordMs;
   const { guest } = g;
@@ -131,7 +143,7 @@ function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arr
   outbox.note({ level: "warning", code: "ARRIVAL_DROPPED", guest, text });
 }
 
-/** True while something of it may be left. */
+/** Destroys an abandoned copy. Returns true while its process may still exist or appear. */
 function clearAway(
   context: ControllerContext,
   g: GuestState,

@@ -1,4 +1,4 @@
-/** The owner's side of a move: begin it, call it off in time, and hand the claim over when it is complete. */
+/** The source's side of a live migration: begins it, cancels it in time, and hands over the claim when it completes. */
 import type { HostEvent } from "../events.ts";
 import { beginAction, isFree } from "../guests/actions.ts";
 import { ownedClaim } from "../guests/claim.ts";
@@ -10,18 +10,21 @@ import { claimLeaseMs } from "../profile.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 
-/** So many guests leave a host at a time, each for another host: more would only share the link, and each would take longer to converge. */
+/**
+ * Limit on concurrent outgoing migrations, each to a different host. More would only share the link and converge more
+ * slowly.
+ */
 const movesMax = 2;
-/** A move that was called off, and goes on, is called off again after this long. */
+/** Interval at which the cancellation of a migration that continues is repeated. */
 const againMs = 1_000;
-/** After a failed move the next waits this long, and twice as long after each further one. */
+/** Delay after a failed migration; it doubles with each further failure. */
 const failedPauseMs = 2_000;
 const failedPauseMaxMs = 60_000;
 const soleReplica = "the other replica of its disk is out of date";
 
 /**
- * Looks after a move that is under way; false when none is. It is called off before the lease ends: a hypervisor resumes a guest whose move fails,
- * so the dead-man would have to kill one that is still moving.
+ * Monitors a migration in progress; returns false if there is none. It is canceled before the lease ends, because a
+ * hypervisor resumes a guest whose migration fails, so the dead-man would have to kill a guest that is still migrating.
  */
 export function watchMove(context: ControllerContext, g: GuestState, isWanted: boolean, now: Now): boolean {
   const { act, departure } = g;
@@ -47,7 +50,7 @@ function spareLeaseMs({ holder, membership }: ControllerContext, now: Now): numb
   return Math.floor(holder.remainingMs(now) - claimLeaseMs(membership.config.profile));
 }
 
-/** Whether a guest that has to leave takes its memory along. */
+/** Whether a guest that must leave does so by live migration. */
 export function goesLive(g: GuestState, { live, next }: Leaving): boolean {
   return live === true && next !== undefined && canGoLive(g);
 }
@@ -59,7 +62,7 @@ export function canGoLive(g: GuestState): boolean {
   return isWell && g.departure?.boots !== true && g.stoppingSinceMs === undefined;
 }
 
-/** Begins the move when it is this guest's turn. False where the guest is to be resumed first. */
+/** Begins the migration when a slot is free. Returns false if the guest must be resumed first. */
 export function depart(context: ControllerContext, g: GuestState, to: HostId, why: string, now: Now): boolean {
   const pausedByHand = ownedClaim(g)?.pausedByHand === true;
   const restsHere = g.promise?.wanted === "suspended" || pausedByHand;
@@ -96,13 +99,13 @@ function mayBoot(context: ControllerContext, g: GuestState): boolean {
   return g.departure?.wish?.boots ?? drainLimit(context, g.guest) !== "live";
 }
 
-/** An operator's wish that cannot be met is forgotten: he decides what comes next. */
+/** Drops a migration request that cannot be met, and logs why. The operator decides what to do next. */
 export function refuseMove({ outbox }: ControllerContext, g: GuestState, why: string): void {
   if (g.departure !== undefined) g.departure.wish = undefined;
   outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
 }
 
-/** The hypervisor's part of a move has ended. */
+/** Handles the hypervisor's result of a migration. */
 export function onMoveDone(
   context: ControllerContext,
   g: GuestState,
@@ -117,11 +120,12 @@ export function onMoveDone(
   const { departure } = g;
   if (departure === undefined) return;
   departure.cancelledMs = undefined;
-  // The hypervisor paused it for the last round, and may have left it so.
+  // The hypervisor paused the guest for the final copy round, and may have left it paused.
   g.runs.suspendedMs = now.bootMs;
   const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
   if (ticket !== undefined && context.rules.vouchesForCopy(outcome) && isReplicated) {
-    // Without a look or a lease: the guest stands still meanwhile, and `done` says that it never executes here again.
+    // Release without waiting for an observation or a lease: the guest is paused meanwhile, and `done` guarantees that
+    // it never executes here again.
     releaseClaim(context, g, { next: act.to, word: ticket }, now);
     g.observed = undefined;
     return;

@@ -1,55 +1,68 @@
 /**
- * A guest changes hosts while it runs (protocol, step 14).
+ * Live migration (protocol, step 14).
  *
- * The destination names the guest's next run beforehand: the ticket. The copy travels and arrives paused. Only when the hypervisor has said that the move is
- * complete, and that the guest will never execute at the source again, the owner writes the ticket into its release. A claim that follows directly on that release goes on under the ticket's name,
- * and under no other name is the copy resumed.
+ * The destination names the guest's next run in advance: the ticket. The copy arrives paused. The owner writes the
+ * ticket into its release only once the hypervisor reports that the migration is complete and the guest will never
+ * execute on the source again. A claim that directly follows that release takes the ticket as its run id, and the copy
+ * is resumed under no other run id.
  */
 import type { GuestId, HostId } from "../types.ts";
 
-/** What a destination hears of a move. */
+/** The events of a migration at its destination. */
 export type ArrivalEvent =
-  /** The owner offers the guest. Unless `Host.refusesArrival` has a reason, the guest's view has a ticket afterwards. */
+  /**
+   * The owner offers the guest. Unless `Host.refusesArrival` returns a reason, the guest's view has a ticket
+   * afterwards.
+   */
   | { readonly kind: "arrival"; readonly guest: GuestId; readonly from: HostId; readonly pausedByHand?: boolean }
-  /** Nothing travels any more. `failed`: the owner is known to keep the guest; else its word is waited for. */
+  /** The transfer has ended. `failed`: the owner is known to keep the guest; otherwise its confirmation is awaited. */
   | { readonly kind: "arrival-over"; readonly guest: GuestId; readonly ticket: string; readonly failed: boolean };
 
-/** A copy that is expected here. Moments are boot-time. */
+/** An incoming migration. Times are boot time. */
 export interface Arrival {
   readonly from: HostId;
   readonly ticket: string;
-  /** The source's agent run at the offer. */
+  /** The number of the source's agent run at the time of the offer. */
   readonly sourceLife: number | undefined;
-  /** An operator had suspended it there, and that stands. */
+  /** An operator had suspended the guest on the source, so it stays paused. */
   readonly pausedByHand: boolean;
-  /** This host's incarnation when it gave the ticket. */
+  /** This host's incarnation when it issued the ticket. */
   readonly inc: number;
-  /** Since when nothing travels; undefined before. */
+  /** When the transfer ended; undefined before that. */
   overMs: number | undefined;
   /** Why the copy will never be resumed, and since when. */
   dropped: { readonly why: string; readonly sinceMs: number } | undefined;
 }
 
-/** How the moves of an owned guest stand. It ends with the claim, or with the reason to leave. */
+/**
+ * The outgoing migration state of an owned guest. It is cleared with the claim, or when there is no more reason to
+ * leave.
+ */
 export interface Departure {
-  /** An operator's wish. `boots`: where it cannot go live it is shut down and started there. */
+  /**
+   * An operator's migration request. `boots`: if the guest cannot migrate live, it is shut down and started on the
+   * destination.
+   */
   wish?: { readonly to: HostId | undefined; readonly boots: boolean } | undefined;
-  /** It cannot go live. */
+  /** The guest cannot migrate live and is restarted instead. */
   boots?: true;
-  /** When the move under way was last called off (boot-time). */
+  /** When the migration in progress was last canceled (boot time). */
   cancelledMs?: number | undefined;
-  /** Moves in a row that failed, why the last one did, and when the next may begin (boot-time). */
+  /** The number of consecutive failed migrations, the last reason, and when the next may begin (boot time). */
   failed?: { readonly count: number; readonly why: string; readonly againMs: number };
 }
 
-/** `live`: migrate only. `boot`: also shut down for a host that can start it. `down`: also shut down without one. */
+/**
+ * What a drain may do to a guest. `live`: only migrate it. `boot`: also shut it down if another host can start it.
+ * `down`: also shut it down without such a host.
+ */
 export type DrainLimit = "live" | "boot" | "down";
 
-/** A guest in neither list has the limit `boot`. */
+/** The limits of a drain, stored with it. A guest in neither list has the limit `boot`. */
 export interface DrainTerms {
   readonly live: readonly GuestId[];
   readonly down: readonly GuestId[] | "all";
-  /** When guests that have not migrated are to restart elsewhere; boot-time. The agent acts on it. */
+  /** When (boot time) guests that have not migrated are restarted elsewhere. The agent enforces it. */
   readonly bootAtMs?: number;
 }
 

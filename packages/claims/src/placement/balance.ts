@@ -1,18 +1,20 @@
 /**
- * Evening out after maintenance. Each move lowers the fuller of two hosts, by what is promised and never by what is measured, and no guest moves twice:
- * so it ends, and cannot swing.
+ * Rebalances guests after maintenance. Each move lowers the fuller of two hosts, measured by promised and not by used
+ * memory, and no guest moves twice. So balancing terminates and cannot oscillate.
  */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 import { conditions, guestOrder, wishes } from "./placement-rules.ts";
 import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./snapshot.ts";
 
-/** A host gives guests away while its promised memory is so much above the fleet's mean: ten points. */
+/** A host sheds guests while its promised memory is more than ten percentage points above the fleet's mean. */
 const fullnessAbove = 0.1;
-/** Or while it has so many times its share of the guests: small guests do not show in memory. */
+/**
+ * A host also sheds guests while it has more than this multiple of its share of them, because small guests barely
+ * affect memory.
+ */
 const shareAbove = 1.25;
 
-/** One move, and what it is good for. */
 export interface BalanceMove {
   readonly guest: GuestId;
   readonly from: HostId;
@@ -20,15 +22,15 @@ export interface BalanceMove {
   readonly why: string;
 }
 
-/** One way to be too full. */
+/** A measure by which a host can be overloaded. */
 interface Measure {
-  /** How full a host is; with a guest more or less. */
+  /** The host's level, optionally with `guest` added or removed. */
   readonly level: (room: HostLoad, guest?: PlacementGuest, by?: 1 | -1) => number;
   readonly limit: number;
   readonly why: (room: HostLoad) => string;
 }
 
-/** The moves that even the fleet out, in order; none when it is even enough. */
+/** Returns the moves that balance the fleet, in order; none if it is balanced enough. */
 export function balance(books: PlacementSnapshot): readonly BalanceMove[] {
   const rooms = [...hostLoadsOf({ ...books, guests: books.guests.map(migratingLive) }).values()].filter(
     ({ of }) => of.closed === undefined && !of.isHeld && of.weight > 0 && of.capacityKib > 0,
@@ -70,7 +72,7 @@ function measures(rooms: readonly HostLoad[]): readonly Measure[] {
   ];
 }
 
-/** The one that leaves the fuller of the two hosts lowest. */
+/** Returns the move that minimizes the level of the fuller of the two hosts. */
 function bestMove(from: HostLoad, rooms: readonly HostLoad[], { level }: Measure) {
   let found: { readonly guest: PlacementGuest; readonly to: HostLoad } | undefined;
   let lowest = level(from);
@@ -86,7 +88,9 @@ function bestMove(from: HostLoad, rooms: readonly HostLoad[], { level }: Measure
   return found;
 }
 
-/** It may be there, no wish suffers, and that host gets no fuller than this one is. */
+/**
+ * Whether the destination may run the guest, violates no more affinity rules, and ends up no fuller than the source is.
+ */
 function isNoWorse(guest: PlacementGuest, from: HostLoad, to: HostLoad): boolean {
   if (!conditions.every(({ holds }) => holds(to, guest)) || to.fullness(guest.memoryKib) > from.fullness())
     return false;

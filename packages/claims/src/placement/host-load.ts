@@ -1,19 +1,18 @@
-/** One host while a plan is made: what it carries changes with every guest that is placed. */
+/** A host's load during planning, updated as each guest is placed. */
 import type { HostId } from "../types.ts";
 import { hashText } from "./rendezvous.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "./snapshot.ts";
 
-/** A host with its guests. */
 export class HostLoad {
   readonly of: PlacementHost;
   readonly guests = new Set<PlacementGuest>();
-  /** Of its name, for the draw. */
+  /** The hash of the host's name, for breaking ties. */
   readonly hash: number;
-  /** How many of the fleet's guests it would have by its weight. */
+  /** The number of guests that the host should have according to its weight. */
   readonly share: number;
   promisedKib = 0;
   #freeKib: number;
-  /** The capacity that it is compared by: a host of twice the weight is filled twice as fast. */
+  /** The capacity scaled by weight, so that a host with twice the weight is filled twice as fast. */
   readonly #weighedKib: number;
   readonly #groups = new Map<string, number>();
 
@@ -30,17 +29,17 @@ export class HostLoad {
     return Math.min(this.#freeKib, this.of.capacityKib - this.promisedKib);
   }
 
-  /** The share of its memory that is promised, with so much more. */
+  /** Returns the fraction of the host's memory that is promised, with `moreKib` added. */
   fullness(moreKib = 0): number {
     return this.#weighedKib > 0 ? (this.promisedKib + moreKib) / this.#weighedKib : Number.POSITIVE_INFINITY;
   }
 
-  /** How many of its guests are in these groups. */
+  /** Counts the host's guests in these groups. */
   members(kind: "apart" | "with", groups: readonly string[]): number {
     return groups.reduce((sum, group) => sum + (this.#groups.get(`${kind}=${group}`) ?? 0), 0);
   }
 
-  /** @param isCounted the host's own word on its free memory allows for it already */
+  /** @param isCounted the host's advertised free memory already accounts for the guest */
   add(guest: PlacementGuest, isCounted = false): void {
     this.guests.add(guest);
     this.#count(guest, 1);
@@ -59,7 +58,7 @@ export class HostLoad {
   }
 }
 
-/** Every host of the books, in the order of their names. */
+/** Returns the load of every host in the snapshot, sorted by name. */
 export function hostLoadsOf({ hosts, guests }: PlacementSnapshot): ReadonlyMap<HostId, HostLoad> {
   const weights = hosts.filter(({ closed }) => closed === undefined).map(({ weight }) => weight);
   const total = weights.reduce((sum, weight) => sum + weight, 0);

@@ -1,29 +1,35 @@
 /**
- * What a host tells for the plan beside its placement keys. It travels among them, behind a `~` with which no class begins: the released format of an advert has
- * no room for another field, and its hosts pass these on as keys that no guest has.
+ * Tags that a host advertises for placement. The released advert format has no field for them, so they are sent among
+ * the placement keys, with a `~` prefix that no class has. Older hosts relay them as keys that match no guest.
  */
 import type { HostAdvert } from "../messages.ts";
 
-/** An advert's keys, sorted out. */
+/** An advert's placement keys, separated from its tags. */
 export interface HostMarks {
   readonly matches: ReadonlySet<string>;
   readonly prefers: ReadonlySet<string>;
-  /** Undefined where the host does not say. */
+  /** Undefined if the host does not advertise it. */
   readonly capacityKib: number | undefined;
-  /** Stands for the guests that its policy wants: empty before it has one, undefined where the host does not say. */
+  /**
+   * A fingerprint of the guests that the host's policy wants. Empty until it has a policy, and undefined if not
+   * advertised.
+   */
   readonly policy: string | undefined;
 }
 
 const read = new WeakMap<HostAdvert, HostMarks>();
 
-/** As they travel. */
+/** Encodes the tags as placement keys. */
 export function markTexts(capacityKib: number, policy: string, prefers: readonly string[]): readonly string[] {
   return [`~memory=${capacityKib}`, `~policy=${policy}`, ...prefers.map((key) => `~prefer=${key}`)];
 }
 
 const [cordonMark, drainMark] = ["~cordoned", "~draining"];
 
-/** A cordoned host advertises `draining`, so that hosts of every release send it no guests. These tell newer ones the difference. */
+/**
+ * A cordoned host advertises `draining`, so that hosts of every release send it no guests. These tags let newer
+ * releases tell a cordon from a drain.
+ */
 export function cordonMarks(isAlsoDraining: boolean): readonly string[] {
   return isAlsoDraining ? [cordonMark, drainMark] : [cordonMark];
 }
@@ -37,7 +43,7 @@ export function isDraining(advert: HostAdvert): boolean {
   return isCordoned(advert) ? advert.matches.includes(drainMark) : advert.draining;
 }
 
-/** Reads them, once for each advert. */
+/** Parses an advert's keys and tags. The result is cached per advert. */
 export function hostMarks(advert: HostAdvert): HostMarks {
   const known = read.get(advert);
   if (known !== undefined) return known;

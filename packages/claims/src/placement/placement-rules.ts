@@ -1,40 +1,40 @@
 /**
- * Where a guest goes: the rules in order (docs/placement.md).
+ * The placement rules, in order (docs/placement.md).
  *
- * Conditions leave the hosts that may have it. Each preference then keeps the best of those that are left, so a wish that no host can meet changes nothing.
- * Safety needs none of this: hosts that plan differently lose a ballot or some seconds.
+ * Conditions select the hosts that may run a guest. Each preference then keeps the best of the remaining hosts, so an
+ * affinity rule that no host can meet has no effect. Safety does not depend on placement: hosts that plan differently
+ * only lose a ballot or a few seconds.
  */
 
 import type { HostLoad } from "./host-load.ts";
 import { hashText, mix } from "./rendezvous.ts";
 import { type PlacementGuest, priorityOf } from "./snapshot.ts";
 
-/** What must hold of a host. */
+/** A hard requirement on a host. */
 export interface Condition {
   readonly name: string;
   readonly holds: (room: HostLoad, guest: PlacementGuest) => boolean;
-  /** Why none of these hosts, which met the conditions before, can have it. */
+  /** Explains why none of these hosts, which met the earlier conditions, can take the guest. */
   readonly whyNot: (rooms: readonly HostLoad[], guest: PlacementGuest) => string;
 }
 
-/** What makes one host better than another. */
+/** A soft criterion that ranks hosts. */
 export interface Preference {
   readonly name: string;
-  /** The lowest wins; undefined where it says nothing of this guest. */
+  /** The lowest cost wins. Undefined if the preference does not apply to the guest. */
   readonly cost: (guest: PlacementGuest) => ((room: HostLoad) => number) | undefined;
-  /** Said where it decided. */
+  /** The explanation that is shown if this preference decided. */
   readonly why: (guest: PlacementGuest) => string;
 }
 
-/** Hosts that differ by less count as equally full: news that is a moment old then rarely changes the plan. */
+/** Hosts that differ by less count as equally full, so that slightly stale adverts rarely change the plan. */
 const fullnessStep = 0.05;
 
-/** Who is placed first: priority, then the largest, then the name. */
+/** The order in which guests are placed: by priority, then largest first, then by name. */
 export function guestOrder(a: PlacementGuest, b: PlacementGuest): number {
   return priorityOf(b) - priorityOf(a) || b.memoryKib - a.memoryKib || (a.guest < b.guest ? -1 : 1);
 }
 
-/** May it be there? */
 export const conditions: readonly Condition[] = [
   {
     name: "class",
@@ -70,7 +70,7 @@ export const conditions: readonly Condition[] = [
   },
 ];
 
-/** What its promise wishes. */
+/** The preferences that come from a promise's affinity rules. */
 export const wishes: readonly Preference[] = [
   {
     name: "apart",
@@ -89,7 +89,7 @@ export const wishes: readonly Preference[] = [
   },
 ];
 
-/** Which of the hosts that may? */
+/** Ranks the hosts that meet all conditions; earlier entries take precedence. */
 export const preferences: readonly Preference[] = [
   {
     name: "not-held",
@@ -109,7 +109,7 @@ export const preferences: readonly Preference[] = [
     why: () => "it is the least loaded with this guest",
   },
   {
-    // Small guests fill no step of a large host, and would all go where the draw sends them.
+    // Small guests do not fill a step of a large host, and would otherwise be placed by the random tie-break alone.
     name: "share",
     cost:
       () =>
@@ -127,15 +127,17 @@ export const preferences: readonly Preference[] = [
   },
 ];
 
-/** A running guest is stopped for another only if its priority is 0, and never for one of that priority: so nothing goes to and fro. */
+/**
+ * Whether a running guest may be stopped for another. Only priority 0 yields, and never to priority 0, so guests cannot
+ * displace each other back and forth.
+ */
 export function givesWay(running: PlacementGuest, to: PlacementGuest): boolean {
   return priorityOf(running) === 0 && priorityOf(to) > 0 && running.isPinned !== true;
 }
 
-/** All of the above. */
 export const placementRules = { guestOrder, conditions, preferences, givesWay };
 
-/** Their shape; the simulator weakens one at a time. */
+/** The simulator weakens one of these rules at a time. */
 export type PlacementRules = typeof placementRules;
 
 function some(texts: readonly string[], between: string): string {

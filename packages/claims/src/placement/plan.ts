@@ -1,25 +1,25 @@
-/** Applies the rules to some guests, one after the other: each counts for the next. */
+/** Applies the placement rules to guests in sequence, so that each placement counts for the next. */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
 import { type Condition, type PlacementRules, placementRules, wishes } from "./placement-rules.ts";
 import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
 
-/** Where one guest goes. */
+/** The placement of one guest. It appears in API responses, so the field names are fixed. */
 export interface Place {
-  /** Null where no host can have it. */
+  /** Null if no host can take the guest. */
   readonly host: HostId | null;
   /** The rule that decided, or why there is no host. */
   readonly why: string;
-  /** Guests that are shut down there to make room. */
+  /** Guests that must be shut down on the host to free memory. */
   readonly stops?: readonly GuestId[];
-  /** Memory is all that it lacks. */
+  /** Only a lack of memory prevents the placement. */
   readonly lacksMemory?: true;
 }
 
 /** By guest, in the order in which they were placed. */
 export type Plan = ReadonlyMap<GuestId, Place>;
 
-/** Places these guests of the books as if they were nowhere. */
+/** Places these guests of the snapshot as if they had no host. */
 export function plan(
   books: PlacementSnapshot,
   guests: readonly PlacementGuest[],
@@ -33,7 +33,7 @@ export function plan(
   return places;
 }
 
-/** Where the guests of these hosts go when they are lost together. */
+/** Plans the failover of the guests of these hosts, if all fail together. */
 export function planLoss(books: PlacementSnapshot, lost: readonly HostId[]): Plan {
   const hosts = books.hosts.filter(({ host }) => !lost.includes(host));
   return plan(
@@ -42,7 +42,9 @@ export function planLoss(books: PlacementSnapshot, lost: readonly HostId[]): Pla
   );
 }
 
-/** Where these guests go when they leave their host in order: to no host that is held, and no guest is stopped for them. */
+/**
+ * Plans an orderly move of these guests off their host. No held host is chosen, and no other guest is stopped for them.
+ */
 export function planLeaving(
   books: PlacementSnapshot,
   names: readonly GuestId[],
@@ -60,7 +62,7 @@ export function planLeaving(
   );
 }
 
-/** The wishes of a guest that do not hold where it is, such as `apart=web`. */
+/** Returns the affinity rules that a guest's current host violates, such as `apart=web`. */
 export function unmetWishes(books: PlacementSnapshot, name: GuestId): readonly string[] {
   const guest = books.guests.find((each) => each.guest === name);
   const rooms = hostLoadsOf(books);
@@ -107,7 +109,7 @@ function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly
   return found;
 }
 
-/** Where only memory is short, guests that give way are stopped: on the host where the fewest must go. */
+/** If only memory is lacking, displaces guests of priority 0, on the host where the fewest must stop. */
 function withoutHost(
   failed: Condition,
   rooms: readonly HostLoad[],
@@ -127,7 +129,7 @@ function withoutHost(
   return { host: room.of.host, why: `in place of ${stops.join(", ")} (priority 0)`, stops };
 }
 
-/** The largest first; none where all of them are not enough. */
+/** Returns the guests to stop, largest first; none if stopping all of them would not be enough. */
 function toStop(room: HostLoad, guest: PlacementGuest, rules: PlacementRules): readonly PlacementGuest[] {
   let lackKib = guest.memoryKib - room.leftKib;
   const stopped: PlacementGuest[] = [];

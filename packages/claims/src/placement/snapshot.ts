@@ -1,42 +1,44 @@
-/** What a plan is made from: the hosts, and where each guest is. Every host has the same books once it has heard the same. */
+/**
+ * The input of a plan: the hosts, and where each guest is. Hosts that have received the same adverts build the same
+ * snapshot. The agent's API serves it, so the field names are fixed; `wishes` holds the affinity rules.
+ */
 import type { StartObstacle } from "../events.ts";
 import type { AffinityRules, GuestId, HostId } from "../types.ts";
 
 /** The priority of a guest whose promise names none. */
 export const usualPriority = 50;
 
-/** One host. */
 export interface PlacementHost {
   readonly host: HostId;
   readonly weight: number;
-  /** What guests there may be promised together; infinity where memory is no limit. */
+  /** Limit on the total memory of the host's guests; infinity if there is none. */
   readonly capacityKib: number;
-  /** What is neither used nor promised, by its own word. */
+  /** Memory that is neither used nor promised, as advertised by the host. */
   readonly freeKib: number;
-  /** Placement keys that hold there. */
+  /** The placement keys that the host matches. */
   readonly matches: ReadonlySet<string>;
-  /** Classes that guests prefer and that hold there. */
+  /** The classes that guests prefer and that the host matches. */
   readonly prefers: ReadonlySet<string>;
-  /** Why it takes no guests now, such as "is being drained"; undefined when it does. */
+  /** Why the host takes no guests, such as "is being drained"; undefined if it does. */
   readonly closed: string | undefined;
   readonly isHeld: boolean;
 }
 
-/** One guest that policy wants somewhere, or that a host still has. */
+/** A guest that policy wants somewhere, or that a host still has. */
 export interface PlacementGuest {
   readonly guest: GuestId;
   readonly placementKey: string;
   readonly memoryKib: number;
   readonly wishes: AffinityRules;
-  /** Where it is, or is going to; null when nowhere. */
+  /** The guest's current host or destination; null if it has none. */
   readonly host: HostId | null;
-  /** That host does not count it yet. */
+  /** The host's advertised load does not include the guest yet. */
   readonly isExpected?: boolean;
-  /** Hosts that are not asked for it. */
+  /** Hosts that are excluded for this guest. */
   readonly avoids?: readonly HostId[];
-  /** By host: why that host cannot start it. */
+  /** Why the guest cannot start, by host. */
   readonly obstacles?: Readonly<Record<HostId, Omit<StartObstacle, "guest">>>;
-  /** It is neither moved for balance nor stopped for another guest. */
+  /** The guest is neither moved for balance nor stopped for another guest. */
   readonly isPinned?: boolean;
 }
 

@@ -1,14 +1,13 @@
 /**
- * Who of the members may still turn up.
+ * Tracks which members may still come up after this host has started.
  *
- * When a whole fleet starts at once, at its first deployment or when the power is back, the first host that holds a lease has
- * heard no other yet. If it claimed what no host has, it would get all of it, and owners are sticky. So for a short time after
- * its own start a host waits for members that it has not heard before it plans, and leaves them
- * what was theirs.
+ * When a whole fleet starts, at its first deployment or after a power cut, the first host with a lease has no adverts
+ * from the others. If it claimed every unowned guest it would get all of them, and guests stay with their owners. So
+ * shortly after its own start, a host waits for missing members before it plans, and leaves them their former guests.
  *
- * The time is bounded, and no host is waited for that is known not to come: a member that has turned up once in this life is
- * judged by what it says from then on, and one that was over for a majority of the voters when they were first asked was gone
- * before. Nothing here is needed for safety: a host that waits, or does not, asks the voters.
+ * The wait is bounded, and skips hosts that are known not to come. A member that has come up once in this agent run is
+ * judged by its adverts from then on, and a member that a majority reported as expired in their first replies was
+ * already gone. Safety does not depend on the wait, because every claim goes through the voters.
  */
 import type { OverdueHosts } from "../holder/overdue-hosts.ts";
 import type { Membership } from "../membership.ts";
@@ -16,23 +15,22 @@ import type { Now } from "../time.ts";
 import type { FleetHost, HostId } from "../types.ts";
 
 /**
- * After its start a host listens this long before it claims guests of which it knows nothing: the 3 s of a bid for a guest found
- * running, and a round of gossip. Milliseconds.
+ * After its start, a host waits this long before it claims guests that it knows nothing about: the 3 s bid window of an
+ * adoption, plus one round of gossip.
  */
 export const settleMs = 4_000;
 /**
- * So much longer it leaves to members that it has not heard what is theirs. Milliseconds.
- * @default 5 s: hosts of one kind boot within a few seconds of each other; and what waits, waits this long at most
+ * The additional time for which missing members keep their guests.
+ * @default 5 s: similar hosts boot within a few seconds of each other, and no guest is delayed by more than this
  */
 export const turnUpMs = 5_000;
 
-/** What the gathering needs to know besides. */
 export interface GatheringDependencies {
   readonly late: OverdueHosts;
   readonly membership: Membership;
 }
 
-/** The members of the fleet as one life of one host gets to hear them. All moments are boot-time. */
+/** Records when each member was first seen in this agent run. All times are boot time. */
 export class StartupBarrier {
   readonly #deps: GatheringDependencies;
   readonly #self: HostId;
@@ -53,7 +51,7 @@ export class StartupBarrier {
     this.#startedMs = now.bootMs;
   }
 
-  /** The whole list of members replaces the one before. */
+  /** Replaces the list of members. */
   onMembers(hosts: readonly FleetHost[]): void {
     this.#listed = new Set(hosts.map(({ host }) => host));
     this.#others = hosts.filter(({ host, hypervisor }) => hypervisor && host !== this.#self);
@@ -62,13 +60,13 @@ export class StartupBarrier {
       for (const name of classes) this.#named.set(name, new Set([...(this.#named.get(name) ?? []), host]));
   }
 
-  /** A host's word about itself was heard. With a lease it has turned up. */
+  /** Records a host's advert. A host has come up once it advertises a lease. */
   onHost(host: HostId, leased: boolean, now: Now): void {
     if (!this.#heardMs.has(host)) this.#heardMs.set(host, now.bootMs);
     if (leased && !this.#turnedUpMs.has(host)) this.#turnedUpMs.set(host, now.bootMs);
   }
 
-  /** When that was first, in this life. */
+  /** Returns when the host's advert was first received in this agent run. */
   firstHeardMs(host: HostId): number {
     return this.#heardMs.get(host) ?? Number.POSITIVE_INFINITY;
   }
@@ -83,60 +81,73 @@ export class StartupBarrier {
     return this.#lastLeaseMs;
   }
 
-  /** Hosts with a hypervisor besides this one; none while no list was given. */
+  /** The other members that have a hypervisor; empty until the member list arrives. */
   get others(): readonly FleetHost[] {
     return this.#others;
   }
 
-  /** Every member, witnesses and this host included; none while no list was given. */
+  /** Every member, including witnesses and this host; empty until the member list arrives. */
   get listed(): ReadonlySet<HostId> {
     return this.#listed ?? new Set();
   }
 
-  /** Until when members may turn up; infinity before the first lease of this life. */
+  /** Until when missing members are waited for; infinity before the first lease of this agent run. */
   get endsMs(): number {
     return Math.max(this.#startedMs + settleMs, this.#firstLeaseMs) + turnUpMs;
   }
 
-  /** When the last of the other hosts was first heard. One that is not counts as heard `patienceMs` after this host's start. */
+  /**
+   * Returns when the last of the other hosts was first seen. A host that is not seen counts as seen `timeoutMs` after
+   * this host's start.
+   */
   allHeardMs(patienceMs: number): number {
     const limitMs = this.#startedMs + patienceMs;
     const heardMs = this.#others.map(({ host }) => Math.min(limitMs, this.#heardMs.get(host) ?? limitMs));
     return Math.max(this.#startedMs, ...heardMs);
   }
 
-  /** Removed hosts are candidates for nothing, whatever was last heard of them. Without a list every host belongs. */
+  /**
+   * Removed hosts are never placement candidates, whatever they last advertised. Without a member list, every host
+   * counts.
+   */
   isMember(host: HostId): boolean {
     return this.#listed?.has(host) ?? true;
   }
 
-  /** From when on it could claim what no host has: it has turned up and listened for long enough. Undefined before it turned up. */
+  /**
+   * Returns from when the host could claim unowned guests: it has come up and waited for adverts. Undefined until it
+   * has come up.
+   */
   readyMs(host: HostId): number | undefined {
     const turnedUpMs = this.#turnedUpMs.get(host);
     return turnedUpMs === undefined ? undefined : Math.max(turnedUpMs, (this.#heardMs.get(host) ?? 0) + settleMs);
   }
 
-  /** Neither heard with a lease in this life nor known to have gone before it. */
+  /** Whether the host has neither advertised a lease in this agent run nor is known to have been gone before it. */
   isMissing(host: HostId): boolean {
     if (this.#turnedUpMs.has(host) || !this.#others.some((other) => other.host === host)) return false;
     return !this.#deps.late.wasGone(this.#deps.membership.voterIds, host);
   }
 
   /**
-   * Until when its guests are left to an owner that has not turned up; 0 for any other. After a power cut servers take minutes to boot, and not all the same.
-   * The voters' word does not shorten that: they call every host gone that is slower than they are.
+   * Returns until when an owner that has not come up keeps its guests; 0 for any other owner. After a power cut,
+   * servers take minutes to boot, and not equally long. The voters' reports do not shorten that wait, because they list
+   * every host that boots more slowly than they do as expired.
    */
   leftToMs(owner: HostId): number {
     if (this.#turnedUpMs.has(owner) || owner === this.#self || !this.isMember(owner)) return 0;
     return Math.max(this.#powerUpMs, this.isMissing(owner) ? this.endsMs : 0);
   }
 
-  /** It is missing, and there is still time to turn up. */
+  /** Whether the host is missing and still has time to come up. */
   awaits(host: HostId, now: Now): boolean {
     return now.bootMs < this.endsMs && this.isMissing(host);
   }
 
-  /** Hosts of which this placement key is a name; undefined when it is no host's, and says nothing about who matches. */
+  /**
+   * Returns the hosts that have this placement key as a name; undefined if it is no host's name, so that any host may
+   * match.
+   */
   namedBy(placementKey: string): ReadonlySet<HostId> | undefined {
     return this.#named.get(placementKey);
   }

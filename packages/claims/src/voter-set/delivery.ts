@@ -1,4 +1,7 @@
-/** Which pages of a copy one new voter has. Few are in flight at a time, so that renewals never queue behind many. */
+/**
+ * Tracks which pages of a copy one new voter has. Only a few are in flight at a time, so that renewals never queue
+ * behind many.
+ */
 
 const inFlightMax = 4;
 
@@ -21,18 +24,21 @@ export class Delivery {
     return due;
   }
 
-  /** False for a duplicate. */
+  /** Records an acknowledged page; returns false for a duplicate. */
   acknowledge(page: number): boolean {
     this.#inFlight.delete(page);
     return this.#stored.size < this.#stored.add(page).size;
   }
 
-  /** Takes the pages in flight for lost. */
+  /** Treats the pages in flight as lost. */
   retry(): void {
     this.#inFlight.clear();
   }
 
-  /** The voter lacks pages. If it has acknowledged all, it has dropped them since, when an earlier change activated it. */
+  /**
+   * Handles a voter's report of missing pages. If it had acknowledged all, it dropped them when an earlier change
+   * activated it.
+   */
   onIncomplete(pageCount: number): void {
     if (this.has(pageCount)) this.#stored.clear();
     this.retry();

@@ -22,7 +22,7 @@ export class MergedState {
     }
   }
 
-  /** Pages with these hosts, merged, and the registers that changed since the last call. */
+  /** Returns pages with the merged hosts and the registers that changed since the last call. */
   takePages(reported: SnapshotPage["hosts"]): readonly SnapshotPage[] {
     const hosts = new Map<HostId, KnownHost>();
     for (const { host, known } of reported) hosts.set(host, mergeHost(hosts.get(host), known));

@@ -7,7 +7,6 @@ import type { Rules } from "../rules.ts";
 import type { HostId } from "../types.ts";
 import type { Voter } from "../voter/voter.ts";
 
-/** What the files of this folder share. */
 export interface ChangeContext {
   readonly rules: Rules;
   readonly outbox: Outbox;
@@ -18,6 +17,6 @@ export interface ChangeContext {
   readonly random: Random;
   readonly self: HostId;
   readonly hypervisor: boolean;
-  /** Every host that is listed as a member or was heard. */
+  /** Every host that is listed as a member or has sent an advert. */
   readonly members: () => readonly HostId[];
 }

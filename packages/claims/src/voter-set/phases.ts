@@ -1,4 +1,4 @@
-/** The phases of a change, one after the other: what is sent in each, and which answers end it. */
+/** The phases of a voter change, in order: what each sends, and which replies end it. */
 import type {
   InstallReply,
   Message,
@@ -13,12 +13,12 @@ import { Delivery } from "./delivery.ts";
 import { MergedState } from "./merged-state.ts";
 import type { ChangeContext } from "./parts.ts";
 
-/** A change of the voter set that is under way. */
+/** A voter change in progress. */
 export interface Change {
   readonly old: Pick<Configuration, "number" | "voters">;
   next: Configuration;
   readonly ballot: Ballot;
-  /** Names this copy, so that pages of different copies are never mixed. */
+  /** Identifies this copy, so that pages of different copies are never mixed. */
   readonly copy: string;
   phase:
     | "choosing"
@@ -33,12 +33,12 @@ export interface Change {
     | "rejected";
   /** Resend periods since the phase began or a page arrived. */
   idlePeriods: number;
-  /** Voters that answered in this phase. */
+  /** The voters that have replied in this phase. */
   answers: VoterId[];
   rejections: VoterId[];
   best: { readonly ballot: Ballot; readonly next: Configuration } | undefined;
   readonly wanted: Configuration;
-  /** Voters of the new set that answer for it. */
+  /** The voters of the new set that are activated. */
   readonly activated: VoterId[];
   readonly snapshots: Map<VoterId, { readonly hosts: SnapshotPage["hosts"][]; cursor: string; whole: boolean }>;
   readonly merged: MergedState;
@@ -51,7 +51,6 @@ const baselinePeriods = 6;
 /** Resend periods without a page until a change that has sealed nobody is abandoned. */
 const abandonPeriods = 20;
 
-/** A change at its beginning, in the given phase. */
 export function newChange(
   old: Change["old"],
   next: Configuration,
@@ -73,14 +72,15 @@ function enter(change: Change, phase: Change["phase"]): void {
   change.rejections = [];
 }
 
-/** One resend period has passed. False when the change is to be abandoned. */
+/** Advances the timeouts by one resend period. Returns false if the change must be abandoned. */
 export function onResendPeriod({ rules }: ChangeContext, change: Change): boolean {
   const { phase, old, next, snapshots } = change;
   change.idlePeriods += 1;
   for (const delivery of change.deliveries.values()) delivery.retry();
   const isServed = rules.isQuorum(ids(old.voters), [...snapshots.keys()]);
   if (phase === "precopying" && !isServed && change.idlePeriods > baselinePeriods) enter(change, "writing");
-  // A majority suffices, but the others are waited for while they make progress: the new set then tolerates a failure from its start.
+  // A majority suffices, but wait for the others while they make progress, so that the new set tolerates a failure from
+  // the start.
   if (phase === "preinstalling" && change.idlePeriods > 1 && rules.isQuorum(ids(next.voters), change.answers))
     enter(change, "writing");
   return (phase !== "precopying" && phase !== "preinstalling") || change.idlePeriods <= abandonPeriods;
@@ -90,7 +90,7 @@ function ids(voters: readonly Voter[]): readonly VoterId[] {
   return voters.map(({ voter }) => voter);
 }
 
-/** Sends what this phase still needs, to every host that has not answered. */
+/** Sends the current phase's request to every voter that has not replied. */
 export function sendPhase(deps: ChangeContext, change: Change): void {
   const { membership, holder, outbox } = deps;
   const head = { fleet: membership.fleet, life: holder.identity.life, cfg: change.old.number };
@@ -116,7 +116,7 @@ export function sendPhase(deps: ChangeContext, change: Change): void {
       for (const voter of next.voters) sendPages(deps, change, voter);
       return;
     case "copying":
-      // Those that missed the seal may be needed, if one of the sealed majority is lost now.
+      // Voters that missed the seal may be needed if a member of the sealed majority fails.
       if (change.idlePeriods > 0) to(old.voters, () => ({ kind: "seal", ...head, next }));
       for (const voter of old.voters) askSnapshot(deps, change, voter);
       return;
@@ -160,14 +160,14 @@ export function sendPages({ membership, holder, outbox }: ChangeContext, change:
   }
 }
 
-/** Tells one voter to answer for the new set from now on. */
+/** Asks one voter to serve the new configuration. */
 export function sendActivate({ membership, holder, outbox, holds }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
   const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
   outbox.send(voter.host, { kind: "activate", ...head, next, copy, pageCount: pages.length, ...holds.stops.field() });
 }
 
-/** One answer; may move the change to its next phase. */
+/** Handles one reply, which may advance the change to its next phase. */
 export function onChangeReply(deps: ChangeContext, change: Change, from: HostId, reply: VoterReply): void {
   if (reply.cfg !== change.old.number) return;
   const set =
@@ -189,7 +189,7 @@ export function onChangeReply(deps: ChangeContext, change: Change, from: HostId,
       return;
     case "activate-reply":
       if (change.phase !== "activating" || reply.copy !== change.copy) return;
-      // It missed the copy, and may be needed now: one that has it can have been lost since.
+      // This voter missed the copy and may be needed, because a voter that has it may have failed since.
       if (!reply.active) {
         deliveryTo(change, reply.voter).onIncomplete(change.pages.length);
         sendPages(deps, change, { voter: reply.voter, host: from });
@@ -215,7 +215,10 @@ function advance(
   if (deps.rules.isQuorum(ids(set), change.answers)) enter(change, phase);
 }
 
-/** The choice of the next set: the highest accepted proposal wins over the own wish; the wish is then refused. */
+/**
+ * Handles a reply to the proposal of the next configuration. The highest accepted proposal wins over this host's own,
+ * which is then dropped.
+ */
 function onProposed(deps: ChangeContext, change: Change, reply: ProposeConfigReply): void {
   const expected = change.phase === "choosing" ? "prepare" : change.phase === "writing" ? "accept" : undefined;
   if (reply.phase !== expected || reply.ballot.n !== change.ballot.n) return;
@@ -236,7 +239,10 @@ function onProposed(deps: ChangeContext, change: Change, reply: ProposeConfigRep
   if (change.best !== undefined) change.next = change.best.next;
 }
 
-/** Baselines of a majority begin the copy, and whole snapshots of a majority complete it. The highest ballot and every fence survive. */
+/**
+ * Baselines from a majority begin the copy, and complete snapshots from a majority finish it. The highest ballot and
+ * every fence are kept.
+ */
 function onSnapshotPage(deps: ChangeContext, change: Change, reply: SnapshotReply, from: HostId): void {
   const { phase, snapshots, merged } = change;
   if (phase !== "precopying" && phase !== "preinstalling" && phase !== "copying") return;

@@ -1,9 +1,11 @@
 /**
- * `reset-quorum`: no majority of the old set is left, and an operator vouches for what that means (protocol, "Assumptions").
+ * `reset-quorum`: no majority of the old set is left, and an operator takes responsibility for the consequences
+ * (protocol, "Assumptions").
  *
- * The new set is founded from this host's own voter. That voter may lag: a claim that the lost majority chose may be missing
- * here. So *every* known incarnation is fenced, the survivors' included: all of them take their guests down, become a
- * new incarnation and claim again. It costs memory of paused guests and never a double run, if the operator told the truth.
+ * The new set is created from this host's own voter, which may lag and lack a claim that the lost majority chose. So
+ * *every* known incarnation is fenced, including the survivors': they all stop their guests, begin a new incarnation
+ * and claim again. This loses the memory of paused guests, but causes no split brain if the operator's statement is
+ * true.
  */
 import { ballotAbove } from "../ballot.ts";
 import type { OperatorCommand } from "../events.ts";
@@ -16,10 +18,10 @@ import type { VoterState } from "../voter/state.ts";
 import type { ChangeContext } from "./parts.ts";
 import { type Change, newChange } from "./phases.ts";
 
-/** Incarnations that the lost majority may have granted without this voter's knowledge lie below this distance. */
+/** Upper bound on how many incarnations the lost majority may have granted without this voter's knowledge. */
 const unseenIncarnations = 1_000_000;
 
-/** Prepares the copy to the new set; undefined, with a note, when it cannot be founded here. */
+/** Prepares the copy for the new set. Logs the reason and returns undefined if this host cannot reset the quorum. */
 export function foundFromReset(
   deps: ChangeContext,
   command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
@@ -60,12 +62,15 @@ export function foundFromReset(
   return change;
 }
 
-/** The registers of this host's voter, where it has ever had any. */
+/** Returns the state of this host's voter, if it was ever active. */
 function rememberingVoter({ voter }: ChangeContext): VoterState | undefined {
   return voter?.state.activeCfg === undefined ? undefined : voter.state;
 }
 
-/** A survivor with a long lease would run its guests on while the new voters give them away. */
+/**
+ * Refuses while a surviving host has a hold: its long lease would keep its guests running while the new voters give
+ * them away.
+ */
 function whyNotNow(
   { self, voter, holds, members }: ChangeContext,
   dead: readonly HostId[],
@@ -92,8 +97,9 @@ function whyNotHere(
 }
 
 /**
- * Above every incarnation of a host that can join this configuration. Such a host knew an older one only, and incarnations grow by single steps,
- * by {@link unseenIncarnations} with a reset, and up to the fence of an older configuration where that was founded blank.
+ * Returns a fence above every incarnation of any host that can join this configuration. Such a host knew only older
+ * configurations, and its incarnation grows by one at a time, by {@link unseenIncarnations} at a reset, or up to the
+ * fence of an older configuration that was created without registers.
  */
 function blankFence({ number }: Configuration): number {
   return number * 1_000 * unseenIncarnations;

@@ -1,16 +1,17 @@
 /**
- * Voters of a new set that missed the copy: a majority answers, the change is over, and they were off or cut off just then.
+ * Activates the voters of a new set that missed the copy because they were off or partitioned while a majority
+ * completed the change.
  *
- * Left alone they would never answer, and the set would fail with the next voter that is lost. So the host that carried out the change
- * keeps the copy and asks them now and then. A copy that comes late is as good as one in time: such a voter has promised and accepted
- * nothing in the new set, and what was chosen there since is with a majority of the others.
+ * Otherwise they would never serve, and the set would fail with the next lost voter. So the coordinator keeps the copy
+ * and retries them periodically. A late copy is as safe as a timely one: such a voter has promised and accepted nothing
+ * in the new set, and anything chosen since is held by a majority of the others.
  */
 import type { VoterReply } from "../messages.ts";
 import type { HostId, Voter, VoterId } from "../types.ts";
 import type { ChangeContext } from "./parts.ts";
 import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 
-/** What is left to do of a change whose new set answers already. */
+/** The remaining work of a change whose new set is already serving. */
 export class Stragglers {
   readonly #deps: ChangeContext;
   readonly #change: Change;
@@ -23,7 +24,7 @@ export class Stragglers {
     this.#active = new Set(active);
   }
 
-  /** Asks those that are left whether they are active; false when none is, or another configuration has come since. */
+  /** Sends ACTIVATE to the remaining voters. Returns false if none is left, or a newer configuration is in force. */
   ask(): boolean {
     const { membership } = this.#deps;
     const left = this.#left();
@@ -32,7 +33,7 @@ export class Stragglers {
     return true;
   }
 
-  /** One answer: active at last, or in want of the copy, or one page further. */
+  /** Handles a reply: the voter is active, lacks the copy, or has stored another page. */
   onReply(from: HostId, reply: VoterReply): void {
     const voter = this.#left().find((v) => v.voter === reply.voter && v.host === from);
     if (voter === undefined || !("copy" in reply) || reply.copy !== this.#change.copy) return;

@@ -1,10 +1,11 @@
 /**
- * Change of the voter set (protocol, step 11): copy the registers to the new set while the old one still works, choose C+1 on the old
- * voters, seal a majority of them, copy what changed meanwhile, activate. Nobody grants leases from the seal to the activation.
+ * Coordinates a change of the voter set (protocol, step 11): copy the registers to the new set while the old one still
+ * serves, choose the next configuration at the old voters, seal a majority of them, copy what changed meanwhile, and
+ * activate. No leases are granted from the seal to the activation.
  *
- * Every step can be repeated by every host: the choice is a Paxos register, a seal names what was chosen, sealed memory does
- * not change, and a new voter believes only a whole copy. So a coordinator that dies half-way is replaced by the host that
- * notices that old voters are sealed and no new ones answer.
+ * Any host can repeat any step: the choice is a Paxos register, a seal names the chosen configuration, sealed state
+ * does not change, and a new voter accepts only a complete copy. So if a coordinator dies midway, a host that sees
+ * sealed old voters and no responding new ones takes over.
  */
 import { ballotAbove } from "../ballot.ts";
 import type { OperatorCommand } from "../events.ts";
@@ -18,13 +19,13 @@ import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from
 import { foundFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
 
-/** What was not answered is sent again after this long. */
+/** Resend interval for unanswered requests. */
 const resendMs = 500;
 
-/** How often voters that missed the copy are asked. */
+/** Retry interval for voters that missed the copy. */
 const stragglersMs = 5_000;
 
-/** One host's part in changes of the voter set: begins them, and completes those that others left. */
+/** Begins voter changes on this host, and completes those that other hosts left unfinished. */
 export class VoterSetChange {
   readonly #deps: ChangeContext;
   #change: Change | undefined;
@@ -38,13 +39,13 @@ export class VoterSetChange {
     if (deps.membership.config.previous !== undefined) this.watch(now);
   }
 
-  /** Begins a change of the voters or the profile. Refused, with a note, when the set's size is not allowed (never even, never above 7). */
+  /** Begins a change of the voters or the profile. Logs a refusal if the number of voters is even or above 7. */
   begin(wanted: Partial<Pick<Configuration, "voters" | "profile">>, now: Now): void {
     const { membership, outbox } = this.#deps;
     const { config } = membership;
     const { voters = config.voters, profile = config.profile } = wanted;
     if (this.#change !== undefined) {
-      // Asked again while the first wish is still being carried out: forgetting a sealed copy half-way would leave no voter to answer.
+      // Refuse a second request: dropping a change after its seal would leave no voter serving.
       outbox.note({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a voter change is already in progress" });
       return;
     }
@@ -66,7 +67,7 @@ export class VoterSetChange {
     this.#run(config, next, "choosing", now);
   }
 
-  /** Founds a new set from this host's own voter; true when that happened. */
+  /** Creates a new set from this host's own voter. Returns false if the reset is refused. */
   reset(command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>, now: Now): boolean {
     const founded = foundFromReset(this.#deps, command, now);
     if (founded === undefined) return false;
@@ -75,12 +76,12 @@ export class VoterSetChange {
     return true;
   }
 
-  /** Looks, every few seconds, whether a change that began somewhere is ever completed. */
+  /** Schedules a check, in a few seconds, of whether a change that began elsewhere has been completed. */
   watch(now: Now): void {
     this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + resendMs * (4 + 4 * this.#deps.random.next()));
   }
 
-  /** An old voter is sealed: a host that hears it looks after a while whether the change is completed. */
+  /** Schedules a check for an unfinished change after an old voter has reported being sealed. */
   onSealedNotice(now: Now): void {
     if (this.#change !== undefined || Number.isFinite(this.nextWakeMs)) return;
     this.nextWakeMs = now.bootMs + resendMs * (2 + 2 * this.#deps.random.next());
@@ -100,7 +101,10 @@ export class VoterSetChange {
     this.nextWakeMs = this.#change === undefined ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
   }
 
-  /** `completed`: the new configuration was taken in this step. `not-mine`: an answer to another machine's question. */
+  /**
+   * `completed`: the new configuration was adopted in this step. `not-mine`: the reply belongs to another state
+   * machine.
+   */
   onReply(from: HostId, reply: VoterReply, now: Now): "completed" | "handled" | "not-mine" {
     const change = this.#change;
     if (isChangeReply(reply)) this.#stragglers?.onReply(from, reply);
@@ -142,7 +146,8 @@ export class VoterSetChange {
     this.nextWakeMs = Number.POSITIVE_INFINITY;
     const { begun, config } = this.#deps.membership;
     if (this.#change !== undefined && !onResendPeriod(this.#deps, this.#change)) this.#abandon();
-    // A set to which the registers are not copied yet chooses no other: the change that made it comes first.
+    // A set that has not received its registers cannot choose a successor, so the change that created it must be
+    // completed first.
     const isInVain = this.#change?.phase === "choosing" && config.previous !== undefined && this.#isStuck(now);
     if (this.#change !== undefined && !isInVain && !this.#isOver(this.#change, now)) {
       this.#send(now);
@@ -164,19 +169,22 @@ export class VoterSetChange {
   }
 
   /**
-   * A set that grants this host a lease answers, so there is nothing to complete. Going on could need an old voter that was lost
-   * since, for ever, and no other change could begin. To stop is what a crash would do, and that may come at any moment.
+   * Whether the new set already grants this host a lease, so that nothing is left to complete. Continuing could wait
+   * forever for an old voter that has failed since, and block other changes. Stopping is safe, because a crash could do
+   * the same at any time.
    */
   #isOver(change: Change, now: Now): boolean {
     const { rules, membership, holder } = this.#deps;
     return !rules.needsCompleting(change.next.number <= membership.config.number, holder.isGrantedByPresent(now));
   }
 
-  /** This configuration was taken, and too few of its voters answer: perhaps the registers were never copied to them. */
+  /**
+   * Whether too few voters of the adopted configuration reply, perhaps because the registers were never copied to them.
+   */
   #isStuck(now: Now): boolean {
     const { membership, holder, hypervisor } = this.#deps;
     if (!hypervisor) return false;
-    // What the old set granted is about to run out: waiting for that would pause the guests.
+    // Do not wait for the old set's lease to expire, which would pause the guests.
     if (holder.isLeased(now)) return !holder.isGrantedByPresent(now);
     return holder.votersHeard(now) < majority(membership.config.voters.length);
   }

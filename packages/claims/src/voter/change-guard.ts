@@ -6,7 +6,7 @@ import type { Now } from "../time.ts";
 import type { Ballot } from "../types.ts";
 import type { VoterDependencies } from "./parts.ts";
 
-/** A proposal that is not accepted within this time has been given up. */
+/** A proposal that is not accepted within this time counts as abandoned. */
 const abandonedMs = 600_000;
 
 export class ChangeGuard {

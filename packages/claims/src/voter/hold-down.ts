@@ -1,9 +1,9 @@
 /**
- * A voter that was deaf to most hosts for T_fence waits 5 s after it hears again before it calls anyone dead.
+ * Hold-down: a voter that lost contact with most hosts for T_fence fences nobody for 5 s after contact returns.
  *
- * After an outage of the network every lease has run out, and the first host to get through would otherwise fence
- * the others, although they only pause and are about to come back. Deafness is noticed when it ends, at the first renewal of a
- * host that was itself silent that long: one host that dies, or returns, starts nothing.
+ * After a network outage every lease has expired. The first host to get through would otherwise fence the others,
+ * although they are only paused and about to return. The outage is detected when it ends, at the first renewal of a
+ * host that was itself silent that long. A single host that dies or returns causes no hold-down.
  */
 import type { Outbox } from "../outbox.ts";
 import type { Rules } from "../rules.ts";
@@ -11,7 +11,7 @@ import { after, holderElapsedMs, type Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 import type { VoterState } from "./state.ts";
 
-/** Notes that `from` was heard, and begins the hold-down when this ends a deafness. */
+/** Records a renewal from `from`, and begins the hold-down if it ends a loss of contact with most hosts. */
 export function noteHeard(
   state: VoterState,
   components: { readonly rules: Rules; readonly outbox: Outbox },
@@ -32,7 +32,7 @@ export function noteHeard(
   state.heard.set(from, now);
 }
 
-/** More than half of the other, unfenced hosts were silent. */
+/** Whether more than half of the other unfenced hosts were silent. */
 function wasDeaf(state: VoterState, silent: (heard: Now) => boolean): boolean {
   let others = 0;
   let quiet = 0;

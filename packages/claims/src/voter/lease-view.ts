@@ -1,8 +1,9 @@
 /**
- * What this voter can say of a host's lease, and the list of late hosts that it adds to its answers.
+ * This voter's view of each host's lease, and the list of late hosts that it adds to its RENEW replies.
  *
- * The list is what makes failover quick without polling: a host that missed a renewal, and whose grant ends soon, is named in every answer
- * with the time that is left, so each candidate knows to the moment when the first FENCE can succeed. In quiet times it is empty.
+ * The list makes failover fast without polling. A host that missed a renewal and whose grant ends soon appears in every
+ * reply with its remaining time, so each candidate knows exactly when a FENCE can first succeed. Normally the list is
+ * empty.
  */
 import { guestsPerMessage, type LateHost } from "../messages.ts";
 import type { LeaseView, Rules } from "../rules.ts";
@@ -10,19 +11,24 @@ import { type Deadline, later, type Now, voterRemainingMs } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 import type { VoterState } from "./state.ts";
 
-/** Of a hold no more than this is told at a time: it may be ended early, and those that wait ask again only when their time is over. */
+/**
+ * Limit on the reported remaining time of a hold. A hold may end early, and waiting hosts retry only after the reported
+ * time.
+ */
 const heldToldMs = 10_000;
-/** A host with more of its grant left is not named yet: to a voter that is short of time all seem late, and each name is work for all. */
+/**
+ * A host with more remaining grant time is not listed yet. To an overloaded voter all hosts seem late, and each entry
+ * is work for every host.
+ */
 const nearMs = 10_000;
 
-/** Never shortens it: the lease keeper may have extended it after `now` was read. */
+/** Never shortens the lease, because the lease extender may have extended it after `now` was read. */
 export function extendLease(state: VoterState, host: HostId, inc: number, until: Deadline): Deadline {
   const expires = later(until, state.leases.get(host)?.expires ?? until);
   state.leases.set(host, { inc, expires });
   return expires;
 }
 
-/** The lease of `host` as the rules want to see it. */
 export function leaseView(state: VoterState, rules: Rules, host: HostId, now: Now): LeaseView {
   const lease = state.leases.get(host);
   return {
@@ -34,15 +40,16 @@ export function leaseView(state: VoterState, rules: Rules, host: HostId, now: No
 }
 
 /**
- * Whether this voter's word against an incarnation stands. Not in quarantine: a copied fence may come from a minority of the
- * former voters, whose majority still granted the host a lease, and that lease runs on for less than the quarantine (protocol, step 11).
+ * Whether this voter's fence of the incarnation counts. It does not during quarantine: a copied fence may come from a
+ * minority of the former voters whose majority still granted the host a lease, and that lease ends within the
+ * quarantine (protocol, step 11).
  */
 export function fenceStands(state: VoterState, rules: Rules, host: HostId, inc: number, now: Now): boolean {
   const known = state.hosts.get(host);
   return known !== undefined && rules.isFenced(known, inc) && rules.fenceStands(leaseView(state, rules, host, now));
 }
 
-/** How long until a FENCE of `host` can succeed here: 0 when now. Milliseconds. */
+/** Returns the time until a FENCE of `host` can succeed at this voter; 0 if it can now. */
 export function fenceableInMs(state: VoterState, rules: Rules, host: HostId, now: Now): number {
   if (rules.mayFence(leaseView(state, rules, host, now))) return 0;
   const until = [state.quarantineUntil, state.holdDownUntil, state.leases.get(host)?.expires];
@@ -52,8 +59,9 @@ export function fenceableInMs(state: VoterState, rules: Rules, host: HostId, now
 }
 
 /**
- * Hosts that missed a renewal, dead and fenced ones included, at most {@link guestsPerMessage}. Where there are more, those that are
- * not fenced yet come first, and of them those that were heard last: hosts that left the fleet long ago must not hide one that dies now.
+ * The hosts that missed a renewal, including dead and fenced ones, limited to {@link guestsPerMessage}. Above the
+ * limit, unfenced hosts come first, most recently renewed first, so that hosts that left long ago cannot hide a new
+ * failure.
  */
 export class LateHosts {
   readonly #state: VoterState;
@@ -66,7 +74,9 @@ export class LateHosts {
     this.#rules = components.rules;
   }
 
-  /** The list as of now. The scan over all hosts is done at most every 50 ms; the times are always fresh. */
+  /**
+   * Returns the current list. All hosts are scanned at most every 50 ms, but the remaining times are always current.
+   */
   list(config: Configuration, now: Now): readonly LateHost[] {
     if (this.#lookedAt === undefined || Math.abs(now.bootMs - this.#lookedAt) >= 50) this.#scan(config, now);
     const late: LateHost[] = [];
@@ -93,7 +103,7 @@ export class LateHosts {
     return known !== undefined && known.fenced >= known.inc ? 1 : 0;
   }
 
-  /** End of its last lease here, boot-time; 0 when none was granted since this voter started. */
+  /** Returns the end (boot time) of the host's last lease; 0 if this voter has granted none since it started. */
   #expiresMs(host: HostId): number {
     return this.#state.leases.get(host)?.expires.bootMs ?? 0;
   }

@@ -1,15 +1,15 @@
-/** Two memories of one thing become one: the higher ballot, the newer incarnation, every fence. */
+/** Merges the state of two voters: the higher ballot, the newer incarnation and every fence are kept. */
 import { compareBallots, noBallot } from "../ballot.ts";
 import type { KnownHost, Register } from "../types.ts";
 
-/** What two voters know of one host: nothing that either has fenced is forgotten. */
+/** Merges two records of a host, keeping the fences of both. */
 export function mergeHost(a: KnownHost | undefined, b: KnownHost): KnownHost {
   if (a === undefined) return b;
   const newer = a.inc > b.inc || (a.inc === b.inc && a.nonce !== "") ? a : b;
   return { inc: newer.inc, nonce: newer.nonce, fenced: Math.max(a.fenced, b.fenced) };
 }
 
-/** Two acceptor states of one register: highest promise, value of the highest accepted ballot. */
+/** Merges two acceptor states of a register: the highest promise, and the value of the highest accepted ballot. */
 export function mergeRegister(a: Register | undefined, b: Register): Register {
   if (a === undefined) return b;
   const promised = compareBallots(a.promised, b.promised) >= 0 ? a.promised : b.promised;

@@ -4,8 +4,8 @@ import type { VoterDependencies } from "./parts.ts";
 import { promisedFor } from "./state.ts";
 
 /**
- * ACCEPT, for many guests under one ballot: persist and acknowledge unless a higher ballot was promised. A
- * claim of an incarnation that is fenced here is refused as well: it could only ever be granted to a host that is gone.
+ * Handles ACCEPT for many guests under one ballot: persists and acknowledges each value unless a higher ballot was
+ * promised. A claim of an incarnation that this voter has fenced is also refused, because that incarnation has ended.
  */
 export function onAccept(deps: VoterDependencies, accept: Accept): AcceptReply["results"] {
   const { state, rules, outbox } = deps;
@@ -13,7 +13,8 @@ export function onAccept(deps: VoterDependencies, accept: Accept): AcceptReply["
     const promised = promisedFor(state, rules, guest);
     if (!rules.mayAccept(promised, accept.ballot)) return { guest, rejectedBy: promised };
     const known = value.owner === null ? undefined : state.hosts.get(value.owner);
-    // The same run continues: a migration that was complete before its source heard of the hold must not lose the guest's memory.
+    // Holds and stops do not block the same run: a migration that completed before its source learned of the hold must
+    // not lose the guest's memory.
     const isSameRun = runName(state.registers.get(guest)?.value?.runId ?? "") === runName(value.runId);
     const hold = isSameRun ? undefined : state.holds.ofGuest(guest);
     if (!rules.acceptsOwner(known, value) || !rules.mayClaimHeld(hold, value.owner)) return { guest, fenced: true };

@@ -11,7 +11,7 @@ import { floorRegister, promisedFor } from "./state.ts";
 
 type Parts = Pick<VoterDependencies, "state" | "rules" | "outbox">;
 
-/** Whether this voter knows that the value grants nothing any more. */
+/** Whether this voter knows that the value no longer grants anything. */
 export function isObsolete({ state, rules }: Parts, value: ClaimValue | undefined, now: Now): boolean {
   if (value === undefined) return true;
   const holder = markHolder(value);
@@ -25,7 +25,7 @@ export function onCollect(deps: Parts, { step, ballot, registers }: Collect, now
   const entries = registers.filter(({ guest }) => guest !== floorRegister);
   if (step === "check" || step === "confirm") return entries.filter(({ value }) => isObsolete(deps, value, now));
   if (step === "promise") return entries.flatMap(({ guest }) => promise(deps, guest, ballot) ?? []);
-  // A claimant that has come since holds a higher promise, and keeps the register.
+  // A register that a claimant has prepared since has a higher promise, and is kept.
   const held = entries.filter(({ guest }) => {
     const register = deps.state.registers.get(guest);
     return register !== undefined && deps.rules.mayErase(register.promised, ballot);

@@ -5,12 +5,12 @@ import { fenceableInMs, fenceStands, leaseView } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 
 /**
- * FENCE (protocol, step 6): refused if the lease is live here, if this voter is in quarantine or held down; else the incarnation
- * is fenced durably and for ever. One FENCE covers every guest of the host.
+ * Handles FENCE (protocol, step 6). It is refused while the lease is valid at this voter, and during quarantine or
+ * hold-down. Otherwise the incarnation is fenced durably and permanently. One FENCE covers all guests of the host.
  *
- * An incarnation older than the one known here is fenced already: its lease was over when the newer one came in, and it is
- * never granted again. The lease of the newer one, live as it may be, is no reason to refuse; or a host that has restarted
- * twice could never take over from itself where a voter had missed the incarnation in between (seed 4100).
+ * An incarnation older than the known one is already fenced: its lease had expired when the newer one was admitted, and
+ * it is never granted again. A valid lease of the newer incarnation is no reason to refuse. Otherwise a host that
+ * restarted twice could never reclaim its own guests if a voter had missed the incarnation in between (seed 4100).
  */
 export function onFence(deps: VoterDependencies, from: HostId, fence: Fence, now: Now): FenceReply["verdict"] {
   const { state, rules, outbox } = deps;

@@ -1,4 +1,4 @@
-/** HOLD (protocol, step 15): take the orders, and set the long lease of the incarnation that this voter knows. */
+/** Handles HOLD (protocol, step 15): merges the orders, and sets the long lease if this voter knows the incarnation. */
 import { type Hold, holdMaxMs } from "../hold/hold-messages.ts";
 import { ordersText } from "../hold/hold-orders.ts";
 import type { Renew } from "../messages.ts";
@@ -7,7 +7,7 @@ import type { Configuration, HostId } from "../types.ts";
 import { extendLease } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 
-/** Whether it is granted. */
+/** Returns whether the request is granted. */
 export function onHold(
   { state, rules }: VoterDependencies,
   { profile }: Configuration,
@@ -25,12 +25,12 @@ export function onHold(
   if (!isPresent || hold.leaseMs > holdMaxMs) return hold.leaseMs === 0;
   const hadOne = long.remainingMs(from, now) > 0;
   if (!long.set(from, hold, profile, now)) return false;
-  // A host that cuts its lease keeps T_fence of it.
+  // A host that shortens its long lease keeps T_fence of it, so the voter must keep D_A.
   if (hadOne) extendLease(state, from, hold.inc, after(now, rules.grantMs(profile)));
   return true;
 }
 
-/** Whether a host that renews has yet to hear of the orders: it was away, or they were given elsewhere. */
+/** Whether a renewing host may lack the current orders, because it was away or they were issued elsewhere. */
 export function lacksOrders({ state: { holds, told } }: VoterDependencies, from: HostId, { life }: Renew): boolean {
   return !holds.isEmpty && told.get(from) !== `${life}/${holds.version}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Step 11 of the protocol: the merged copy of a sealed majority comes in, page by page, and is activated as a whole. A voter that is
- * in both sets keeps what it has where that is newer: registers are acceptor states, and the higher ballot is always right.
+ * Installs the merged state of a sealed majority page by page, and activates it as a whole (protocol, step 11). A voter
+ * that is in both sets keeps its own state where that is newer: registers are acceptor states, so the higher ballot
+ * always wins.
  */
 import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } from "../messages.ts";
 import { after, type Now } from "../time.ts";
@@ -10,8 +11,9 @@ import type { VoterDependencies } from "./parts.ts";
 import { pageKey, type VoterState } from "./state.ts";
 
 /**
- * Keeps one page durably, and leaves as little as possible to the activation, during which nobody grants leases. A voter outside the old
- * set merges the registers at once. One that may still answer for the old set would break its promises by that, and stages what it lacks.
+ * Persists one page, leaving as little work as possible to the activation, during which no leases are granted. A voter
+ * outside the old set merges the registers immediately. A voter that may still serve the old set would break its
+ * promises that way, so it stages the registers that it lacks.
  */
 export function onInstall(deps: VoterDependencies, request: Install): InstallReply | undefined {
   const { state, outbox, rules } = deps;
@@ -28,7 +30,7 @@ export function onInstall(deps: VoterDependencies, request: Install): InstallRep
   return { kind: "install-reply", fleet, cfg, life, voter: state.disk, copy, pageNumber };
 }
 
-/** Answers for C+1 from now on, with all pages of one copy, after a full quarantine. */
+/** Activates the new configuration if all pages of the copy are present. The voter then begins a full quarantine. */
 export function onActivate(deps: VoterDependencies, request: Activate, now: Now): ActivateReply | undefined {
   const { state, outbox, membership, rules } = deps;
   if (!isForMe(deps, request.next)) return undefined;
@@ -55,12 +57,18 @@ export function onActivate(deps: VoterDependencies, request: Activate, now: Now)
   return { ...head, active: true };
 }
 
-/** Such a voter stages whole pages. After a `reset-quorum` the copy may lack chosen values, so every voter keeps its own. */
+/**
+ * Whether the copy replaces this voter's registers, in which case it stages complete pages. After a `reset-quorum` the
+ * copy may lack chosen values, so every voter keeps its own.
+ */
 function takesCopyAlone({ state, rules }: VoterDependencies, next: Configuration): boolean {
   return next.reset === undefined && rules.replacesOwnRegisters(state.activeCfg === next.number - 1);
 }
 
-/** What is left from an earlier membership, or from the copy of an abandoned change, may have been deleted since (protocol, step 18). */
+/**
+ * Drops registers that the copy lacks. They are left from an earlier membership or an abandoned change, and may have
+ * been deleted since (protocol, step 18).
+ */
 function dropUncopied({ state, outbox }: VoterDependencies, pages: readonly SnapshotPage[]): void {
   const hasValue = new Map<GuestId, boolean>();
   for (const { registers } of pages)
@@ -105,7 +113,7 @@ function applyPage({ state, outbox }: VoterDependencies, page: SnapshotPage): vo
   }
 }
 
-/** The change is over: pages of all copies, the seal and the register of C+1 belong to the past. */
+/** Deletes the state of a finished change: all staged pages, the seal, and the register of the next configuration. */
 function forgetChange({ state, outbox }: VoterDependencies): void {
   for (const key of state.pages.keys()) {
     const cut = key.lastIndexOf("/");

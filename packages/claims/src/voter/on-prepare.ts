@@ -6,8 +6,9 @@ import type { VoterDependencies } from "./parts.ts";
 import { promisedFor } from "./state.ts";
 
 /**
- * PREPARE, for many guests under one ballot: persist each promise, return what was accepted. The answer also
- * says how this voter sees the lease of every owner in it, so that no host is fenced that is merely unknown to the claimant.
+ * Handles PREPARE for many guests under one ballot: persists each promise and returns the accepted value. The reply
+ * also gives this voter's view of each owner's lease, so that a host is not fenced merely because the claimant does not
+ * know it.
  */
 export function onPrepare(
   deps: VoterDependencies,

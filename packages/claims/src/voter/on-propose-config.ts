@@ -2,8 +2,9 @@ import type { ProposeConfig, ProposeConfigReply } from "../messages.ts";
 import type { VoterDependencies } from "./parts.ts";
 
 /**
- * Step 11 of the protocol: configuration C+1 is itself one register on the old voters, so two competing changes cannot both win. A
- * sealed voter still answers: that is how a second coordinator finds out what was chosen and completes it.
+ * The next configuration is itself a Paxos register at the old voters, so two competing changes cannot both win
+ * (protocol, step 11). A sealed voter still replies, so that a second coordinator can learn what was chosen and
+ * complete it.
  */
 export function onProposeConfig(deps: VoterDependencies, request: ProposeConfig): ProposeConfigReply | undefined {
   const { state, rules, outbox } = deps;

@@ -6,9 +6,9 @@ import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 
 /**
- * RENEW. In this order: fenced or older than known is `fenced`; same incarnation with another nonce is a
- * `clone`; a newer incarnation waits for the old lease, is then persisted and fences the old one; else the lease runs
- * D_A from now.
+ * Handles RENEW, checking in this order. An incarnation that is fenced or older than the known one gets `fenced`. The
+ * same incarnation with another nonce gets `clone`. A newer incarnation waits for the old lease to expire, and is then
+ * persisted, which fences the old one. Otherwise the lease is granted for D_A from now.
  */
 export function onRenew(
   deps: VoterDependencies,
@@ -37,7 +37,9 @@ export function onRenew(
   return { kind: "ack" };
 }
 
-/** A newer incarnation: only if the old lease is not live here. Durable, and the old one is fenced by it. */
+/**
+ * Admits a newer incarnation once the old lease has expired at this voter. Persists it, and thereby fences the old one.
+ */
 function advance(
   deps: VoterDependencies,
   from: HostId,

@@ -2,8 +2,9 @@ import type { Seal, SealReply } from "../messages.ts";
 import type { VoterDependencies } from "./parts.ts";
 
 /**
- * Step 11 of the protocol: from here on this voter grants, promises, accepts and fences nothing for its configuration; its answers
- * name C+1. A seal is sent only for a chosen configuration, so a second one can only be the same.
+ * Handles SEAL (protocol, step 11). From then on this voter grants, promises, accepts and fences nothing for its
+ * configuration, and its replies name the next one. Only a chosen configuration is sealed for, so a second SEAL always
+ * names the same one.
  */
 export function onSeal(deps: VoterDependencies, request: Seal): SealReply | undefined {
   const { state, outbox } = deps;

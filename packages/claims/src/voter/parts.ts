@@ -3,7 +3,6 @@ import type { Outbox } from "../outbox.ts";
 import type { Rules } from "../rules.ts";
 import type { VoterState } from "./state.ts";
 
-/** What the handlers of the single messages share. */
 export interface VoterDependencies {
   readonly state: VoterState;
   readonly rules: Rules;

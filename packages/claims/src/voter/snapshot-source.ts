@@ -1,9 +1,11 @@
 /**
- * SNAPSHOT (protocol, step 11): a voter's state, page by page. The reader follows the cursors, and a page without one ends the snapshot.
- * Only a sealed voter ends one, and all pages read until then merge to its sealed state.
+ * Serves SNAPSHOT (protocol, step 11): a voter's state, page by page. The reader follows the cursors, and a page
+ * without one ends the snapshot. Only a sealed voter ends a snapshot, and all pages read until then merge to its sealed
+ * state.
  *
- * Before the seal a reader can take a *baseline*: the registers as they were at one moment. After the seal it then gets only the hosts and the
- * registers that changed since. A baseline lives in memory; a reader that names a lost one starts again.
+ * Before the seal a reader can take a *baseline*: the registers at one point in time. After the seal it then gets only
+ * the hosts and the registers that changed since. A baseline is kept only in memory; a reader whose baseline was lost
+ * starts again.
  */
 import { guestsPerMessage, type Snapshot, type SnapshotPage, type SnapshotReply } from "../messages.ts";
 import type { Now } from "../time.ts";
@@ -12,17 +14,17 @@ import type { VoterDependencies } from "./parts.ts";
 import type { VoterState } from "./state.ts";
 
 /**
- * Asks for a baseline. This cursor, `base/ID/PAGE` and `changes/ID/PAGE` sort before every key, so releases up to 0.2.0 take them for the start
- * of a full snapshot, which they serve only when sealed.
+ * Requests a baseline. This cursor, `base/ID/PAGE` and `changes/ID/PAGE` sort before every key, so releases up to 0.2.0
+ * treat them as the start of a full snapshot, which they serve only when sealed.
  */
 export const baselineCursor = "base";
 
-/** Whether the reader has a whole baseline, and the rest is served only after the seal. */
+/** Whether the reader has the complete baseline, so that the rest is served only after the seal. */
 export function isPastBaseline(cursor: string): boolean {
   return cursor.startsWith("changes/");
 }
 
-/** How long the memory for a snapshot is kept after its last use. */
+/** How long a snapshot stays cached after its last use. */
 const keptMs = 120_000;
 
 type Contents = Pick<VoterState, "hosts" | "registers">;
@@ -43,7 +45,7 @@ export class SnapshotSource {
   #sealedKeys: readonly string[] | undefined;
   #usedMs = 0;
 
-  /** @param life the agent's run, which makes the ids of baselines unique across restarts */
+  /** @param life the number of the agent run, which makes baseline ids unique across restarts */
   constructor(deps: VoterDependencies, life: number) {
     this.#deps = deps;
     this.#life = life;
@@ -139,7 +141,7 @@ function pageOf({ hosts, registers }: Contents): SnapshotPage {
   };
 }
 
-/** Hosts, then registers, in at least one page. */
+/** Splits hosts, then registers, into pages; there is always at least one page. */
 export function allPages(contents: Contents): readonly SnapshotPage[] {
   const { hosts, registers } = pageOf(contents);
   const count = Math.max(1, Math.ceil((hosts.length + registers.length) / guestsPerMessage));

@@ -1,6 +1,6 @@
 /**
- * A voter's memory. What is durable here is what two majorities share; what is volatile (leases) is replaced after a
- * restart by waiting: D_A of quarantine is at least as long as any grant that was forgotten (protocol, step 2).
+ * A voter's state. Its durable part is what two majorities share. Leases are kept only in memory, and a restart
+ * compensates by waiting: the quarantine of D_A is at least as long as any forgotten grant (protocol, step 2).
  */
 
 import { noBallot } from "../ballot.ts";
@@ -19,13 +19,12 @@ export interface NextRegister {
   readonly next?: Configuration;
 }
 
-/** What one voter remembers, durable and volatile. */
 export interface VoterState {
-  /** This disk; answers carry it. */
+  /** The id of this voter's disk, included in every reply. */
   readonly disk: VoterId;
-  /** The host whose agent this voter lives in. */
+  /** The host whose agent runs this voter. */
   readonly self: HostId;
-  /** Durable. */
+  /** This field and those up to `long` are durable. */
   activeCfg: number | undefined;
   readonly hosts: Map<HostId, KnownHost>;
   readonly registers: Map<GuestId, Register>;
@@ -34,8 +33,10 @@ export interface VoterState {
   next: NextRegister;
   readonly holds: HoldOrders;
   readonly long: LongGrants;
-  /** Volatile. */
-  /** Which life of each host is known to have which version of the holds. */
+  /**
+   * For each host, the agent run and the version of the hold orders that it is known to have. This and the following
+   * fields are kept only in memory.
+   */
   readonly told: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
   readonly heard: Map<HostId, Now>;
@@ -44,12 +45,12 @@ export interface VoterState {
 }
 
 /**
- * Its promise stands in for that of every deleted register. Being a register itself, under a name that no guest can have, it is
- * stored and copied by every release.
+ * The register whose promise applies to every deleted register. It is an ordinary register under a name that no guest
+ * can have, so every release stores and copies it.
  */
 export const floorRegister: GuestId = "floor/";
 
-/** The ballot that stands in the way of lower ones. */
+/** Returns the promise in force for a register, including the floors. Lower ballots are rejected. */
 export function promisedFor(
   { registers, activeCfg = 1, self }: VoterState,
   { ballotFloor }: Pick<Rules, "ballotFloor">,
@@ -60,7 +61,9 @@ export function promisedFor(
   return promised.n > floor || floor === 0 ? promised : { n: floor, host: self, life: 0 };
 }
 
-/** The state after a restart: everything durable, no lease, and a quarantine to make up for them. */
+/**
+ * Builds the state after a restart: the durable records, no leases, and a quarantine that covers the forgotten ones.
+ */
 export function loadVoter(
   init: Pick<VoterState, "disk" | "self" | "holds" | "long">,
   durable: readonly DurableRecord[],
@@ -94,7 +97,7 @@ function load(state: VoterState, record: DurableRecord): void {
   else if (record.kind === "voter-page") state.pages.set(pageKey(record.copy, record.pageNumber), record.value);
 }
 
-/** Where a page of a copy is kept until it is activated. */
+/** Returns the key under which a page of a copy is staged until the activation. */
 export function pageKey(copy: string, pageNumber: number): string {
   return `${copy}/${pageNumber}`;
 }

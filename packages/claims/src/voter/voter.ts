@@ -1,9 +1,9 @@
 /**
- * One voter: an acceptor of Paxos for every guest, and a clock that remembers who renewed.
+ * A voter: a Paxos acceptor for every guest's register, and the grantor of leases.
  *
- * It starts nothing by itself. It answers four questions: may this host live on (RENEW), who owns this guest (PREPARE,
- * ACCEPT), and is that host gone (FENCE). The answers are safe because any two majorities share a voter that remembers,
- * on its disk or by waiting. How the set of voters changes is in the files next door (`on-seal.ts` and following).
+ * It initiates nothing, and only serves requests: RENEW for a host's lease, PREPARE and ACCEPT for a guest's owner, and
+ * FENCE for an expired host. Its replies are safe because any two majorities share a voter that remembers, either on
+ * disk or by waiting out a quarantine. `on-seal.ts` and related files handle changes of the voter set.
  */
 import type { HoldOrders } from "../hold/hold-orders.ts";
 import { LongGrants } from "../hold/long-grants.ts";
@@ -25,7 +25,6 @@ import type { VoterDependencies } from "./parts.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { loadVoter, type VoterState } from "./state.ts";
 
-/** Where a voter comes from: its disk and what is on it. */
 export interface VoterInit {
   readonly disk: VoterId;
   readonly self: HostId;
@@ -34,7 +33,6 @@ export interface VoterInit {
   readonly durable: readonly DurableRecord[];
 }
 
-/** One voter: `handle` answers one request. */
 export class Voter {
   readonly #deps: VoterDependencies;
   readonly #late: LateHosts;
@@ -53,18 +51,18 @@ export class Voter {
     this.#snapshots = new SnapshotSource(this.#deps, life);
   }
 
-  /** This disk's durable and volatile memory, for snapshots and status. */
+  /** The voter's durable and in-memory state, for snapshots and status. */
   get state(): VoterState {
     return this.#deps.state;
   }
 
-  /** Whether it answers for the current configuration. */
+  /** Whether this voter serves the current configuration. */
   get active(): boolean {
     const { state, rules, membership } = this.#deps;
     return state.activeCfg === membership.config.number && rules.answersFor(state.disk, membership.config);
   }
 
-  /** What is left of the quarantine, in milliseconds; 0 when it is over. */
+  /** The remaining quarantine time; 0 once it is over. */
   quarantineMs(now: Now): number {
     return Math.max(0, voterRemainingMs(this.#deps.state.quarantineUntil, now));
   }
@@ -74,7 +72,10 @@ export class Voter {
     this.#recordServedQuarantine(now);
   }
 
-  /** Leases of a longer profile before this one have ended, so later restarts wait only the present D_A. */
+  /**
+   * Persists that the leases of a previous, longer profile have ended, so that later restarts wait only the current
+   * D_A.
+   */
   #recordServedQuarantine(now: Now): void {
     const { rules, membership, outbox } = this.#deps;
     const { number: cfg, profile, quarantineMs = 0 } = membership.config;
@@ -84,14 +85,17 @@ export class Voter {
     outbox.persist({ kind: "voter-quarantine-served", value: { cfg } });
   }
 
-  /** Answers one request; silence is an answer too. */
+  /** Handles one request. Some requests deliberately get no reply. */
   handle(from: HostId, request: VoterRequest, now: Now): void {
     const { outbox } = this.#deps;
     const reply = isServed(request) ? this.#serve(from, request, now) : this.#change(request, now);
     if (reply !== undefined) outbox.send(from, reply);
   }
 
-  /** RENEW, HOLD, PREPARE, FENCE, ACCEPT: only for the configuration that this voter was activated for, never once sealed. */
+  /**
+   * Serves RENEW, HOLD, PREPARE, FENCE and ACCEPT, only for the configuration that this voter was activated for, and
+   * never once sealed.
+   */
   #serve(from: HostId, request: Served, now: Now): Message | undefined {
     const { state, rules, membership } = this.#deps;
     const { config } = membership;
@@ -134,7 +138,7 @@ export class Voter {
     }
   }
 
-  /** Change of the voter set (protocol, step 11). */
+  /** Handles the requests of a voter change (protocol, step 11). */
   #change(request: Exclude<VoterRequest, Served>, now: Now): Message | undefined {
     const mayEnd = this.#deps.rules.maySeal(this.state.long.holders(now).length);
     switch (request.kind) {

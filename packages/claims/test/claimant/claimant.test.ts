@@ -13,7 +13,7 @@ import { configuration } from "../support/small-machine.ts";
 const at = (ms: number): Now => ({ bootMs: ms, monoMs: ms });
 const head = { fleet: "f", cfg: 1, life: 3 };
 
-/** A claimant on h1, before voters on v1 to v3. */
+/** Creates a claimant on h1, with voters on v1 to v3. */
 function newClaimant() {
   const outbox = new Outbox({ rules });
   const membership = new Membership({ outbox }, { fleet: "f", config: configuration(["v1", "v2", "v3"]) });
@@ -35,7 +35,7 @@ function newClaimant() {
   return { claimant, sent: () => outbox.take(undefined).send };
 }
 
-test("an attempt whose last guest is abandoned is over: nothing is repeated, and no host is woken for it", () => {
+test("schedules no resend once the last guest of an attempt is abandoned", () => {
   const { claimant } = newClaimant();
   claimant.propose("g", { kind: "refresh" });
   claimant.flush(at(0));
@@ -44,7 +44,7 @@ test("an attempt whose last guest is abandoned is over: nothing is repeated, and
   expect(claimant.nextResendMs).toBe(Number.POSITIVE_INFINITY);
 });
 
-test("a fence that came a moment too early for one voter is asked for again there at that moment, and nowhere else", () => {
+test("resends a slightly early FENCE only to the voter that refused it, as soon as its delay is over", () => {
   const { claimant, sent } = newClaimant();
   claimant.propose("g", { kind: "claim", evenIfReserved: false });
   claimant.flush(at(0));

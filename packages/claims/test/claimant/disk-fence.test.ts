@@ -1,4 +1,4 @@
-/** A guest whose old host may still write: it starts elsewhere once that host is kept from its disks. */
+/** A guest whose former host may still write starts elsewhere only once that host is fenced from its disks. */
 import { expect, test } from "vitest";
 import type { PromisedGuest } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -6,7 +6,7 @@ import { promised } from "../support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3", "h4", "h5"];
 
-/** One guest that has run for a while, and its owner. */
+/** Returns a fleet in which one guest has run for a while, and the guest's owner. */
 function steady(diskFence: NonNullable<PromisedGuest["diskFence"]>) {
   const fleet = new SmallFleet({ hosts, voters: hosts, guests: [{ ...promised("g"), diskFence }] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
@@ -25,7 +25,7 @@ const fences = (fleet: SmallFleet, host: string) => fleet.machine(host).acts.fil
 const notes = (fleet: SmallFleet, code: string) =>
   [...fleet.machines.values()].flatMap((machine) => machine.notes.filter((note) => note.code === code));
 
-test("the old host is kept from the disks before the start, and at the next takeover only the host of then", () => {
+test("fences the former owner from the disks before the start, and only the latest owner at the next failover", () => {
   const { fleet, owner } = steady("command");
   fleet.powerOff(owner);
   fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
@@ -39,7 +39,7 @@ test("the old host is kept from the disks before the start, and at the next take
   expect(fences(fleet, fleet.running("g")[0] ?? "")).toEqual([`fence-disk g from ${next}`]);
 });
 
-test("a second takeover before the first start keeps both hosts from the disks, also after a restart of the agent", () => {
+test("a second failover before the first start fences both former owners from the disks, even after an agent restart", () => {
   const { fleet, owner } = steady("command");
   for (const host of hosts) fleet.machine(host).hanging.add("fence-disk");
   fleet.powerOff(owner);
@@ -56,7 +56,7 @@ test("a second takeover before the first start keeps both hosts from the disks, 
   expect(fences(fleet, third)).toEqual([`fence-disk g from ${owner}`, `fence-disk g from ${second}`]);
 });
 
-test("a host whose command fails keeps the guest off, says why, and leaves it to others with what is still to be fenced", () => {
+test("a host whose disk fence fails keeps the guest off, reports why, and hands it over with the list of unfenced hosts", () => {
   const { fleet, owner } = steady("command");
   for (const host of hosts) fleet.machine(host).failing.add("fence-disk");
   fleet.powerOff(owner);
@@ -73,7 +73,7 @@ test("a host whose command fails keeps the guest off, says why, and leaves it to
   expect(fences(fleet, able)).toContain(`fence-disk g from ${owner}`);
 });
 
-test("where an operator's word is waited for, it lets the guest start, on whichever host he gives it", () => {
+test("a guest that waits for confirm-dead starts once the operator runs it on any host", () => {
   const { fleet, owner } = steady("confirmed");
   fleet.powerOff(owner);
   fleet.pass(20_000);
@@ -86,7 +86,7 @@ test("where an operator's word is waited for, it lets the guest start, on whiche
   fleet.passUntil(() => fleet.running("g").join() === next, 3_000);
 });
 
-test("a host that is back with nothing of before needs no fence", () => {
+test("a former owner that has rebooted needs no disk fence", () => {
   const { fleet, owner } = steady("confirmed");
   fleet.powerOff(owner);
   fleet.pass(15_000);
@@ -95,7 +95,7 @@ test("a host that is back with nothing of before needs no fence", () => {
   fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
 });
 
-test("a guest that takes the place of another one on its disk starts when the old host is kept from it, and at once after an ordinary stop", () => {
+test("a guest that replaces another on its disk starts after the former host is fenced, or immediately after a clean stop", () => {
   const { fleet, owner } = steady("command");
   const renamed = { ...promised("renamed", { uuid: "uuid-g" }), diskFence: "command" as const };
   fleet.powerOff(owner);

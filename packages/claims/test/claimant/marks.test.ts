@@ -6,7 +6,7 @@ import { promised } from "../support/small-machine.ts";
 const hosts = ["h1", "h2", "h3"];
 const on = (host: string, change: object = {}) => ({ placementKey: host, ...change });
 
-/** What one host sees of guests that may each run on one host only. */
+/** Returns one host's promises for guests that may each run on only one host. */
 function seen(host: string, guests: readonly (readonly [string, string, object])[]) {
   return guests.map(([name, where, change]) =>
     promised(name, { ...on(where), classMatch: where === host, eligible: where === host, ...change }),
@@ -21,11 +21,11 @@ function fleetOf(guests: readonly (readonly [string, string, object])[], rules: 
 
 const all = (fleet: SmallFleet, ...guests: string[]) => guests.flatMap((guest) => fleet.running(guest));
 
-describe("two guests with one identity", () => {
+describe("two guests that share a UUID or disk", () => {
   test.each([
     ["one UUID", { uuid: "u" }, { uuid: "u" }],
     ["one disk", { disks: ["d", "a"] }, { disks: ["b", "d"] }],
-  ])("never run at once where they have %s, and the second says why it waits", (_, first, second) => {
+  ])("never run at the same time if they share %s, and the second logs why it waits", (_, first, second) => {
     const fleet = fleetOf([
       ["g1", "h1", first],
       ["g2", "h2", second],
@@ -39,7 +39,7 @@ describe("two guests with one identity", () => {
     expect(fleet.machine(waits).notes.filter(({ code }) => code === "IDENTITY_TAKEN")).toHaveLength(1);
   });
 
-  test("run one after the other: the second starts once the first is to be down", () => {
+  test("run in sequence: the second starts once policy stops the first", () => {
     const [g1, g2] = [
       ["g1", "h1", { uuid: "u" }],
       ["g2", "h2", { uuid: "u" }],
@@ -55,7 +55,7 @@ describe("two guests with one identity", () => {
   });
 });
 
-test("a guest that gets another name runs on under the old one, and starts under the new one when it has stopped", () => {
+test("a renamed guest keeps running under its old name, and starts under the new name once it has stopped", () => {
   const fleet = fleetOf([["old", "h1", { uuid: "u" }]]);
   fleet.pass(5_000);
   for (const host of hosts) fleet.setPolicy(seen(host, [["new", "h2", { uuid: "u" }]]), host);
@@ -66,7 +66,7 @@ test("a guest that gets another name runs on under the old one, and starts under
   fleet.passUntil(() => fleet.running("new").length === 1, 20_000);
 });
 
-test("a guest under a new name takes UUID and disk together from the one that was given up", () => {
+test("a renamed guest takes over the UUID and the disks together once the old name is released", () => {
   const identity = { uuid: "u", disks: ["d", "e"] };
   const fleet = fleetOf([["old", "h1", identity]]);
   fleet.pass(5_000);
@@ -76,7 +76,7 @@ test("a guest under a new name takes UUID and disk together from the one that wa
   fleet.passUntil(() => fleet.running("new").length === 1, 20_000);
 });
 
-test("a guest under a new name starts elsewhere when the host of the old one is gone for good", () => {
+test("a renamed guest starts on another host when the host of its old name has failed", () => {
   const fleet = fleetOf([["old", "h1", { uuid: "u" }]]);
   fleet.pass(5_000);
   for (const host of hosts) fleet.setPolicy(seen(host, [["new", "h2", { uuid: "u" }]]), host);
@@ -85,7 +85,7 @@ test("a guest under a new name starts elsewhere when the host of the old one is 
   fleet.passUntil(() => fleet.running("new").length === 1, 30_000);
 });
 
-test("an owner keeps its guest where another one has its disk already, and is told", () => {
+test("an owner keeps its guest if another guest already holds its disk, and logs the conflict", () => {
   const fleet = fleetOf([
     ["g1", "h1", { disks: ["a"] }],
     ["g2", "h2", { disks: ["b"] }],
@@ -101,12 +101,12 @@ test("an owner keeps its guest where another one has its disk already, and is to
   expect(fleet.machine("h2").notes.some(({ code }) => code === "IDENTITY_TAKEN")).toBe(true);
 });
 
-describe("two guests with one UUID and one disk run at once", () => {
+describe("two guests that share a UUID or disk run at the same time under a weakened rule", () => {
   const isUuid = (mark: string) => mark.startsWith("uuid/");
   test.each<[string, Partial<Rules>, object, object]>([
-    ["where a claim takes no UUID", { takesMark: (mark) => !isUuid(mark) }, { uuid: "u" }, { uuid: "u" }],
-    ["where a claim takes no disk", { takesMark: isUuid }, { disks: ["d"] }, { disks: ["d"] }],
-    ["where what a running guest holds counts as free", { isMarkFree: () => true }, { uuid: "u" }, { uuid: "u" }],
+    ["if a claim does not take the UUID", { takesMark: (mark) => !isUuid(mark) }, { uuid: "u" }, { uuid: "u" }],
+    ["if a claim does not take the disks", { takesMark: isUuid }, { disks: ["d"] }, { disks: ["d"] }],
+    ["if the resources of a running guest count as free", { isMarkFree: () => true }, { uuid: "u" }, { uuid: "u" }],
   ])("%s", (_, rules, first, second) => {
     const fleet = fleetOf(
       [

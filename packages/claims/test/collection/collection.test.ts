@@ -13,7 +13,10 @@ const ofStays = ["disk/kept", "stays", "uuid/uuid-stays"];
 const all = ["disk/d", "disk/kept", "g", "stays", "uuid/uuid-g", "uuid/uuid-stays"];
 const collected = [...ofStays, "floor/"].sort();
 
-/** `g` ran on h4, was shut down and has left policy. No host has reported its remains yet. */
+/**
+ * Builds a fleet in which `g` ran on h4, was shut down and was removed from policy. No host has sent a `remains` event
+ * yet.
+ */
 function retired(init: Partial<SmallFleetInit> = {}): SmallFleet {
   const fleet = new SmallFleet({ hosts, guests: [stays], retentionMs: 1_000, ...init });
   fleet.setPolicy([stays, { ...g, eligible: false, classMatch: false }]);
@@ -55,7 +58,7 @@ test("the registers of a former guest, its UUID and its disk are deleted, and it
   expect(epochOnReturn(fleet)).toBe(1);
 });
 
-test("an observer is not asked", () => {
+test("register deletion does not wait for an observer", () => {
   const members = [...hosts, "laptop"].map((host) => ({
     ...{ host, classes: [] },
     ...(host === "laptop" ? { hypervisor: false, observer: true } : { hypervisor: true }),
@@ -66,11 +69,11 @@ test("an observer is not asked", () => {
 });
 
 test.each<[string, (fleet: SmallFleet) => void]>([
-  ["has a record or a domain of the guest", (fleet) => reportRemains(fleet, ["h4"], ["g"])],
-  ["still promises it", (fleet) => fleet.setPolicy([stays, { ...g, wanted: "down" }], "h4")],
+  ["has a state record or a domain of the guest", (fleet) => reportRemains(fleet, ["h4"], ["g"])],
+  ["still promises the guest", (fleet) => fleet.setPolicy([stays, { ...g, wanted: "down" }], "h4")],
   ["has a paused copy", (fleet) => fleet.place("h4", "g", "paused")],
   ["is off", (fleet) => fleet.powerOff("h4")],
-  ["has restarted and not yet listed its remains", (fleet) => fleet.startAgent("h4")],
+  ["has restarted and not yet listed its leftover guest state", (fleet) => fleet.startAgent("h4")],
   [
     "cannot read its policy",
     (fleet) => {
@@ -91,12 +94,12 @@ test.each<[string, (fleet: SmallFleet) => void]>([
     },
   ],
   [
-    "is of a release without these messages",
+    "runs a release without register deletion",
     (fleet) => {
       fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "collect";
     },
   ],
-])("no register is written or deleted while a member that is no voter %s", (_what, change) => {
+])("no register is written or deleted while a non-voting member %s", (_what, change) => {
   const fleet = retired();
   reportRemains(fleet);
   change(fleet);
@@ -104,7 +107,7 @@ test.each<[string, (fleet: SmallFleet) => void]>([
   expect(fleet.messages.filter(({ message }) => isStep(message, "promise"))).toEqual([]);
 });
 
-test("remains that appear during a round stop it before the value is erased", () => {
+test("guest state that appears during a deletion round stops the round before the value is erased", () => {
   const fleet = retired();
   reportRemains(fleet);
   fleet.drop = (_from, _to, message) => {
@@ -115,7 +118,7 @@ test("remains that appear during a round stop it before the value is erased", ()
   expect(epochOnReturn(fleet)).toBe(3);
 });
 
-test.each(["erase", "clear", "delete"] as const)("a guest that is claimed before a late %s keeps its claim", (step) => {
+test.each(["erase", "clear", "delete"] as const)("a guest that is claimed before a delayed %s step keeps its claim", (step) => {
   const fleet = retired();
   reportRemains(fleet);
   const late: { from: string; to: string; message: Message }[] = [];
@@ -128,7 +131,7 @@ test.each(["erase", "clear", "delete"] as const)("a guest that is claimed before
     expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner, epoch } } });
 });
 
-test("a delayed ACCEPT does not bring a deleted claim back, also after the voters have restarted", () => {
+test("a delayed ACCEPT does not restore a deleted claim, even after the voters have restarted", () => {
   const fleet = retired();
   const accepts = fleet.messages.filter(
     ({ message }) => message.kind === "accept" && message.values.some(({ guest }) => guest === "g"),
@@ -141,7 +144,7 @@ test("a delayed ACCEPT does not bring a deleted claim back, also after the voter
   for (const host of voters) expect(registers(fleet, host)).toEqual(collected);
 });
 
-test("a voter that missed the release loses its old claim too", () => {
+test("a voter that missed the release also deletes its old claim", () => {
   const fleet = new SmallFleet({ hosts, guests: [stays, g], retentionMs: 1_000 });
   fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
   const laggard = voters.find((host) => host !== fleet.running("g")[0]) ?? "";
@@ -159,7 +162,7 @@ test("a claim that was never released is deleted once its incarnation has ended,
   fleet.setPolicy([g], "h4");
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
   fleet.setPolicy([]);
-  // As if its agent had crashed between the choice of the claim and its own write.
+  // Simulate an agent that crashed after the claim was chosen but before it was persisted locally.
   fleet.machine("h4").domains.delete("g");
   fleet.machine("h4").store.delete("owned/g");
   fleet.machine("h4").feed = undefined;
@@ -172,7 +175,7 @@ test("a claim that was never released is deleted once its incarnation has ended,
   expectRegisters(fleet, ["floor/"]);
 });
 
-test("nothing is deleted while a change of the voters is in progress, and the new set takes it up", () => {
+test("no register is deleted during a voter change, and the new set resumes deletion", () => {
   const fleet = retired();
   fleet.drop = (_from, _to, message) => message.kind === "propose-config" && message.phase === "accept";
   fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
@@ -211,7 +214,7 @@ test("a change that was abandoned after copying suspends deletion for ten minute
   expect(fleet.messages.at(-1)?.message).toMatchObject({ kind: "propose-config-reply", rejectedBy: { host: "h4" } });
 });
 
-test("a voter that left the set and returns does not bring back what was deleted meanwhile", () => {
+test("a voter that leaves the set and returns does not restore registers that were deleted meanwhile", () => {
   const fleet = retired();
   changeVoters(fleet, ["h1"]);
   fleet.pass(ampleMs);
@@ -224,7 +227,7 @@ test("a voter that left the set and returns does not bring back what was deleted
   expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
 });
 
-test("what a quorum reset on a former voter brings back is deleted again", () => {
+test("registers restored by a quorum reset on a former voter are deleted again", () => {
   const fleet = new SmallFleet({ hosts, guests: [], retentionMs: 1_000 });
   fleet.setPolicy([g], "h4");
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);

@@ -14,7 +14,7 @@ describe("an owned guest whose suspend does not return", () => {
     return w;
   }
 
-  test("is frozen at +K1, loses its connections again once that is confirmed, and is then left alone", () => {
+  test("is frozen at +K1, has its connections destroyed again once the freeze is confirmed, and is then left alone", () => {
     const w = hung();
     expect(w.pass(5_000, 60_000)).toBe(true);
     expect(w.log.slice(-3)).toEqual(["5500 freeze a", "5500 sever a", "5550 sever a"]);
@@ -29,7 +29,7 @@ describe("an owned guest whose suspend does not return", () => {
     }
   });
 
-  test("is killed before +K if the freeze takes no effect, and the watchdog starves while it lives", () => {
+  test("is killed before +K if the freeze has no effect, and the watchdog is not fed while it survives", () => {
     const w = hung();
     w.frozen = { kind: "executing" };
     w.pass(5_000, 5_950);
@@ -37,7 +37,7 @@ describe("an owned guest whose suspend does not return", () => {
     expect(w.poll(6_000)).toBe(false);
   });
 
-  test("starves the watchdog, frozen or not, if the kernel has its writes", () => {
+  test("stops the watchdog feed, even when frozen, if its writes are pending in the kernel", () => {
     const w = hung();
     w.kernelStorage = true;
     expect(w.pass(5_000, 5_950)).toBe(true);
@@ -61,7 +61,7 @@ describe("an owned guest whose suspend does not return", () => {
   test.each([
     ["no longer owned", [guest("a")]],
     ["no longer listed", []],
-  ])("is never thawed if it is %s, and killed only when nothing waits in the kernel", (_, guests) => {
+  ])("is never thawed if it is %s, and is killed only once it has no requests in the kernel", (_, guests) => {
     const w = hung();
     w.pass(5_000, 6_000);
     w.file = feed(60_000, guests);
@@ -74,7 +74,7 @@ describe("an owned guest whose suspend does not return", () => {
     expect(ends(w)).toEqual(["11000 kill a"]);
   });
 
-  test("that waits for a replica is kept while it is owned, and then killed: only that ends its wait", () => {
+  test("is kept while it is owned and waits for a replica, and is killed once it is no longer owned", () => {
     const w = hung();
     w.frozen = { kind: "frozen", storage: "waits", holdsLocks: false, isOnReplica: true };
     w.pass(5_000, 19_950);
@@ -108,7 +108,7 @@ describe("an owned guest whose suspend does not return", () => {
     expect(ends(w)).toEqual(["15050 kill a"]);
   });
 
-  test("stays frozen without locks, and with on_isolated hold", () => {
+  test("stays frozen if it holds no locks, or with on_isolated hold", () => {
     const [unlocked, held] = [hung(), hung({ ...owned, onIsolated: { kind: "hold" } })];
     unlocked.frozen = responds(false);
     held.frozen = responds(true);
@@ -133,7 +133,7 @@ describe("an owned guest whose suspend does not return", () => {
     expect(w.log.filter((line) => line.includes("freeze"))).toEqual(["5500 freeze a", "6550 freeze a"]);
   });
 
-  test("is thawed by the next dead-man, which calls the hypervisor no more", () => {
+  test("is thawed by a restarted dead-man without further hypervisor calls", () => {
     const before = hung();
     before.pass(5_000, 6_000);
     const w = new World(before.file, 7_000, [], "b1", before.machine.frozen);
@@ -145,7 +145,7 @@ describe("an owned guest whose suspend does not return", () => {
   });
 });
 
-test("an idle guest that cannot release its disks because its storage is away is frozen, and the host is not reset", () => {
+test("an idle guest that cannot release its disks during a storage outage is frozen, and the host is not reset", () => {
   const w = new World(feed(5_000, [guest("a", { owned: true })]), 1_000);
   w.kernelStorage = true;
   w.hanging.add("let-go");
@@ -161,7 +161,7 @@ test("a resume in flight cannot wake a frozen guest, so it is not killed", () =>
   expect(w.log.join()).not.toContain("kill");
 });
 
-describe("a guest that its agent gives up for a lost store", () => {
+describe("a guest that its agent surrenders because its store is lost", () => {
   const owned = guest("a", { owned: true });
   const requested = { ...owned, surrender: true } as const;
   const responds: FrozenState = { kind: "frozen", storage: "responds", holdsLocks: false };
@@ -178,7 +178,7 @@ describe("a guest that its agent gives up for a lost store", () => {
     expect(surrendered().log).toEqual(["1000 freeze a", "1050 sever a"]);
   });
 
-  test("is never thawed once that was reported, also if the request is withdrawn or the dead-man restarts", () => {
+  test("is never thawed once reported as surrendered, even if the request is withdrawn or the dead-man restarts", () => {
     const w = surrendered();
     w.file = feed(60_000, [owned]);
     w.frozen = responds;
@@ -189,7 +189,7 @@ describe("a guest that its agent gives up for a lost store", () => {
     expect([ends(w), ends(next)]).toEqual([[], []]);
   });
 
-  test("is killed when its claim is released and its storage responds, and is reported until it has gone", () => {
+  test("is killed when its claim is released and its storage responds, and is reported until its process exits", () => {
     const w = surrendered();
     w.file = feed(60_000, [guest("a")]);
     w.pass(1_250, 5_000);
@@ -210,7 +210,7 @@ describe("a guest that its agent gives up for a lost store", () => {
     expect(ends(w)).toEqual(["kill"]);
   });
 
-  test("is neither reported nor killed while the freeze takes no effect, and continues if the request is withdrawn", () => {
+  test("is neither reported as surrendered nor killed while the freeze has no effect, and is thawed if the request is withdrawn", () => {
     const w = new World(feed(60_000, [requested]), 1_000);
     w.frozen = { kind: "executing" };
     w.pass(1_050, 5_000);

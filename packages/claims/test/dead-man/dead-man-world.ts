@@ -20,17 +20,17 @@ export const feed = (deadlineMs: number, guests: readonly FeedGuest[], bootId = 
   guests,
 });
 
-/** A dead-man whose world is a table of guest states. Calls take no time, unless they hang. */
+/** Runs a dead-man against a table of fake guest states. Calls return immediately unless they are set to hang. */
 export class World {
   readonly loop: DeadManLoop;
   file: DeadManFeed | undefined;
   states = new Map<string, DeadManObservation["state"]>();
   /** Calls of these kinds do nothing and do not return, until {@link release}. */
   hanging = new Set<"suspend" | "let-go">();
-  /** This hypervisor has no way to let go of disks. */
+  /** The hypervisor cannot release disk locks. */
   locksFast = false;
   kernelStorage = false;
-  /** What a process shows once it was signalled; undefined where the driver refuses to freeze. */
+  /** The state that a process shows after the freeze signal; undefined if the driver refuses to freeze. */
   frozen: FrozenState | undefined = { kind: "frozen", storage: "waits", holdsLocks: true };
   readonly machine = createDeadMan();
   log: string[] = [];
@@ -60,14 +60,14 @@ export class World {
     return this.#fed;
   }
 
-  /** Polls as often as it asks for it. @returns whether the watchdog was fed all the time */
+  /** Polls every 50 ms. @returns whether the watchdog was fed throughout */
   pass(fromMs: number, toMs: number): boolean {
     let fed = true;
     for (let at = fromMs; at <= toMs; at += 50) fed = this.poll(at) && fed;
     return fed;
   }
 
-  /** What hung goes on. */
+  /** Completes the hung calls. */
   release(): void {
     this.hanging.clear();
     for (const work of this.#held.splice(0)) work();

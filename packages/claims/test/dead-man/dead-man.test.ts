@@ -7,14 +7,14 @@ test("nothing is done before the deadline, and the watchdog is fed", () => {
   expect(w.log).toEqual([]);
 });
 
-test("at the deadline every protected guest is suspended, and then lets go of its disks", () => {
+test("at the deadline every protected guest is suspended, and then releases its disks", () => {
   const w = new World(feed(5_000, [guest("a"), guest("b")]), 1_000);
   w.poll(5_000);
   expect(w.log).toEqual(["5000 suspend a", "5000 let-go a", "5000 suspend b", "5000 let-go b"]);
   expect(w.notes).toContain("DISK_LET_GO a: paused, and its disks are released for failover");
 });
 
-test("the deadline has passed when the monotonic clock alone says so, and when boot-time alone does", () => {
+test("the deadline has passed when either the monotonic or the boot-time clock reaches it", () => {
   const mono = new World(feed(5_000, [guest("a")]), 1_000);
   mono.poll(2_000, 5_000);
   expect(mono.log[0]).toBe("2000 suspend a");
@@ -23,23 +23,23 @@ test("the deadline has passed when the monotonic clock alone says so, and when b
   expect(boot.log[0]).toBe("5000 suspend a");
 });
 
-test("a guest that is suspended and has let go is left alone, even past K", () => {
+test("a suspended guest that has released its disks is left alone, even past K", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   expect(w.pass(5_000, 8_000)).toBe(true);
   expect(w.log).toEqual(["5000 suspend a", "5000 let-go a"]);
 });
 
-test("a guest that an operator has suspended is suspended all the same: only a return proves that nothing is under way", () => {
+test("a manually paused guest is suspended again, because only a returned suspend proves that no I/O is in flight", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.states.set("a", "paused");
   w.pass(5_000, 8_000);
   expect(w.log).toEqual(["5000 suspend a", "5000 let-go a"]);
 });
 
-test("a suspend that hangs at the storage: its connections are destroyed, it returns, and nothing is killed", () => {
+test("destroys the storage connections of a guest whose suspend hangs, and kills nothing once it returns", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.hanging.add("suspend");
-  // The hypervisor says so before the requests are done.
+  // The hypervisor reports "paused" before the disk requests have completed.
   w.states.set("a", "paused");
   w.pass(5_000, 5_250);
   expect(w.log).toEqual(["5000 suspend a", "5250 sever a"]);
@@ -48,7 +48,7 @@ test("a suspend that hangs at the storage: its connections are destroyed, it ret
   expect(w.log.slice(2)).toEqual(["5250 let-go a"]);
 });
 
-test("at +K1 a paused guest whose suspend has not returned is killed, and what is left of its connections destroyed", () => {
+test("at +K1 a paused guest whose suspend has not returned is killed, and its remaining connections are destroyed", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.hanging.add("suspend");
   w.states.set("a", "paused");
@@ -57,7 +57,7 @@ test("at +K1 a paused guest whose suspend has not returned is killed, and what i
   expect(w.log.findIndex((line) => line.includes("kill"))).toBe(w.log.indexOf("5500 kill a"));
 });
 
-test("at +K the watchdog is no longer fed while anything is alive, and fed again when it is gone", () => {
+test("at +K the watchdog is no longer fed while a guest is alive, and is fed again once the guest is gone", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.hanging.add("suspend");
   expect(w.pass(5_000, 5_950)).toBe(true);
@@ -67,7 +67,7 @@ test("at +K the watchdog is no longer fed while anything is alive, and fed again
   expect(w.poll(6_200)).toBe(true);
 });
 
-test("a killed guest whose storage this kernel serves is not gone while its requests are under way: the watchdog starves", () => {
+test("the watchdog is not fed after a guest is killed with requests pending in the kernel's storage client", () => {
   const w = new World(feed(5_000, [guest("a"), guest("b")]), 1_000);
   w.kernelStorage = true;
   w.hanging.add("suspend");
@@ -79,7 +79,7 @@ test("a killed guest whose storage this kernel serves is not gone while its requ
   expect(w.pass(6_050, 9_000)).toBe(false);
 });
 
-test("a guest that cannot let go of its disks is killed at +K1: it could else start nowhere", () => {
+test("a guest that cannot release its disks is killed at +K1, so that it can start elsewhere", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.locksFast = true;
   w.pass(5_000, 5_500);
@@ -87,7 +87,7 @@ test("a guest that cannot let go of its disks is killed at +K1: it could else st
   expect(w.notes).toContain("KILLED a: paused, but it did not release its disks: killed");
 });
 
-test("with on_isolated hold it stays in memory, keeps its disks, and says so once", () => {
+test("with on_isolated hold, a guest that cannot release its disks stays in memory, which is logged once", () => {
   const w = new World(feed(5_000, [guest("a", { onIsolated: { kind: "hold" } })]), 1_000);
   w.locksFast = true;
   expect(w.pass(5_000, 9_000)).toBe(true);
@@ -106,14 +106,14 @@ test("on_isolated hold spares no guest that may still write", () => {
   expect(w.log).toContain("5500 kill a");
 });
 
-test("a guest with a resume under way is not stopped by being paused: only its death counts", () => {
+test("a paused guest with a resume in flight does not count as stopped, and is killed", () => {
   const w = new World(feed(5_000, [guest("a", { resumeInFlight: true })]), 1_000);
   w.states.set("a", "paused");
   w.pass(5_000, 5_500);
   expect(w.log.at(-1)).toBe("5500 kill a");
 });
 
-test("a guest that the hypervisor has paused for a work of its own, and will resume, is killed at +K1", () => {
+test("a guest that the hypervisor paused for a job and will resume is killed at +K1", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.states.set("a", "unknown");
   w.pass(5_000, 5_500);
@@ -125,7 +125,7 @@ test("at boot the deadline counts as passed: promised guests that run are suspen
   expect(w.log).toEqual(["100 suspend a", "100 let-go a"]);
 });
 
-test("the file of another boot counts for nothing", () => {
+test("ignores a dead-man file from another boot", () => {
   const w = new World(feed(9_000, [guest("a")], "b0"), 100, ["a"], "b1");
   expect(w.log[0]).toBe("100 suspend a");
 });
@@ -140,20 +140,20 @@ test("a file that cannot be read leaves the last deadline in force", () => {
   expect(w.log[0]).toBe("5000 suspend a");
 });
 
-test("a deadline that moves on ends the watch: nothing more is suspended", () => {
+test("suspends nothing more once the deadline has been extended", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.hanging.add("suspend");
   w.poll(5_000);
   w.file = feed(9_000, [guest("a")]);
   w.pass(5_100, 6_000);
   expect(w.log).toEqual(["5000 suspend a"]);
-  // An answer from before the new lease says nothing of what runs under it.
+  // A suspend from before the new lease proves nothing about the guest under that lease.
   w.poll(9_000);
   w.hanging.clear();
   expect(w.log.at(-1)).toBe("9000 suspend a");
 });
 
-test("a suspend that takes effect long after the lease is back is told as the dead-man's own", () => {
+test("a suspend that takes effect long after the lease is back is reported as the dead-man's own", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.hanging.add("suspend");
   w.poll(5_000);
@@ -165,7 +165,7 @@ test("a suspend that takes effect long after the lease is back is told as the de
   expect(w.loop.suspendedMs(clock(30_000))).toBe(17_000);
 });
 
-test("an operator who resumes a guest by hand after the deadline finds it suspended again, and it lets go again", () => {
+test("a guest resumed manually after the deadline is suspended again and releases its disks again", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.pass(5_000, 6_000);
   w.states.set("a", "running");
@@ -173,7 +173,7 @@ test("an operator who resumes a guest by hand after the deadline finds it suspen
   expect(w.log.slice(2).map((line) => line.replace(/^\d+ /, ""))).toEqual(["suspend a", "let-go a"]);
 });
 
-test("an operator who resumes it while no suspend returns finds it killed", () => {
+test("a guest resumed manually after the deadline is killed if the new suspend hangs", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.pass(5_000, 6_000);
   w.hanging.add("suspend");
@@ -182,7 +182,7 @@ test("an operator who resumes it while no suspend returns finds it killed", () =
   expect(w.log.some((line) => line.endsWith("kill a"))).toBe(true);
 });
 
-test("on_isolated down kills as soon as the guest is suspended, pause_then_down after its time", () => {
+test("on_isolated down kills a guest as soon as it is suspended, and pause_then_down after its delay", () => {
   const down = new World(feed(5_000, [guest("a", { onIsolated: { kind: "down" } })]), 1_000);
   down.poll(5_000);
   expect(down.log).toEqual(["5000 suspend a", "5000 kill a"]);
@@ -206,7 +206,7 @@ test("a guest that is listed only after the deadline gets its own time to be sus
   expect(w.log).toContain("9500 kill b");
 });
 
-test("it goes on with what it knows when the agent never writes again", () => {
+test("enforces the last deadline if the agent never writes its file again", () => {
   const w = new World(feed(5_000, [guest("a")]), 1_000);
   w.hanging.add("suspend");
   w.poll(5_000);

@@ -1,4 +1,4 @@
-/** A member that says more than there can be: what is kept of it is bounded, and honest hosts still come to agree. */
+/** A member floods the gossip: the stored entries stay bounded, and the other hosts still converge. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { GossipStore, liveMax } from "../../src/gossip/store.ts";
@@ -14,7 +14,7 @@ function hear(peer: Peer, entries: readonly GossipEntry[], from = "mad"): void {
   peer.gossip.onMessage(from, { kind: "gossip-push", fleet: "f", cfg: 1, entries }, start);
 }
 
-test("of guests that one member makes up no more are kept than a fleet can have, and it is told once", () => {
+test("limits the guest adverts of a flooding member, and logs that once", () => {
   const peer = new Peer("h1");
   hear(peer, [{ origin: "mad", life: 1, seq: 99_999, key: "host", body: hostAdvert }, ...words(0, 60_000)]);
   expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
@@ -28,7 +28,7 @@ test("of guests that one member makes up no more are kept than a fleet can have,
   ]);
 });
 
-test("a guest that is withdrawn makes room for another", () => {
+test("a withdrawn advert frees capacity for another", () => {
   const store = new GossipStore({ most: 2 });
   for (const entry of words(0, 3)) store.apply(entry);
   expect(store.guest("g2").size).toBe(0);
@@ -38,7 +38,7 @@ test("a guest that is withdrawn makes room for another", () => {
   expect([...store.guest("g1").keys(), ...store.guest("g2").keys()]).toEqual(["mad", "mad"]);
 });
 
-test("what a host says of itself is kept once, and not under every key that it makes up", () => {
+test("refuses an advert under a key that does not match it", () => {
   const store = new GossipStore();
   expect(store.apply({ origin: "mad", life: 1, seq: 1, key: "host", body: hostAdvert })).toBe(true);
   expect(store.apply({ origin: "mad", life: 1, seq: 2, key: "guest/a", body: hostAdvert })).toBe(false);
@@ -50,12 +50,12 @@ const change = fc
   .record({ key: fc.nat(7), seq: fc.integer({ min: 1, max: 20 }), isGone: fc.boolean() })
   .map(({ key, seq, isGone }): GossipEntry => ({ ...word(key), seq, body: isGone ? null : advert(`g${key}`, seq) }));
 
-test("hosts that heard different parts of too much in any order keep the same once they have told each other what they have", () => {
+test("stores that received different parts of a flood, in any order, converge after exchanging their entries", () => {
   const heard = fc.uniqueArray(change, { selector: ({ seq }) => seq, maxLength: 20 });
   fc.assert(
     fc.property(heard, heard, (first, second) => {
       const [a, b] = [new GossipStore({ most: 3 }), new GossipStore({ most: 3 })];
-      // One origin says each number once.
+      // An origin uses each sequence number once.
       const said = new Map([...first, ...second].map((entry) => [entry.seq, entry]));
       for (const { seq } of first) a.apply(said.get(seq) ?? word(0));
       for (const { seq } of second) b.apply(said.get(seq) ?? word(0));
@@ -69,7 +69,7 @@ test("hosts that heard different parts of too much in any order keep the same on
   );
 });
 
-test("two honest hosts that were told different things have nothing to tell each other after one exchange", () => {
+test("two hosts that received different parts of a flood converge after one exchange", () => {
   const [a, b] = [new Peer("h1"), new Peer("h2")];
   hear(a, words(0, 30_000));
   hear(b, words(20_000, 50_000));
@@ -89,7 +89,7 @@ test("two honest hosts that were told different things have nothing to tell each
   expect(exchange()).toBe(1);
 });
 
-test("what is refused is not asked for either, however often its origin offers it", () => {
+test("does not request entries that the store would refuse", () => {
   const peer = new Peer("h1");
   hear(peer, words(0, 60_000));
   peer.take();
@@ -105,7 +105,7 @@ test("what is refused is not asked for either, however often its origin offers i
   expect(offer([{ ...word(0), seq: 99_999 }])).toEqual([{ origin: "mad", key: "guest/g0" }]);
 });
 
-test("a large store is compared once a minute while news keeps coming, and soon after it has ended", () => {
+test("compares a large store once a minute while updates keep arriving, and soon after they stop", () => {
   const peer = new Peer("h1");
   hear(peer, words(0, 200));
   const digestsAt: number[] = [];

@@ -1,4 +1,4 @@
-/** Hosts that only gossip, for tests: what one says comes out of {@link Peer.take}. */
+/** Fixture of hosts that only gossip. {@link Peer.take} returns the messages that a host has sent. */
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { Membership } from "../../src/membership.ts";
 import type { GossipMessage, GuestAdvert, HostAdvert } from "../../src/messages.ts";
@@ -7,16 +7,16 @@ import { Random } from "../../src/random.ts";
 import { productionRules } from "../../src/rules.ts";
 import { configuration } from "../support/small-machine.ts";
 
-/** The moment at which every {@link Peer} begins. */
+/** The time at which every {@link Peer} starts. */
 export const start = { bootMs: 0, monoMs: 0 };
 
-/** What a host in good order says of itself. */
+/** The advert of a healthy host. */
 export const hostAdvert: HostAdvert = {
   ...{ kind: "host", inc: 1, weight: 1, memoryFreeKib: 0, load: 0, draining: false, hypervisor: true, matches: [] },
   leased: true,
 };
 
-/** What h1 says of a guest that it owns and runs. */
+/** Returns h1's advert for a guest that it owns and runs. */
 export function guestAdvert(guest: string, epoch: number): GuestAdvert {
   return {
     ...{ kind: "guest", guest, uuid: `u-${guest}`, promised: true, mode: "quorum", owner: "h1", inc: 1, epoch },
@@ -24,7 +24,6 @@ export function guestAdvert(guest: string, epoch: number): GuestAdvert {
   };
 }
 
-/** One host's gossip, and what it has to send. */
 export class Peer {
   readonly outbox = new Outbox({ rules: productionRules });
   readonly gossip: Gossip;

@@ -13,12 +13,12 @@ const entry: fc.Arbitrary<GossipEntry> = fc
   })
   .map((e) => ({ ...e, body: e.seq === 6 ? null : advert(e.key.slice(6), e.seq) }));
 
-test("stores that heard the same words in any order have the same digests", () => {
+test("digests do not depend on the order in which entries arrive", () => {
   fc.assert(
     fc.property(fc.array(entry, { maxLength: 30 }), fc.nat(), (entries, turn) => {
       const first = new GossipStore();
       const second = new GossipStore();
-      // One origin says each (life, seq) once.
+      // An origin uses each (life, seq) once.
       const said = [...new Map(entries.map((e) => [`${e.origin} ${e.life} ${e.seq}`, e])).values()];
       for (const e of said) first.apply(e);
       for (let i = 0; i < said.length; i += 1) {
@@ -32,7 +32,7 @@ test("stores that heard the same words in any order have the same digests", () =
   );
 });
 
-test("an older word never replaces a newer one", () => {
+test("an older entry never replaces a newer one", () => {
   const store = new GossipStore();
   const said = (seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key: "guest/a", body: advert("a", seq) });
   expect(store.apply(said(2))).toBe(true);
@@ -40,7 +40,7 @@ test("an older word never replaces a newer one", () => {
   expect(store.guest("a").get("h1")?.epoch).toBe(2);
 });
 
-test("a new life of a host withdraws what its earlier lives said", () => {
+test("a host's new agent run withdraws the entries of its earlier runs", () => {
   const store = new GossipStore();
   store.apply({ origin: "h1", life: 1, seq: 9, key: "guest/a", body: advert("a", 1) });
   store.apply({ origin: "h1", life: 2, seq: 1, key: "guest/b", body: advert("b", 1) });
@@ -48,7 +48,7 @@ test("a new life of a host withdraws what its earlier lives said", () => {
   expect(store.apply({ origin: "h1", life: 1, seq: 10, key: "guest/a", body: advert("a", 2) })).toBe(false);
 });
 
-test("two hosts that missed each other's words have them all after one exchange of digests, in messages below 64 KiB", () => {
+test("two hosts that missed each other's entries converge after one digest exchange, in messages below 64 KiB", () => {
   const a = new Peer("h1");
   const b = new Peer("h2");
   for (let i = 0; i < 3_000; i += 1) a.gossip.advertise(`guest/a${i}`, advert(`a${i}`, 1), start);
@@ -75,7 +75,7 @@ test("two hosts that missed each other's words have them all after one exchange 
   expect(largest).toBeLessThan(65_536);
 });
 
-test("a host whose wiped disk drew a lower life goes above the one that others remember, and is heard again", () => {
+test("a host whose run number is lower after a disk wipe raises it, so that its adverts are accepted again", () => {
   const before = new Peer("h1", 900);
   const other = new Peer("h2");
   before.gossip.advertise("guest/a", advert("a", 1), start);
@@ -98,7 +98,7 @@ test("a host whose wiped disk drew a lower life goes above the one that others r
 
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 
-/** A host that has spoken of itself, and has heard another one do so over a link between them. */
+/** Returns a peer that has published its host advert, and received another host's over a direct link. */
 function acquainted() {
   const peer = new Peer("h1");
   peer.gossip.advertise("host", hostAdvert, start);
@@ -109,7 +109,7 @@ function acquainted() {
   return peer;
 }
 
-/** Lets it tick for some time, `each` with every second, and counts what it says of itself meanwhile. */
+/** Ticks the peer once a second, calling `each` first, and counts the pushes that it sends. */
 function repeats(peer: Peer, fromMs: number, forMs: number, each: (ms: number) => void = () => {}): number {
   peer.take();
   for (let ms = fromMs; ms < fromMs + forMs; ms += 1_000) {
@@ -120,7 +120,7 @@ function repeats(peer: Peer, fromMs: number, forMs: number, each: (ms: number) =
   return peer.take().filter(({ kind }) => kind === "gossip-push").length;
 }
 
-test("a host repeats its word about itself twice a minute while every link stands, and every two seconds where one does not", () => {
+test("a host republishes its advert twice a minute while fully connected, and every two seconds while a link is down", () => {
   const linked = acquainted();
   const stands = (ms: number) => linked.gossip.onHeard([{ host: "h2", ageMs: 0 }], at(ms));
   expect(repeats(linked, 0, 10_000, stands)).toBe(1);
@@ -128,13 +128,13 @@ test("a host repeats its word about itself twice a minute while every link stand
   expect(repeats(linked, 70_000, 20_000, (ms) => linked.gossip.onHeard([], at(ms)))).toBeGreaterThanOrEqual(9);
 });
 
-test("where a peer is gone for a minute, no host repeats anything for its sake any more", () => {
+test("frequent republishing stops once the unreachable peer has been gone for a minute", () => {
   const left = acquainted();
   expect(repeats(left, 0, 60_000)).toBeGreaterThan(25);
   expect(repeats(left, 70_000, 60_000)).toBe(2);
 });
 
-test("a link that stands is as good as the peer's own word, from the moment at which it has spoken over it", () => {
+test("traffic on a link proves that a peer is alive only after its advert has arrived over that link", () => {
   const { gossip } = acquainted();
   gossip.onHeard([{ host: "h2", ageMs: 400 }], at(9_000));
   expect(gossip.heardMs("h2")).toBe(8_600);
@@ -151,7 +151,7 @@ test("a link that stands is as good as the peer's own word, from the moment at w
   expect(gossip.heardMs("h2")).toBe(17_000);
 });
 
-test("digests go out every two seconds while there is news, and every ten when there was none for a while", () => {
+test("sends digests every two seconds while adverts change, and every ten seconds when idle", () => {
   const digests = (peer: Peer, fromMs: number, forMs: number) => {
     peer.take();
     for (let ms = fromMs; ms < fromMs + forMs; ms += 500) peer.gossip.tick(at(ms));

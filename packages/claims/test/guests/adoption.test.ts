@@ -5,7 +5,7 @@ import { promised } from "../support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3"];
 
-test("a running guest found unclaimed at start-up is claimed before it is touched: production is never paused", () => {
+test("claims a guest found running at start-up without pausing it", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], off: hosts });
   for (const h of hosts) {
     if (h === "h2") fleet.place(h, "g", "running", 5);
@@ -20,7 +20,7 @@ test("a running guest found unclaimed at start-up is claimed before it is touche
   expect(fleet.machine("h2").acts).toEqual([]);
 });
 
-test("an adopted guest is protected from the moment it is claimed, and not before", () => {
+test("lists an adopted guest for the dead-man once it is claimed, but not during the bid window", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], off: hosts });
   fleet.place("h2", "g", "running", 5);
   for (const h of hosts) fleet.powerOn(h);
@@ -33,7 +33,7 @@ test("an adopted guest is protected from the moment it is claimed, and not befor
   expect(fleet.machine("h2").feed?.guests.map((g) => g.guest)).toEqual(["g"]);
 });
 
-test("of two copies found at start-up the younger yields to the older: suspended first, destroyed when the claim is elsewhere", () => {
+test("suspends the younger of two copies found at start-up, and destroys it once the older one is claimed", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], off: hosts });
   fleet.place("h1", "g", "running", 900);
   fleet.place("h3", "g", "running", 100);
@@ -47,7 +47,7 @@ test("of two copies found at start-up the younger yields to the older: suspended
   expect(fleet.view("h3")?.guests[0]?.owned).toBe(true);
 });
 
-test("a guest found running where its class does not hold is claimed there, then handed over in order", () => {
+test("claims a guest found running on an ineligible host, then hands it over with a clean shutdown", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], off: hosts });
   fleet.machine("h2").policy = [promised("g", { classMatch: false, eligible: false })];
   fleet.place("h2", "g", "running", 5);
@@ -56,7 +56,7 @@ test("a guest found running where its class does not hold is claimed there, then
   expect(fleet.machine("h2").acts.filter((a) => !a.startsWith("dead-man"))).toEqual(["shutdown g"]);
 });
 
-test("a running guest that is promised for the first time is adopted too", () => {
+test("adopts a running guest that policy promises for the first time", () => {
   const fleet = new SmallFleet({ hosts });
   fleet.pass(3_000);
   fleet.place("h1", "g", "running", 5);
@@ -68,7 +68,7 @@ test("a running guest that is promised for the first time is adopted too", () =>
   expect(fleet.view("h1")?.guests[0]?.owned).toBe(true);
 });
 
-test("a guest started by hand where it is not owned is suspended at once and destroyed when the voters name its owner", () => {
+test("suspends a manually started second copy immediately, and destroys it once the voters name another owner", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   fleet.pass(1_000);
@@ -81,7 +81,7 @@ test("a guest started by hand where it is not owned is suspended at once and des
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("a guest started by hand that no host owns is suspended, claimed, and resumed", () => {
+test("suspends, claims and resumes a manually started guest that has no owner", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", { wanted: "down" })] });
   fleet.pass(5_000);
   fleet.setPolicy([promised("g")]);
@@ -101,7 +101,7 @@ test("the same UUID on two hosts raises an alarm, even for a guest that no polic
   expect(fleet.running("stray")).toEqual(["h1", "h2"]);
 });
 
-test("an unpromised guest is never touched", () => {
+test("never touches a guest that policy does not promise", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
   fleet.place("h1", "stray", "running");
   fleet.pass(5_000);
@@ -121,7 +121,7 @@ test("libvirt's autostart is cleared on promised guests", () => {
   expect(fleet.machine("h1").acts).toContain("clear-autostart g");
 });
 
-test("policy that turns from gossip to quorum claims the running copy before it is touched", () => {
+test("claims the running copy without pausing it when policy changes from gossip to quorum mode", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", { mode: "gossip", onIsolated: { kind: "run" } })] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
@@ -135,7 +135,7 @@ test("policy that turns from gossip to quorum claims the running copy before it 
   expect(fleet.machine(owner).store.get("owned/g")).toMatchObject({ value: { by: "quorum" } });
 });
 
-test("a guest that ran before Berth is adopted, although the first agent ended before the hypervisor ever answered", () => {
+test("adopts an existing guest even if the first agent run ended before the hypervisor responded", () => {
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"], off: ["h1"] });
   const h1 = fleet.machine("h1");
   const agent = createHost({ host: "h1", fleet: "f", seed: 1, hypervisor: true });
@@ -151,7 +151,7 @@ test("a guest that ran before Berth is adopted, although the first agent ended b
   expect(fleet.running("g")).toEqual(["h1"]);
 });
 
-test("a copy that is still being adopted is not started elsewhere while its host holds a lease, however long that is unheard", () => {
+test("does not start a second copy of a guest being adopted while its host holds a lease, even without gossip from that host", () => {
   const fleet = new SmallFleet({ hosts });
   fleet.pass(8_000);
   fleet.place("h1", "g", "running", 5);

@@ -1,4 +1,7 @@
-/** Policy and operators change their minds while hosts are cut off and agents are away: no guest may stay off or paused for it, and none run twice. */
+/**
+ * Policy changes and manual actions during partitions and agent outages must leave no guest off, paused or running
+ * twice.
+ */
 import { expect, test } from "vitest";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
@@ -12,16 +15,16 @@ function running(mode: "quorum" | "gossip" = "quorum") {
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
-/** The agent is away for longer than its lease: the dead-man pauses what it protects. */
+/** Stops the agent for longer than its lease, so that the dead-man pauses the protected guests. */
 function agentAway(fleet: SmallFleet, host: string, ms = 12_000): void {
   fleet.stopAgent(host);
   fleet.pass(ms);
   fleet.startAgent(host);
 }
 
-test("an owner that is cut off right after gossip mode became quorum pauses its copy before another host starts one", () => {
+test("an owner partitioned right after a change from gossip to quorum mode pauses its copy before another host starts the guest", () => {
   const { fleet, owner } = running("gossip");
-  // The others have not looked for two seconds who is there.
+  // For two seconds, the other hosts get no update on which peers are reachable.
   fleet.tellsPeers = false;
   fleet.drop = (from, _to, { kind }) => from === owner && kind.startsWith("gossip") && kind !== "gossip-push";
   fleet.setPolicy([promised("g")]);
@@ -42,7 +45,7 @@ test("an owner that is cut off right after gossip mode became quorum pauses its 
   expect(fleet.state(owner, "g")).toBe("off");
 });
 
-test("a short outage right after gossip mode became quorum costs no memory", () => {
+test("a guest keeps its memory through a short outage right after a change from gossip to quorum mode", () => {
   const { fleet, owner } = running("gossip");
   fleet.setPolicy([promised("g")]);
   fleet.pass(500);
@@ -54,7 +57,7 @@ test("a short outage right after gossip mode became quorum costs no memory", () 
   expect(fleet.machine(owner).acts).not.toContain("destroy g");
 });
 
-test("a guest that policy dropped goes on after its agent was away for longer than the lease", () => {
+test("a guest removed from policy resumes after its agent was down for longer than the lease", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([]);
   fleet.pass(5_000);
@@ -64,7 +67,7 @@ test("a guest that policy dropped goes on after its agent was away for longer th
   expect(fleet.machine(owner).acts).not.toContain("destroy g");
 });
 
-test("a guest that went off while its agent was away, and is promised elsewhere only, starts there", () => {
+test("a guest that stopped while its agent was down, and is promised only on other hosts, starts on one of them", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([], owner);
   fleet.stopAgent(owner);
@@ -75,7 +78,7 @@ test("a guest that went off while its agent was away, and is promised elsewhere 
   expect(fleet.running("g")).not.toEqual([owner]);
 });
 
-/** Ten minutes in which every agent says that all have one policy. */
+/** Advances time by `ms` while every agent reports that all hosts have the same policy. */
 function agree(fleet: SmallFleet, ms: number): void {
   for (let passedMs = 0; passedMs < ms; passedMs += 10_000) {
     for (const host of hosts) fleet.give(host, { kind: "same-policy", everywhere: true });
@@ -83,7 +86,7 @@ function agree(fleet: SmallFleet, ms: number): void {
   }
 }
 
-test("a running guest that no policy has promised for ten minutes is left to libvirt, and adopted as it runs when one promises it again", () => {
+test("a running guest becomes unmanaged ten minutes after its removal from policy, and is adopted if it is promised again", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([]);
   agree(fleet, 590_000);
@@ -103,7 +106,7 @@ test("a running guest that no policy has promised for ten minutes is left to lib
   expect(fleet.machine(owner).acts.filter((act) => /suspend|destroy|shutdown/.test(act))).toEqual([]);
 });
 
-test("a running guest that one host's policy still promises is kept by its owner", () => {
+test("the owner keeps a running guest that another host's policy still promises", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([], owner);
   fleet.give(owner, { kind: "same-policy", everywhere: false });
@@ -112,7 +115,7 @@ test("a running guest that one host's policy still promises is kept by its owner
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("a running guest whose UUID policy promises under another name is kept by its owner: the new one would start beside it", () => {
+test("the owner keeps a running guest whose UUID is promised under another name, so that no second copy starts", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([promised("renamed", { uuid: "uuid-g" })]);
   agree(fleet, 900_000);
@@ -120,7 +123,7 @@ test("a running guest whose UUID policy promises under another name is kept by i
   expect(fleet.running("renamed")).toEqual([]);
 });
 
-test("a guest that turned to gossip mode and was stopped there leaves its UUID to the one that policy puts in its place", () => {
+test("a guest stopped after a change to gossip mode frees its UUID for the guest that replaces it in policy", () => {
   const { fleet } = running();
   fleet.setPolicy([promised("g", { mode: "gossip" })]);
   fleet.pass(3_000);
@@ -131,7 +134,7 @@ test("a guest that turned to gossip mode and was stopped there leaves its UUID t
   fleet.passUntil(() => fleet.running("renamed").length === 1, 30_000);
 });
 
-test("a guest that policy dropped, and that an operator starts on a second host, runs on where it was and is stopped there", () => {
+test("a guest removed from policy keeps running on its owner, and a manually started second copy is stopped", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([]);
   fleet.pass(5_000);

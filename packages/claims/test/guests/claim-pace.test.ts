@@ -4,7 +4,7 @@ import { profiles } from "../../src/profile.ts";
 
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 
-/** Fills the portion at `fromMs`; the voters have answered it at `toMs`. */
+/** Begins a full batch of claims at `fromMs`, which completes at `toMs`. Returns its size. */
 function portion(pace: ClaimPace, fromMs: number, toMs: number) {
   const size = pace.room;
   for (let n = 0; n < size; n += 1) pace.begin(at(fromMs));
@@ -12,14 +12,14 @@ function portion(pace: ClaimPace, fromMs: number, toMs: number) {
   return size;
 }
 
-describe("the pace of many claims", () => {
-  it("grows without a rest while the voters are quick, up to what one ballot carries", () => {
+describe("claim pacing", () => {
+  it("grows the batch without pausing while the voters are fast, up to the capacity of one ballot", () => {
     const pace = new ClaimPace();
     const sizes = Array.from({ length: 14 }, (_, n) => portion(pace, n * 10, n * 10 + 10));
     expect(sizes).toEqual([8, 16, 24, 32, 40, 48, 56, 64, 72, 80, 88, 96, 96, 96]);
   });
 
-  it("rests as long as a slow portion took, however often it is looked at, and goes on with half", () => {
+  it("pauses for as long as a slow batch took, however often it is polled, then halves the batch", () => {
     const pace = new ClaimPace();
     portion(pace, 0, 10);
     portion(pace, 10, 610);
@@ -29,14 +29,14 @@ describe("the pace of many claims", () => {
     expect([pace.room, pace.nextMs]).toEqual([8, Number.POSITIVE_INFINITY]);
   });
 
-  it("goes on resting while the guests of a slow portion are starting", () => {
+  it("extends the pause while the guests of a slow batch are starting", () => {
     const pace = new ClaimPace();
     portion(pace, 0, 600);
     pace.idle(at(1_800), profiles.lan, true);
     expect([pace.room, pace.nextMs]).toEqual([0, 2_050]);
   });
 
-  it("rests no longer for the slowest voters than a lease lasts, and never stops altogether", () => {
+  it("pauses for at most one lease length with very slow voters, and keeps a minimum batch size", () => {
     const pace = new ClaimPace();
     for (let ms = 0; ms < 100_000; ms += 14_000) {
       portion(pace, ms, ms + 10_000);
@@ -45,7 +45,7 @@ describe("the pace of many claims", () => {
     }
   });
 
-  it("does not rest after a few slow claims, and begins small the next time", () => {
+  it("does not pause after a partial slow batch, and resets the batch size", () => {
     const pace = new ClaimPace();
     portion(pace, 0, 10);
     pace.begin(at(10));

@@ -1,4 +1,4 @@
-/** Power is back everywhere, and one host is not what it was. */
+/** Recovery after a fleet-wide power cut in which one host has lost its policy or its disk. */
 import { expect, test } from "vitest";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
@@ -15,11 +15,12 @@ function allOff(change: Parameters<typeof promised>[1] = {}) {
   return { fleet, owner, others: hosts.filter((host) => host !== owner) };
 }
 
-test("a guest whose owner came back first, and has no sound policy, starts on another host", () => {
+test("a guest starts on another host if its owner boots first without a valid policy", () => {
   const { fleet, owner, others } = allOff();
   fleet.machine(owner).policy = undefined;
   fleet.powerOn(owner);
-  // The first host to ask hears of the old claim from a voter that is still in quarantine. By then no voter calls the owner late.
+  // The first host to ask learns of the old claim from a voter that is still in quarantine. By then no voter lists the
+  // owner as late.
   fleet.drop = (from, _to, { kind }) => kind === "prepare-reply" && from === owner && fleet.nowMs < startedMs + 8_000;
   const startedMs = fleet.nowMs;
   for (const host of others) {
@@ -30,7 +31,7 @@ test("a guest whose owner came back first, and has no sound policy, starts on an
   expect(others).toContain(fleet.running("g")[0]);
 });
 
-test("a guest in gossip mode whose owner came back first, and has no sound policy, starts on another host", () => {
+test("a guest in gossip mode starts on another host if its owner boots first without a valid policy", () => {
   const { fleet, owner, others } = allOff({ mode: "gossip" });
   fleet.machine(owner).policy = undefined;
   for (const host of [owner, ...others]) fleet.powerOn(host);
@@ -38,7 +39,7 @@ test("a guest in gossip mode whose owner came back first, and has no sound polic
   expect(others).toContain(fleet.running("g")[0]);
 });
 
-test.each(["first", "last"])("a guest whose owner comes back %s with an empty disk runs again", (when) => {
+test.each(["first", "last"])("a guest runs again if its owner boots %s with an empty disk", (when) => {
   const { fleet, owner, others } = allOff();
   fleet.machine(owner).store.clear();
   for (const host of when === "first" ? [owner, ...others] : [...others, owner]) {

@@ -41,7 +41,7 @@ test("a cordoned host keeps its guest and restarts it after a crash and a reboot
   expect(names.flatMap((name) => fleet.running(name))).toEqual(names.map(() => other));
 });
 
-test.each(["quorum", "gossip"] as const)("no guest fails over to it until the cordon ends (%s)", (mode) => {
+test.each(["quorum", "gossip"] as const)("no guest fails over to a cordoned host until the cordon ends (%s)", (mode) => {
   const { fleet, owner, other, command, reboot, after } = settled({ mode });
   command(other, { kind: "cordon" });
   reboot(other);
@@ -54,7 +54,7 @@ test.each(["quorum", "gossip"] as const)("no guest fails over to it until the co
   expect(fleet.view(other)?.cordoned).toBeUndefined();
 });
 
-test("it is no destination for a drain", () => {
+test("a cordoned host is not a destination for a drain", () => {
   const { owner, other, command, after } = settled();
   command(other, { kind: "cordon" });
   command(owner, { kind: "drain-terms", terms: { live: [], down: [] } });
@@ -62,7 +62,7 @@ test("it is no destination for a drain", () => {
   expect(after(15_000)).toEqual([owner]);
 });
 
-test("a cordon outlasts a drain, and a guest that left counts as new", () => {
+test("a cordon outlasts a drain, and keeps out a guest that has moved to another host", () => {
   const { fleet, owner, other, command, reboot, after } = settled();
   command(owner, { kind: "cordon" });
   command(owner, { kind: "drain" });
@@ -75,7 +75,7 @@ test("a cordon outlasts a drain, and a guest that left counts as new", () => {
   expect(after(30_000)).toEqual([]);
 });
 
-test.each(["quorum", "gossip"] as const)("it restarts a guest that its shutdown left without a host (%s)", (mode) => {
+test.each(["quorum", "gossip"] as const)("a cordoned host restarts a guest that its own drain left without a host (%s)", (mode) => {
   const { owner, other, command, reboot, after } = settled({ mode });
   for (const host of [owner, other]) command(host, { kind: "cordon" });
   command(owner, { kind: "drain-terms", terms: { live: [], down: "all" } });
@@ -86,7 +86,7 @@ test.each(["quorum", "gossip"] as const)("it restarts a guest that its shutdown 
   expect(after(40_000)).toEqual([owner]);
 });
 
-test("an operator can still take a guest over on it", () => {
+test("an operator can still take a guest over on a cordoned host", () => {
   const { fleet, owner, other, command, after } = settled();
   command(other, { kind: "cordon" });
   fleet.powerOff(owner);

@@ -45,7 +45,7 @@ function settled(change: Partial<PromisedGuest> = {}) {
   };
 }
 
-test.each([live, boot])("a guest stays, and says why, when its destination is gone (%j)", (terms) => {
+test.each([live, boot])("a drain leaves a guest running and reports why when its destination is gone (%j)", (terms) => {
   const { fleet, owner, other, drain, stops, waits } = settled({ movable: true });
   fleet.powerOff(other);
   fleet.pass(10_000);
@@ -54,7 +54,7 @@ test.each([live, boot])("a guest stays, and says why, when its destination is go
   expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "no other host can take it"]);
 });
 
-test("a guest that may be down is shut down then, also by a restarted agent", () => {
+test("a guest that may stay down is shut down when its destination is gone, even after an agent restart", () => {
   const { fleet, other, drain, failMove, restartAgent, stops } = settled({ movable: true });
   drain(anyway);
   fleet.powerOff(other);
@@ -64,7 +64,7 @@ test("a guest that may be down is shut down then, also by a restarted agent", ()
   expect([fleet.running("g"), stops()]).toEqual([[], ["shutdown g"]]);
 });
 
-test("a guest planned live is not restarted when it cannot migrate, also by a restarted agent", () => {
+test("a live-only guest is not restarted when it cannot migrate, even after an agent restart", () => {
   const { fleet, owner, drain, failMove, restartAgent, stops, waits } = settled({ movable: true });
   drain(live);
   restartAgent();
@@ -75,7 +75,7 @@ test("a guest planned live is not restarted when it cannot migrate, also by a re
   expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "its last migration failed: the CPUs differ"]);
 });
 
-test("a guest planned live that is no longer movable stays until a new drain allows more", () => {
+test("a live-only guest that cannot migrate stays until a new drain allows a restart", () => {
   const { fleet, other, drain, stops, waits } = settled();
   drain(live);
   fleet.pass(5_000);
@@ -97,7 +97,7 @@ test("when the time for a migration is up, the guest is shut down only once a ho
   fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
 });
 
-test("a guest whose destination dies during its shutdown starts here again", () => {
+test("a guest restarts on its source if the destination dies during its shutdown", () => {
   const { fleet, owner, other, machine, command, drain, stops } = settled();
   machine.hanging.add("shutdown");
   command({ kind: "move", guest: "g", to: other, boots: true });
@@ -144,7 +144,7 @@ test("a drain stored by an older release leaves no guest down", () => {
   expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
 });
 
-test("terms whose drain never came do not apply to a later one", () => {
+test("drain terms that no drain followed do not apply to a later drain", () => {
   const { fleet, machine, command } = settled({ movable: true });
   command({ kind: "drain-terms", terms: anyway });
   fleet.pass(61_000);
@@ -160,7 +160,7 @@ function handedOver(terms: DrainTerms, change: Partial<PromisedGuest> = {}) {
 }
 
 test.each(["quorum", "gossip"] as const)(
-  "a guest in %s mode whose destination dies after the handover returns, also to a restarted agent, and leaves again",
+  "a guest in %s mode returns to the drained host if its destination dies, even after an agent restart, and later leaves again",
   (mode) => {
     const { fleet, owner, other, restartAgent } = handedOver(boot, { mode });
     restartAgent();
@@ -173,7 +173,7 @@ test.each(["quorum", "gossip"] as const)(
   },
 );
 
-test("a guest whose destination dies before it has claimed it returns", () => {
+test("a guest returns to the drained host if its destination dies before claiming it", () => {
   const { fleet, owner, other, drain } = settled();
   fleet.drop = (from, _, { kind }) => from === other && kind === "prepare";
   drain(boot);
@@ -206,7 +206,7 @@ test("a drained host takes nothing back that a third host can run", () => {
   expect(fleet.running("g")).toEqual(hosts.filter((host) => host !== drained && host !== heir));
 });
 
-test("the deadline of a drain outlasts the agent, but not the boot whose clock it is of", () => {
+test("a drain's deadline survives an agent restart, but not a reboot", () => {
   const { fleet, owner, drain, restartAgent } = settled({ movable: true });
   drain({ ...live, bootAtMs: 300_000 });
   restartAgent();
@@ -219,7 +219,7 @@ test("the deadline of a drain outlasts the agent, but not the boot whose clock i
 test.each([
   ["during a migration that then fails is resumed", undefined, true],
   ["just after a migration failed is resumed", 500, true],
-  ["long after a migration failed is left to that job", 10_000, false],
+  ["long after a migration failed stays paused", 10_000, false],
 ])("a guest that libvirt shows as paused for a job %s", (_, afterMs, isResumed) => {
   const { fleet, owner, other, machine, command, failMove } = settled({ movable: true });
   command({ kind: "move", guest: "g", to: other, boots: false });

@@ -8,7 +8,7 @@ import { promised } from "../support/small-machine.ts";
 const three = ["h1", "h2", "h3"];
 const aWhileMs = 15 * 60_000;
 
-/** Three hosts; a guest came, ran on one of them, and was taken out of policy and shut down. */
+/** Returns three hosts on which a guest ran, was removed from policy, and shut down. */
 function cameAndWent() {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g"), promised("stays")] });
   fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 10_000);
@@ -26,7 +26,7 @@ const saidOf = (fleet: SmallFleet, host: string, guest: string) =>
     return entry.body?.kind === "guest" && entry.body.guest === guest;
   });
 
-test("a guest that came and went is forgotten by every host after a while, and one that stays is not", () => {
+test("every host eventually forgets a removed guest, and keeps a promised one", () => {
   const { fleet } = cameAndWent();
   expect(saidOf(fleet, "h1", "g").length).toBeGreaterThan(0);
   fleet.pass(aWhileMs);
@@ -37,7 +37,7 @@ test("a guest that came and went is forgotten by every host after a while, and o
   }
 });
 
-test("while the voters keep its register: promised again, it goes on with the next epoch", () => {
+test("a forgotten guest that is promised again continues with the next epoch while the voters keep its register", () => {
   const { fleet } = cameAndWent();
   fleet.pass(aWhileMs);
   for (const host of three)
@@ -48,7 +48,7 @@ test("while the voters keep its register: promised again, it goes on with the ne
   expect(fleet.machine(owner).agent?.guest("g")?.claim?.epoch).toBe(3);
 });
 
-test("a host that forgot a guest which another one runs leaves it there when it is promised here again", () => {
+test("a host that forgot a guest leaves it to its owner when it is promised again", () => {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
@@ -61,7 +61,7 @@ test("a host that forgot a guest which another one runs leaves it there when it 
   expect(fleet.machine(other).acts).not.toContain("start-paused g");
 });
 
-test("a guest that is owned, runs, or is being given up is not forgotten, promised or not", () => {
+test("an owned guest is not forgotten, even if it is no longer promised or running", () => {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
@@ -76,7 +76,7 @@ test("a guest that is owned, runs, or is being given up is not forgotten, promis
   expect(fleet.machine(owner).agent?.guest("g")?.owned).toBe(true);
 });
 
-test("the store of gossip does not grow with the names that came and went", () => {
+test("the gossip store does not grow without bound as guests come and go", () => {
   const { gossip } = new Peer("h1");
   gossip.advertise("host", hostAdvert, start);
   for (let i = 0; i < marksMax + 5_000; i += 1) {
@@ -87,7 +87,7 @@ test("the store of gossip does not grow with the names that came and went", () =
   expect(gossip.store.uuid("u-vm1")).toEqual([]);
 });
 
-test("hosts that remember different withdrawn words have nothing to tell each other", () => {
+test("tombstones do not affect the digests", () => {
   const [a, b] = [new Peer("h1"), new Peer("h2")];
   const said = { origin: "h3", life: 1, key: "guest/a" };
   a.gossip.store.apply({ ...said, seq: 1, body: guestAdvert("a", 1) });
@@ -95,7 +95,7 @@ test("hosts that remember different withdrawn words have nothing to tell each ot
   expect(a.gossip.store.differing(b.gossip.store.digests)).toEqual([]);
 });
 
-test("a word that comes back after its withdrawal was forgotten is withdrawn again by its origin", () => {
+test("an entry that returns after its tombstone was dropped is withdrawn again by its origin", () => {
   const [origin, laggard] = [new Peer("h1"), new Peer("h2")];
   laggard.gossip.store.apply({ origin: "h1", life: 1, seq: 1, key: "guest/a", body: guestAdvert("a", 1) });
   for (let i = 0; i < 5; i += 1) origin.gossip.advertise("host", { ...hostAdvert, load: i }, start);
@@ -108,7 +108,7 @@ test("a word that comes back after its withdrawal was forgotten is withdrawn aga
   expect(laggard.gossip.store.guest("a").size).toBe(0);
 });
 
-test("of names that were promised once the present ones and the last ten thousand others are remembered", () => {
+test("remembers the currently promised names and the last 10,000 others", () => {
   const ever = new Set<string>();
   expect(rememberNames(ever, new Set(["first", "stays"]))).toBe(true);
   expect(rememberNames(ever, new Set(["first", "stays"]))).toBe(false);

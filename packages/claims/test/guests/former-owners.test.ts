@@ -1,4 +1,4 @@
-/** What a start learns of the hosts from which it may have to take the guest's disks. */
+/** Which former owners are reported to a start that may have to take the guest's disks from them. */
 import { expect, test } from "vitest";
 import type { PromisedGuest } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -6,7 +6,10 @@ import { promised } from "../support/small-machine.ts";
 
 const hosts = ["h1", "h2", "h3", "h4", "h5"];
 
-/** One guest that has run for a while. From now on starts hang, so that a test sees what they are given. */
+/**
+ * Returns a fleet in which one guest has run for a while. `nextStart` waits for the next start and returns the former
+ * owners that it is given.
+ */
 function steady(change: Partial<PromisedGuest> = {}) {
   const fleet = new SmallFleet({
     hosts,
@@ -27,7 +30,7 @@ function steady(change: Partial<PromisedGuest> = {}) {
 }
 
 test.each([{}, { diskFence: "command" }] as const)(
-  "a failover names the lost host, and the next one only its own: %o",
+  "a failover lists the lost host as former owner, and the next failover only the next lost host: %o",
   (change) => {
     const { fleet, owner, nextStart } = steady(change);
     fleet.powerOff(owner);
@@ -41,7 +44,7 @@ test.each([{}, { diskFence: "command" }] as const)(
   },
 );
 
-test("a host that is lost before its first start passes the name on", () => {
+test("a host that is lost before its first start passes its former owners on", () => {
   const { fleet, owner, nextStart } = steady();
   for (const host of hosts) fleet.machine(host).hanging.add("start-paused");
   fleet.powerOff(owner);
@@ -50,14 +53,14 @@ test("a host that is lost before its first start passes the name on", () => {
   expect(nextStart().formerOwners).toEqual([owner, second.host]);
 });
 
-test("a host that cannot start the guest passes the name on, and is not named itself", () => {
+test("a host that cannot start the guest passes its former owners on, and is not listed itself", () => {
   const { fleet, owner, nextStart } = steady();
   for (const host of hosts) fleet.machine(host).failing.add("start-paused");
   fleet.powerOff(owner);
   expect(nextStart(nextStart().host).formerOwners).toEqual([owner]);
 });
 
-test("a host that has rejoined is no longer named: it may run other guests on that storage", () => {
+test("a host that has rejoined is no longer listed, because it may run other guests on that storage", () => {
   const { fleet, owner, nextStart } = steady();
   for (const host of hosts) fleet.machine(host).awaits = "disk";
   fleet.machine(owner).cut = true;
@@ -67,7 +70,7 @@ test("a host that has rejoined is no longer named: it may run other guests on th
   expect(nextStart().formerOwners).toBeUndefined();
 });
 
-test("an orderly handover names nobody", () => {
+test("an orderly handover lists no former owner", () => {
   const { fleet, owner, nextStart } = steady();
   fleet.give(owner, { kind: "operator", command: { kind: "release", guest: "g" } });
   expect(nextStart(owner).formerOwners).toBeUndefined();

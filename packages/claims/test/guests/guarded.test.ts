@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
-/** As `h3` sees a guest whose promise stands behind a class that holds on the others only. */
+/** A guest's promise as seen where its class guard holds (`here`) and where it does not (`elsewhere`). */
 const here = promised("g");
 const elsewhere = promised("g", { classMatch: false, eligible: false, guarded: true });
 
@@ -12,7 +12,7 @@ function fleetOf(seen: (host: string) => typeof here): SmallFleet {
   return fleet;
 }
 
-test("a copy that starts where its guest is promised on other hosts only is suspended at once and then goes", () => {
+test("a copy started on a host where the guest's class guard is false is suspended immediately, then destroyed", () => {
   const fleet = fleetOf((host) => (host === "h3" ? elsewhere : here));
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const [owner] = fleet.running("g");
@@ -23,7 +23,7 @@ test("a copy that starts where its guest is promised on other hosts only is susp
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("an owner whose class guard falls keeps the guest, pauses it with its lease and resumes it after", () => {
+test("an owner whose class guard becomes false keeps the guest, pauses it without a lease, and resumes it afterwards", () => {
   const fleet = fleetOf(() => here);
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
@@ -37,7 +37,7 @@ test("an owner whose class guard falls keeps the guest, pauses it with its lease
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("a guest that stops on an owner whose class guard fell starts where it is promised", () => {
+test("a guest that stops on an owner whose class guard became false starts on a host that promises it", () => {
   const fleet = fleetOf(() => here);
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";

@@ -11,7 +11,7 @@ function settled(rules = {}): { fleet: SmallFleet; owner: string } {
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
-test("fenced by a majority: the guest is off and confirmed, only then the next incarnation begins", () => {
+test("a fenced host begins its next incarnation only after its guest is confirmed off", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   m.cut = true;
@@ -26,7 +26,7 @@ test("fenced by a majority: the guest is off and confirmed, only then the next i
   expect(fleet.state(owner, "g")).toBe("off");
 });
 
-test("replies to an earlier life are dropped", () => {
+test("replies to an earlier agent run are dropped", () => {
   const { fleet, owner } = settled();
   fleet.stopAgent(owner);
   const held: { from: string; message: Parameters<SmallFleet["drop"]>[2] }[] = [];
@@ -45,7 +45,7 @@ test("replies to an earlier life are dropped", () => {
   expect(fleet.view(owner)?.votersHeard).toBeLessThan(2);
 });
 
-test("every start of the agent is a new life, durable before anything is sent", () => {
+test("every agent start persists a new run number before it sends anything", () => {
   const { fleet, owner } = settled();
   const life = fleet.view(owner)?.life ?? 0;
   fleet.stopAgent(owner);
@@ -55,7 +55,7 @@ test("every start of the agent is a new life, durable before anything is sent", 
   expect(fleet.machine(owner).trace[0]).toBe("persist identity");
 });
 
-test("a restarted agent leaves its guests running and goes on with the lease that it had", () => {
+test("a restarted agent keeps its guests running and continues its lease", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   m.acts = [];
@@ -68,7 +68,7 @@ test("a restarted agent leaves its guests running and goes on with the lease tha
   expect(fleet.view(owner)?.inc).toBe(1);
 });
 
-test("when the agent stays away the dead-man alone suspends the guest before another host starts it", () => {
+test("if the agent stays down, the dead-man suspends the guest before another host starts it", () => {
   const { fleet, owner } = settled();
   fleet.stopAgent(owner);
   fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
@@ -86,7 +86,7 @@ test("a host that rebooted becomes a new incarnation and takes its guest back wh
   expect(tookMs).toBeGreaterThan(5_000);
 });
 
-test("a rebooted host whose hypervisor already started the guest takes it down before it asks for anything", () => {
+test("a rebooted host destroys a guest that its hypervisor already started before it requests a lease", () => {
   const { fleet, owner } = settled();
   fleet.powerOff(owner);
   fleet.pass(1_000);
@@ -101,7 +101,7 @@ test("a rebooted host whose hypervisor already started the guest takes it down b
   expect(m.acts).toContain("destroy g");
 });
 
-test("of two machines with one identity the second is refused everything while the first lives", () => {
+test("a cloned host does not displace the original while the original is alive", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   const clone = new SmallFleet({ hosts: [owner], voters: hosts.slice(0, 3), guests: [promised("g")] });
@@ -125,7 +125,7 @@ test("of two machines with one identity the second is refused everything while t
   expect(fleet.view(owner)?.inc).toBe(1);
 });
 
-test("a disk that is wiped under running guests: they are taken down, not adopted, before the host asks for anything", () => {
+test("after its disk is wiped, a host destroys its running guests instead of adopting them, before it claims anything", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   fleet.stopAgent(owner);
@@ -143,7 +143,7 @@ test("a disk that is wiped under running guests: they are taken down, not adopte
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
-test("a disk that is wiped under running guests, and an agent that is restarted at once: they are taken down all the same", () => {
+test("after its disk is wiped, a host destroys its running guests even if the agent restarts immediately", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   fleet.stopAgent(owner);
@@ -159,7 +159,7 @@ test("a disk that is wiped under running guests, and an agent that is restarted 
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
-test("first lives of two empty stores differ, so that no ballot of a wiped host is used twice", () => {
+test("two empty stores get different first run numbers, so that a wiped host reuses no ballot", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"] });
   const first = fleet.view("h1")?.life ?? 0;
   fleet.machine("h1").store.clear();
@@ -169,7 +169,7 @@ test("first lives of two empty stores differ, so that no ballot of a wiped host 
   expect(Number.isSafeInteger(first)).toBe(true);
 });
 
-test("two machines that start from copies of one disk begin different lives, so that neither takes the other's answers", () => {
+test("two machines started from copies of one disk get different run numbers, so that neither accepts the other's replies", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"] });
   const disk = new Map(fleet.machine("h1").store);
   const lives = [1, 2].map(() => {

@@ -3,7 +3,10 @@ import type { OnIsolated } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
-/** Two hosts without a witness: the host that is cut off has no majority, and no host takes over. */
+/**
+ * Partitions the owner in a fleet of two hosts without a witness. It has no quorum, and no other host can take the
+ * guest.
+ */
 function cutOff(onIsolated: OnIsolated, mode: "quorum" | "gossip" = "quorum"): SmallFleet {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g", { onIsolated, mode })] });
   fleet.machine("h1").policy = [];
@@ -32,14 +35,14 @@ test("on_isolated down: off when the lease ends, started again when it is back",
   fleet.passUntil(() => fleet.running("g").length === 1, 3_000);
 });
 
-test("on_isolated pause_then_down: paused first, off after its time", () => {
+test("on_isolated pause_then_down: paused first, off after the delay", () => {
   const fleet = cutOff({ kind: "pause-then-down", afterMs: 10_000 });
   expect(fleet.state("h2", "g")).toBe("paused");
   fleet.pass(12_000);
   expect(fleet.state("h2", "g")).toBe("off");
 });
 
-test("on_isolated run, in gossip mode: the guest runs on", () => {
+test("on_isolated run, in gossip mode: the guest keeps running", () => {
   const fleet = cutOff({ kind: "run" }, "gossip");
   fleet.pass(30_000);
   expect(fleet.state("h2", "g")).toBe("running");
@@ -55,7 +58,7 @@ test("the agent suspends at the end of its lease even when the dead-man is stopp
   fleet.passUntil(() => fleet.state("h2", "g") === "paused", 4_500);
 });
 
-test("a lease that was lost twice within half a minute is waited out for one renewal before guests are resumed, and not after the first loss", () => {
+test("guests resume immediately after one lost lease, but wait for another renewal after two losses within 30 s", () => {
   const fleet = cutOff({ kind: "pause" });
   const backAfterLease = () => {
     fleet.machine("h2").cut = false;
@@ -75,7 +78,7 @@ test("a lease that was lost twice within half a minute is waited out for one ren
   expect(backAfterLease()).toBeLessThan(100);
 });
 
-test("gossip mode: each side of a partition runs a copy, and one is left soon after the heal, the longest running", () => {
+test("gossip mode: each side of a partition runs a copy, and only the longest running one remains after it heals", () => {
   const guests = [promised("g", { mode: "gossip", onIsolated: { kind: "run" } })];
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);

@@ -5,7 +5,7 @@ import { promised } from "../support/small-machine.ts";
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `vm${i}`);
 
-/** Starts that were ordered and have not ended. */
+/** Counts the starts that were issued and have not ended. */
 function pending(fleet: SmallFleet, host: string): number {
   const { acts, domains } = fleet.machine(host);
   return acts.filter((act) => act.startsWith("start-paused")).length - domains.size;
@@ -35,13 +35,13 @@ test("guests whose start fails do not keep the others from being claimed", () =>
   fleet.passUntil(() => names(150).every((g) => fleet.running(g).length === 1), 40_000);
 });
 
-test("in quiet times a host with many guests looks at few of them with each answer of a voter", () => {
+test("a host with 200 guests sends no further FENCE for a host that died a minute ago", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(200).map((g) => promised(g)) });
   fleet.passUntil(() => names(200).every((g) => fleet.running(g).length === 1), 10_000);
   fleet.pass(10_000);
   fleet.powerOff("h3");
   fleet.pass(60_000);
-  // A host that looked at each guest anew would repeat claims before their time, or ask about a dead host again and again.
+  // A host that re-evaluated every guest would refresh claims early, or keep fencing the dead host.
   fleet.messages = [];
   fleet.pass(30_000);
   const kinds = new Set(fleet.messages.filter((m) => m.from === "h1").map((m) => m.message.kind));
@@ -49,7 +49,7 @@ test("in quiet times a host with many guests looks at few of them with each answ
   expect(names(200).every((g) => fleet.running(g).length === 1)).toBe(true);
 });
 
-test("an answer of the voters counts before the guest is looked at: what was just claimed is not claimed again", () => {
+test("applies the voters' replies before it evaluates guests, so that a newly claimed guest is not claimed again", () => {
   const guests = names(90);
   const fleet = new SmallFleet({
     hosts: ["h1"],
@@ -57,7 +57,7 @@ test("an answer of the voters counts before the guest is looked at: what was jus
     voters: ["w1"],
     guests: guests.map((g) => promised(g)),
   });
-  // The host stands still while the voter's answer is on its way: with that answer many guests are due for a look.
+  // The host stalls while the voter's reply is in flight, so many guests are due for evaluation when it arrives.
   let stoodStill = false;
   fleet.pass(20_000, () => {
     if (stoodStill || fleet.messages.at(-1)?.message.kind !== "accept-reply") return;

@@ -43,7 +43,7 @@ test.each(["quorum", "gossip"] as const)("a drain in %s mode stops the guest onl
   expect(fleet.running("g")).toEqual([b]);
 });
 
-test("without that rule the drain leaves the guest off", () => {
+test("a drain leaves the guest off if the rule stopsDespite is weakened", () => {
   const { fleet, a, b, command } = settled({}, { stopsDespite: () => true });
   for (const host of [a, b]) report(fleet, host, {});
   command({ kind: "drain" });
@@ -52,7 +52,7 @@ test("without that rule the drain leaves the guest off", () => {
 });
 
 test.each<StartObstacle["kind"]>([undefined, "local-data", "unknown", "unchecked"])(
-  "a release for a host with an obstacle (%s) is dropped, and says why",
+  "a release to a host with an obstacle (%s) is dropped, and the reason is logged",
   (kind) => {
     const { fleet, owner, a, command, stops } = settled({ movable: true });
     report(fleet, a, kind ? { kind } : {});
@@ -85,7 +85,7 @@ test("a host that lacks only local data is a destination for a live migration, a
   }
 });
 
-test("at a host's shutdown such a guest is stopped in order, and starts there again", () => {
+test("at a host's shutdown, a guest with local data is stopped cleanly, and later starts on that host again", () => {
   const { fleet, owner, a, b, command, stops } = settled({ movable: true });
   for (const host of [a, b]) report(fleet, host, { kind: "local-data" });
   command({ kind: "release", guest: "g", to: a, mayStrand: true });
@@ -97,7 +97,7 @@ test("at a host's shutdown such a guest is stopped in order, and starts there ag
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("no host claims a guest, or fences its owner, before its first check of it", () => {
+test("no host claims a guest, or fences its owner, before its first readiness check of that guest", () => {
   const { fleet, owner, a, b } = settled();
   for (const host of [a, b]) report(fleet, host, { kind: "unchecked" });
   fleet.powerOff(owner);

@@ -13,7 +13,7 @@ function settled(guests = [promised("g")]): { fleet: SmallFleet; owner: string }
 
 const other = (owner: string) => hosts.find((h) => h !== owner) ?? "";
 
-test("release and hand-over: stopped, confirmed gone, durably forgotten, and only then the voters are told", () => {
+test("a release stops the guest, confirms it gone and deletes the claim from disk before it notifies the voters", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   m.trace = [];
@@ -30,7 +30,7 @@ test("release and hand-over: stopped, confirmed gone, durably forgotten, and onl
   expect(aliveWhenForgotten).toBe(false);
 });
 
-test("the host named in a hand-over claims at once, and the others leave it to it for 5 s", () => {
+test("the host named in a handover claims the guest immediately", () => {
   const { fleet, owner } = settled();
   const to = other(owner);
   fleet.give(owner, { kind: "operator", command: { kind: "release", guest: "g", to } });
@@ -39,7 +39,7 @@ test("the host named in a hand-over claims at once, and the others leave it to i
   expect(tookMs).toBeLessThan(1_500);
 });
 
-test("when the host named in a hand-over is dead the others step in after 5 s", () => {
+test("another host claims the guest after 5 s if the host named in a handover is dead", () => {
   const { fleet, owner } = settled();
   const to = hosts.find((h) => h !== owner && h === "h4") ?? "h3";
   fleet.powerOff(to);
@@ -51,7 +51,7 @@ test("when the host named in a hand-over is dead the others step in after 5 s", 
   expect(tookMs).toBeLessThan(8_000);
 });
 
-test("a release survives a crash between forgetting and telling", () => {
+test("a release survives a crash between deleting the claim and notifying the voters", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   fleet.drop = (from, _to, message) => from === owner && (message.kind === "prepare" || message.kind === "gossip-push");
@@ -73,7 +73,7 @@ test("a guest that does not shut down is destroyed after a minute", () => {
   fleet.passUntil(() => fleet.running("g")[0] === other(owner), 15_000);
 });
 
-test("a guest has as long to shut down as its promise says, and its host says how long that is still", () => {
+test("a guest gets the shutdown time of its promise, and status shows the remaining time", () => {
   const { fleet, owner } = settled([{ ...promised("g"), shutdownMs: 300_000 }]);
   const m = fleet.machine(owner);
   m.hanging.add("shutdown");
@@ -86,7 +86,7 @@ test("a guest has as long to shut down as its promise says, and its host says ho
   fleet.passUntil(() => fleet.running("g")[0] === other(owner), 15_000);
 });
 
-test("a guest that is asked to shut down for minutes is asked once: the act lasts as long as the guest may take", () => {
+test("a shutdown action that takes minutes is issued only once within the guest's shutdown time", () => {
   const { fleet, owner } = settled([{ ...promised("g"), shutdownMs: 300_000 }]);
   const m = fleet.machine(owner);
   m.hanging.add("shutdown");
@@ -118,7 +118,7 @@ test("a class that no longer holds moves the guest to a host where it does", () 
   fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("g")[0] !== owner, 5_000);
 });
 
-test("a class that holds nowhere else moves nothing: better on the wrong host than on none", () => {
+test("a guest stays on its owner if its class holds on no host", () => {
   const { fleet, owner } = settled();
   fleet.setPolicy([promised("g", { classMatch: false, eligible: false })]);
   fleet.pass(10_000);
@@ -134,14 +134,14 @@ test("a guest that policy wants down is shut down, released, and started nowhere
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
 });
 
-test("a guest that policy wants suspended is started paused and left so", () => {
+test("a guest that policy wants suspended is started paused and stays paused", () => {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", { wanted: "suspended" })] });
   fleet.pass(10_000);
   expect(fleet.running("g")).toEqual([]);
   expect(hosts.filter((h) => fleet.state(h, "g") === "paused")).toHaveLength(1);
 });
 
-test("a guest that is no longer promised runs on, protected, and is given up when it stops", () => {
+test("a guest that is no longer promised keeps running under the dead-man, and is released when it stops", () => {
   const { fleet, owner } = settled();
   fleet.setPolicy([]);
   fleet.pass(10_000);

@@ -7,7 +7,7 @@ const running = { isRunning: true, isCleared: false };
 const alone = { isPrimary: false, isUpToDate: true, isPeerInSync: false };
 const inSync = { ...alone, isPeerInSync: true };
 
-/** `self` has h1's record, and by default has just claimed the guest after h1. */
+/** Builds the replica state on `self`, which has h1's record and by default has just claimed the guest after h1. */
 function on(self: string, pair: Partial<RecordedReplicas>, more: Partial<ReplicaContext> = {}): Replicas {
   const claim = { owner: self, inc: 1, epoch: 4, runId: "" };
   const view = { owned: true, claim, record: { version, isPending: false } };
@@ -15,7 +15,7 @@ function on(self: string, pair: Partial<RecordedReplicas>, more: Partial<Replica
   return new Replicas({ self, config: { number: 1 }, hasLease: true, view, held, ...more });
 }
 
-test("a stale replica is refused, and the refusal says where the data is", () => {
+test("a stale replica is refused, and the refusal names the host with the data", () => {
   expect(on("h2", { only: "h1" }).startObstacle("r", alone)).toBe(
     "its replica on h2 is out of date; the data is on h1",
   );
@@ -31,7 +31,7 @@ test("a replica without a record starts only in sync with its peer", () => {
   expect(first.mark("r", idle)).toBeUndefined();
 });
 
-test("a mark that was left when the guest was released is cleared by a promotion in sync, not by a secondary's view", () => {
+test("a stale mark left at the guest's release is cleared by an in-sync promotion, but not by a secondary's view", () => {
   const replicas = on("h2", { only: "h1" });
   expect(replicas.startObstacle("r", inSync)).toBeUndefined();
   expect(replicas.promoted(inSync)).toBe(false);
@@ -41,28 +41,28 @@ test("a mark that was left when the guest was released is cleared by a promotion
     resource: "r",
     config: 1,
   });
-  // Left over from a failed migration: no promotion would test its link.
+  // A replica left primary by a failed migration gets no promotion that would test its link.
   expect(replicas.startObstacle("r", primary)).toContain("out of date");
 });
 
-test("nothing is recorded without a lease", () => {
+test("no replica state is recorded without a lease", () => {
   expect(on("h2", {}).mark("r", idle)).toEqual({ resource: "r", config: 1, only: "h2" });
   expect(on("h2", {}, { hasLease: false }).mark("r", idle)).toBeUndefined();
 });
 
-test("a primary whose own disk fails is marked, unless it was the only current one", () => {
+test("a primary whose own disk fails is marked stale, unless it was the only current replica", () => {
   const diskless = { isPrimary: true, isUpToDate: false, isPeerInSync: true };
   expect(on("h1", {}).observe("r", diskless, running)).toMatchObject({ stale: "h1" });
   expect(on("h1", { only: "h1" }).observe("r", diskless, running)).toBeUndefined();
 });
 
-test("a guest that has migrated here outranks a mark that its source never had confirmed", () => {
+test("a guest that has migrated to this host overrides a stale mark that its source never got confirmed", () => {
   const held = { ...version, serial: 8, replicas: [{ resource: "r", config: 1, only: "h1" }] };
   expect(on("h2", {}, { held }).mark("r", running)).toMatchObject({ only: "h2" });
   expect(on("h2", {}, { held }).mark("r", idle)).toBeUndefined();
 });
 
-test("a record counts across one ordinary change of the voters, but not where a reset may lie between", () => {
+test("a replica record stays trusted across one ordinary voter change, but not if a quorum reset may have happened since", () => {
   const reset = { deadHosts: [], operator: "root", reason: "" };
   const obstacle = (config: ReplicaContext["config"]) => on("h2", {}, { config }).startObstacle("r", alone);
   expect(obstacle({ number: 2 })).toBeUndefined();

@@ -32,7 +32,7 @@ test("the survivor order is transitive", () => {
   );
 });
 
-test("claim beats class, class beats age, age beats score", () => {
+test("the survivor order compares claim, then class, then age, then score", () => {
   const a: Copy = { host: "h1", holdsClaim: true, classMatch: false, startedAtMs: 9, epoch: 0 };
   const b: Copy = { host: "h2", holdsClaim: false, classMatch: true, startedAtMs: 8, epoch: 5 };
   const c: Copy = { host: "h3", holdsClaim: false, classMatch: false, startedAtMs: 1, epoch: 9 };

@@ -6,7 +6,7 @@ import { promised } from "../support/small-machine.ts";
 const names = (count: number) => Array.from({ length: count }, (_, i) => `g${i}`);
 const five = ["h1", "h2", "h3", "h4", "h5"];
 
-/** Five hosts, voters h1 to h3, one guest, running. */
+/** Returns five hosts with voters on h1 to h3 and one running guest. */
 function settled(change: Partial<ConstructorParameters<typeof SmallFleet>[0]> = {}): {
   fleet: SmallFleet;
   owner: string;
@@ -27,7 +27,7 @@ test("every promised guest runs on exactly one host soon after the fleet starts,
 test.each([
   ["lan", profiles.lan, 6_000],
   ["fast", profiles.fast, 4_000],
-] as const)("after a power cut a guest runs elsewhere within the failover formula (%s)", (_name, profile, limitMs) => {
+] as const)("after a power cut a guest runs on another host within the failover bound (%s)", (_name, profile, limitMs) => {
   const { fleet, owner } = settled({ profile, voters: ["h1", "h2", "h3"] });
   fleet.powerOff(owner);
   const tookMs = fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
@@ -35,7 +35,7 @@ test.each([
   expect(tookMs).toBeGreaterThan(grantMs(profile) - profile.renewMs - 100);
 });
 
-test("an owner that dies soon after its first claim, when a voter never met it yet, loses the guest all the same", () => {
+test("the guests of an owner that dies soon after its first claim fail over, even if one voter never saw that owner", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(6).map((g) => promised(g)), off: ["h3"] });
   fleet.passUntil(() => names(6).some((g) => fleet.running(g).includes("h2")), 10_000);
   fleet.powerOff("h2");
@@ -43,7 +43,7 @@ test("an owner that dies soon after its first claim, when a voter never met it y
   fleet.passUntil(() => names(6).every((g) => fleet.running(g).length === 1), 45_000);
 });
 
-test("a host that is cut off suspends its guest before another host starts it, and destroys its copy after the heal", () => {
+test("a partitioned host suspends its guest before another host starts it, and destroys its copy once the partition heals", () => {
   const { fleet, owner } = settled();
   fleet.machine(owner).cut = true;
   fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 10_000);
@@ -75,7 +75,7 @@ test("a short outage pauses nothing, a longer one pauses, and the host that stil
   expect(fleet.view(owner)?.inc).toBe(1);
 });
 
-test("the fence of a dead owner travels with the PREPARE: two round trips, one FENCE for all its guests", () => {
+test("the FENCE of a dead owner is sent with the PREPARE, and one FENCE covers all its guests", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(6).map((g) => promised(g)) });
   fleet.pass(6_000);
   const victim = fleet.running("g0")[0] ?? "";
@@ -105,7 +105,7 @@ test("a live owner is never fenced, however often others want its guest", () => 
   expect(fleet.running("g")).toEqual([owner]);
 });
 
-test("a claimed guest is started paused, and resumed only by a second order", () => {
+test("a claimed guest is started paused, and resumed by a separate action", () => {
   const { fleet, owner } = settled();
   expect(fleet.machine(owner).acts.filter((a) => !a.startsWith("dead-man"))).toEqual(["start-paused g", "resume g"]);
 });
@@ -119,7 +119,7 @@ test("the claim is durable and the dead-man's list names the guest before it is 
   expect(trace.slice(at("persist owned/g"), at("act start-paused g"))).toContain("feed g");
 });
 
-test("the dead-man knows the process, and that a resume is under way, before the resume is ordered", () => {
+test("the dead-man's file names the process and the pending resume before the resume is issued", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   m.hanging.add("resume");
@@ -130,7 +130,7 @@ test("the dead-man knows the process, and that a resume is under way, before the
   expect(m.feed?.guests[0]).toMatchObject({ guest: "g", resumeInFlight: true, process: { pid: expect.any(Number) } });
 });
 
-test("a start so slow that the lease is lost meanwhile ends paused: it is resumed nowhere by mistake", () => {
+test("a guest stays paused if its host loses the lease during a slow start", () => {
   const { fleet, owner } = settled();
   fleet.powerOff(owner);
   let twice = 0;
@@ -150,7 +150,7 @@ test("a start so slow that the lease is lost meanwhile ends paused: it is resume
   expect(twice).toBe(0);
 });
 
-test("without a sign of life of the dead-man nothing is started or resumed", () => {
+test("nothing is started or resumed without the dead-man's heartbeat", () => {
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"] });
   fleet.machine("h1").deadMan = undefined;
   fleet.pass(3_000);
@@ -161,7 +161,7 @@ test("without a sign of life of the dead-man nothing is started or resumed", () 
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
 });
 
-test("a host that cannot start a guest leaves it to the second best", () => {
+test("a host that cannot start a guest hands it to another host", () => {
   const { fleet, owner } = settled();
   const order = five.filter((h) => h !== owner);
   fleet.powerOff(owner);
@@ -184,12 +184,12 @@ test("a host that cannot start a guest leaves it to the second best", () => {
   expect(fleet.running("g")[0]).not.toBe(first);
 });
 
-/** Messages of claims and repetitions that left since some moment. */
+/** Counts the PREPARE messages of claims and refreshes that were sent since `sinceMs`. */
 function claimTraffic(fleet: SmallFleet, sinceMs: number): number {
   return fleet.messages.filter(({ message, atMs }) => message.kind === "prepare" && atMs > sinceMs).length;
 }
 
-test("owners repeat their claims within 60 s, which brings a lagging voter up to date", () => {
+test("owners refresh their claims within 60 s, which brings a lagging voter up to date", () => {
   const { fleet, owner } = settled();
   const laggard = fleet.machine("h3").store;
   const before = laggard.get("voter-register/g");
@@ -201,13 +201,13 @@ test("owners repeat their claims within 60 s, which brings a lagging voter up to
   expect(laggard.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
 });
 
-test("a claim is repeated every minute while a voter has not acknowledged it, and after that every ten minutes", () => {
+test("a claim is refreshed every minute until all voters have acknowledged it, and then every ten minutes", () => {
   const { fleet, owner } = settled();
   const away = five.filter((h) => h !== owner && fleet.config.voters.some(({ host }) => host === h))[0] ?? "";
   fleet.stopAgent(away);
   fleet.pass(300_000);
   const repeated = claimTraffic(fleet, fleet.nowMs - 240_000);
-  // Two of three voters are sent to once, and the one that is away twice.
+  // Each refresh goes once to the two live voters, and twice to the stopped one.
   expect(repeated).toBeGreaterThanOrEqual(12);
   fleet.startAgent(away);
   fleet.pass(70_000);
@@ -217,7 +217,7 @@ test("a claim is repeated every minute while a voter has not acknowledged it, an
   expect(claimTraffic(fleet, sinceMs)).toBe(2 * 3);
 });
 
-test("the claims of one host are repeated together: one message to each voter and back carries them all", () => {
+test("a host refreshes all its claims together, in one request to each voter", () => {
   const guests = names(60);
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: guests.map((g) => promised(g)) });
   fleet.passUntil(() => guests.every((g) => fleet.running(g).length === 1), 20_000);
@@ -227,7 +227,7 @@ test("the claims of one host are repeated together: one message to each voter an
   expect(claimTraffic(fleet, sinceMs)).toBe(3 * 3);
 });
 
-test("a crash between the chosen claim and its record leaves no orphan: the host claims again at once", () => {
+test("a host that crashed between winning a claim and persisting it claims the guest again immediately", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   m.store.delete("owned/g");
@@ -239,7 +239,7 @@ test("a crash between the chosen claim and its record leaves no orphan: the host
   expect(tookMs).toBeLessThan(4_000);
 });
 
-test("a guest whose process does not answer is resumed ever more slowly, and a person is told once", () => {
+test("an unresponsive guest is resumed with backoff, and raises one GUEST_STUCK alarm", () => {
   const { fleet, owner } = settled();
   const { acts, notes, failing } = fleet.machine(owner);
   failing.add("resume");
@@ -253,7 +253,7 @@ test("a guest whose process does not answer is resumed ever more slowly, and a p
   expect(notes.filter(({ code }) => code === "GUEST_STUCK")).toHaveLength(1);
 });
 
-test("resumes that came too late for their lease say nothing of the process: no alarm, and a pause still counts as a stop", () => {
+test("resumes that never began raise no alarm and clear the resume-in-flight flag", () => {
   const { fleet, owner } = settled();
   const { hanging, notes } = fleet.machine(owner);
   hanging.add("resume");
@@ -271,7 +271,7 @@ test("resumes that came too late for their lease say nothing of the process: no 
   expect(notes.filter(({ code }) => code === "GUEST_STUCK")).toEqual([]);
 });
 
-test("a resume that was not begun takes nothing back of one before it, which may still land", () => {
+test("a resume that never began does not clear the in-flight flag of an earlier resume, which may still take effect", () => {
   const { fleet, owner } = settled();
   const { hanging } = fleet.machine(owner);
   hanging.add("resume");
@@ -285,7 +285,7 @@ test("a resume that was not begun takes nothing back of one before it, which may
   }
 });
 
-test("the last word of a host that lost power raises no alarm of a duplicate once its guest runs elsewhere", () => {
+test("the last advert of a host that lost power raises no duplicate alarm once its guest runs elsewhere", () => {
   const { fleet, owner } = settled();
   fleet.powerOff(owner);
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
@@ -294,7 +294,7 @@ test("the last word of a host that lost power raises no alarm of a duplicate onc
   expect(alarms).toEqual([]);
 });
 
-test("a host tells the others how many guests it carries, as soon as it has won them", () => {
+test("a host advertises its load as soon as it has claimed its guests", () => {
   const fleet = new SmallFleet({ hosts: five, guests: names(10).map((g) => promised(g)) });
   fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 6_000);
   fleet.pass(500);
@@ -305,14 +305,14 @@ test("a host tells the others how many guests it carries, as soon as it has won 
   for (const host of five) expect(told.get(host)).toBe(fleet.machine(host).domains.size);
 });
 
-test("a dead host's guest goes on although one of the two voters that are left missed that it had been restarted", () => {
+test("a dead host's guest fails over even if one of the two remaining voters missed that host's new incarnation", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   const [owner = ""] = fleet.running("g");
   const [next = "", missing = ""] = fleet.config.voters.map(({ host }) => host).filter((host) => host !== owner);
   fleet.powerOff(owner);
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  // Its second incarnation is known at a majority, and to this voter not.
+  // A majority learns of the owner's second incarnation, but this voter does not.
   fleet.drop = (from, to, { kind }) => from === owner && to === missing && kind === "renew";
   fleet.powerOn(owner);
   fleet.passUntil(() => fleet.view(owner)?.inc === 2 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0, 20_000);

@@ -1,4 +1,4 @@
-/** A guest whose hypervisor cannot tell its state: it may be running, and it may be dead. */
+/** Guests whose hypervisor cannot tell whether they are running or dead. */
 import { expect, test } from "vitest";
 import { createDeadManWith, productionRules } from "../../src/testing.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -20,7 +20,7 @@ function unknownGuest(mode: "quorum" | "gossip" = "quorum") {
   return { fleet, owner, machine, known, acts };
 }
 
-test.each(["quorum", "gossip"] as const)("in %s mode it keeps its claim, and no host acts on it", (mode) => {
+test.each(["quorum", "gossip"] as const)("in %s mode a guest of unknown state keeps its claim, and no host acts on it", (mode) => {
   const { fleet, owner, machine, known, acts } = unknownGuest(mode);
   fleet.pass(30_000);
   expect(machine.agent?.guest("g")).toMatchObject({
@@ -39,7 +39,7 @@ test.each(["quorum", "gossip"] as const)("in %s mode it keeps its claim, and no 
   expect(machine.notes.map(({ code }) => code)).not.toContain("GUEST_ENDED");
 });
 
-test("it is stopped and released for a changed policy only once its state is known", () => {
+test("a guest of unknown state is stopped and released for a changed policy only once its state is known", () => {
   const { fleet, machine, known, acts } = unknownGuest();
   fleet.setPolicy([promised("g", { wanted: "down" })]);
   fleet.pass(70_000);
@@ -50,14 +50,14 @@ test("it is stopped and released for a changed policy only once its state is kno
   expect(acts()).toContain("shutdown g");
 });
 
-test("it is suspended when the lease ends", () => {
+test("a guest of unknown state is suspended when the lease ends", () => {
   const { fleet, machine } = unknownGuest();
   machine.cut = true;
   fleet.pass(5_000);
   expect(machine.acts).toEqual(expect.arrayContaining(["suspend g", "dead-man suspend g"]));
 });
 
-test("the dead-man does not take a guest for off that was listed after its poll began", () => {
+test("the dead-man does not treat a guest as off if it was listed after the observation began", () => {
   const deadMan = createDeadManWith(productionRules);
   const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
   const feedOf = (...names: string[]) => ({

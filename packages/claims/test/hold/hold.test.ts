@@ -1,4 +1,4 @@
-/** What the stories of the simulator leave out: the orders themselves, and what operators may do in a hold. */
+/** Covers what the simulator's scenarios omit: the hold orders themselves, and operator commands during a hold. */
 import { expect, test } from "vitest";
 import type { OperatorCommand } from "../../src/index.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
@@ -16,7 +16,7 @@ function held(forMs = 3_600_000) {
   return { fleet, tell, owner, other: hosts.find((host) => host !== owner) ?? "" };
 }
 
-test("a hold that all hosts have costs no further message", () => {
+test("a hold that all hosts know of causes no further messages", () => {
   const { fleet, owner } = held();
   fleet.pass(3_000);
   fleet.messages = [];
@@ -25,7 +25,7 @@ test("a hold that all hosts have costs no further message", () => {
   expect(fleet.view(owner)?.leaseRemainingMs).toBeGreaterThan(3_400_000);
 });
 
-test("a host that was off when the hold ran out does not bring it back", () => {
+test("a host that was off when a hold expired does not bring it back", () => {
   const { fleet, other } = held(120_000);
   fleet.powerOff(other);
   fleet.pass(130_000);
@@ -34,7 +34,7 @@ test("a host that was off when the hold ran out does not bring it back", () => {
   expect(hosts.flatMap((host) => fleet.view(host)?.holds?.orders ?? [])).toEqual([]);
 });
 
-test("a held host that is back from a crash gets a lease when its former self is confirmed dead, also by itself", () => {
+test("a held host gets a lease after a crash once its old incarnation is confirmed dead, even from that host", () => {
   const { fleet, tell, owner } = held();
   fleet.powerOff(owner);
   fleet.powerOn(owner);

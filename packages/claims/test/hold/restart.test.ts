@@ -15,7 +15,7 @@ function settled(init: Partial<SmallFleetInit> = {}) {
     ...{ fleet, owner, tell, prepare, runsOn },
     others: [...fleet.machines.keys()].filter((host) => host !== owner),
     leaseMs: (host = owner) => fleet.view(host)?.leaseRemainingMs ?? 0,
-    /** SIGTERM to all at once; each exits as soon as it may. */
+    /** Sends SIGTERM to all these agents at the same time; each exits as soon as it may. */
     stop(...hosts: string[]) {
       for (const host of hosts) prepare(host);
       fleet.passUntil(() => {
@@ -37,7 +37,7 @@ test("a restart of 30 s pauses nothing, leaves other hosts their ordinary lease,
   expect(leaseMs()).toBeLessThanOrEqual(4_000);
 });
 
-test("a guest in gossip mode gets no second copy during a restart, and one if no agent follows", () => {
+test("a guest in gossip mode gets no second copy during an agent restart, but does if the agent never returns", () => {
   const { fleet, owner, stop, runsOn } = settled({ guests: [promised("g", { mode: "gossip" })] });
   stop(owner);
   fleet.pass(30_000, runsOn);
@@ -47,7 +47,7 @@ test("a guest in gossip mode gets no second copy during a restart, and one if no
   fleet.passUntil(() => fleet.running("g").some((host) => host !== owner), 70_000);
 });
 
-test.each([3_600_000, 10_000])("an operator's hold of %i ms keeps its end", (forMs) => {
+test.each([3_600_000, 10_000])("an agent restart does not change the end of an operator's hold of %i ms", (forMs) => {
   const { fleet, owner, tell, stop, runsOn, leaseMs } = settled();
   tell(owner, { kind: "hold", subject: `host/${owner}`, forMs, stamp: 1 });
   const untilMs = fleet.nowMs + forMs;
@@ -82,7 +82,7 @@ test.each([
   expect(leaseMs()).toBeLessThanOrEqual(4_000);
 });
 
-test("all voters stop in the same instant, and a host that does not vote runs on", () => {
+test("a non-voting host keeps its guest running when all voters restart at the same time", () => {
   const voters = ["w1", "w2", "w3"];
   const { fleet, stop, runsOn, leaseMs } = settled({ hosts: ["h1"], witnesses: voters, voters });
   stop(...voters);
@@ -94,7 +94,7 @@ test("all voters stop in the same instant, and a host that does not vote runs on
   expect(leaseMs()).toBeLessThanOrEqual(4_000);
 });
 
-test("without a quorum there is no long lease: the guest pauses, and fails over as usual", () => {
+test("an agent restart without a quorum gets no long lease, so the guest pauses and fails over as usual", () => {
   const { fleet, owner, others, prepare } = settled();
   fleet.machine(owner).cut = true;
   prepare(owner);
@@ -102,7 +102,7 @@ test("without a quorum there is no long lease: the guest pauses, and fails over 
   fleet.passUntil(() => others.includes(fleet.running("g")[0] ?? ""), 4_000);
 });
 
-test("a host that has lost its lease does not wait", () => {
+test("an agent that has lost its lease exits without waiting", () => {
   const { fleet, owner, prepare } = settled();
   fleet.machine(owner).cut = true;
   fleet.pass(5_000);
@@ -119,7 +119,7 @@ test("a host without guests takes no long lease, so it can reboot at once", () =
   fleet.passUntil(() => leaseMs(empty) > 0, 8_000);
 });
 
-test("a change of the voters waits for the restart, and then completes", () => {
+test("a voter change waits for an agent restart, and then completes", () => {
   const { fleet, owner, others, tell, stop, runsOn } = settled();
   const [other = ""] = others;
   stop(owner);

@@ -1,4 +1,4 @@
-/** Stops: what keeps a guest off when hosts miss the order. Each weakened rule shows that its test can fail. */
+/** Stop orders keep a guest off even when hosts miss the order. Each weakened rule shows that its test can fail. */
 import { expect, test } from "vitest";
 import { fitsOneMessage, type HostId } from "../../src/index.ts";
 import { applyRecord } from "../../src/records.ts";
@@ -23,7 +23,7 @@ function steady(rules: Partial<Rules> = {}) {
   return { fleet, order };
 }
 
-/** Whether h5 ever starts the guest, although it is never told of the stop. */
+/** Whether h5, which never receives the stop order, ever starts the guest. */
 function startsOnUninformedHost(rules: Partial<Rules>, changesVoters: boolean): boolean {
   const { fleet, order } = steady(rules);
   fleet.drop = (from, to, { kind }) =>
@@ -45,12 +45,12 @@ test("the voters refuse the claim of a host that has missed the stop", () => {
   expect(startsOnUninformedHost({ mayClaimStopped: () => true }, false)).toBe(true);
 });
 
-test("so do new voters that had missed it too", () => {
+test("new voters that missed the stop also refuse the claim of a host that missed it", () => {
   expect(startsOnUninformedHost({}, true)).toBe(false);
   expect(startsOnUninformedHost({ learnsStopsFrom: (kind) => kind.startsWith("hold") }, true)).toBe(true);
 });
 
-/** Whether a stop counts as confirmed while only one voter has it, and once all have. */
+/** Returns whether a stop counts as confirmed while only one voter has it, and once all have it. */
 function confirmations(rules: Partial<Rules>) {
   const { fleet, order } = steady(rules);
   fleet.drop = (_from, to, { kind }) => kind.startsWith("hold") && to !== "h1";
@@ -67,7 +67,7 @@ test("a stop is confirmed only once a majority has it", () => {
   expect(confirmations({ isStopConfirmed: () => true })).toEqual([true, true]);
 });
 
-test("a stop shuts the guest down in order, and outlasts a new policy and the restart of every agent", () => {
+test("a stop shuts the guest down cleanly, and survives a new policy and the restart of every agent", () => {
   const { fleet, order } = steady();
   order("h6");
   fleet.passUntil(() => fleet.state("h4", "g") === "off", 3_000);
@@ -114,7 +114,7 @@ function staysOffAfter(
   return { runs: fleet.running("g").length === 1, by: fleet.view("h1")?.guests[0]?.stoppedBy };
 }
 
-test("only a tagged guest's own shutdown counts as a stop", () => {
+test("only an unrequested shutdown from inside a guest with staysOff counts as a stop", () => {
   const restarted = { runs: true, by: undefined };
   expect(staysOffAfter("shutdown")).toEqual({ runs: false, by: "the guest itself" });
   expect(staysOffAfter("shutdown", { isTagged: false })).toEqual(restarted);
@@ -123,18 +123,18 @@ test("only a tagged guest's own shutdown counts as a stop", () => {
   expect(staysOffAfter("destroyed")).toEqual(restarted);
 });
 
-test("each half of that rule is needed", () => {
+test("isOwnShutdown needs both its check of the cause and its check for a request from Berth", () => {
   const ignoresRequest = { isOwnShutdown: (cause: string | undefined) => cause === "shutdown" };
   const ignoresCause = { isOwnShutdown: (_cause: string | undefined, wasAsked: boolean) => !wasAsked };
   expect(staysOffAfter("shutdown", { wasAsked: true }, ignoresRequest).runs).toBe(false);
   expect(staysOffAfter("crashed", {}, ignoresCause).runs).toBe(false);
 });
 
-test("at the limit a tagged guest is restarted, and no other stop is dropped", () => {
+test("at the limit of stop orders, a staysOff guest that shuts down is restarted, and no other stop is dropped", () => {
   expect(staysOffAfter("shutdown", { otherStops: 100 })).toEqual({ runs: true, by: undefined });
 });
 
-test("the limit on stops is one of bytes", () => {
+test("stop orders are limited by their size in bytes", () => {
   const stops = (count: number, guest: string) => Array.from({ length: count }, () => ({ guest, by: "root" }));
   expect(fitsOneMessage(stops(200, "web-frontend-12"))).toBe(true);
   expect(fitsOneMessage(stops(30, "語".repeat(256)))).toBe(false);

@@ -7,7 +7,7 @@ import { productionRules } from "../../src/rules.ts";
 import type { Now } from "../../src/time.ts";
 import { configuration } from "../support/small-machine.ts";
 
-/** One holder among three voters; the test plays the voters. */
+/** One holder with three voters, whose replies the test supplies. */
 class OneHolder {
   readonly outbox = new Outbox({ rules: productionRules });
   readonly holder: Holder;
@@ -30,7 +30,7 @@ class OneHolder {
     return this;
   }
 
-  /** Lets the holder renew; the number of the attempt. */
+  /** Makes the holder renew, and returns the attempt number. */
   send(): number {
     this.holder.renewSoon();
     this.holder.tick(this.now);
@@ -48,7 +48,7 @@ class OneHolder {
   }
 }
 
-test("the lease counts from before the request was sent, however late the answers come", () => {
+test("the lease counts from before the request was sent, however late the replies arrive", () => {
   const h = new OneHolder();
   const attempt = h.send();
   h.pass(3_000);
@@ -57,7 +57,7 @@ test("the lease counts from before the request was sent, however late the answer
   expect(h.holder.validUntil).toEqual({ bootMs: 14_000, monoMs: 14_000 });
 });
 
-test("the lease of the former voters runs on, and is none of the present ones'", () => {
+test("a lease from the former voters stays valid, but does not count as granted by the current ones", () => {
   const h = new OneHolder();
   const attempt = h.send();
   h.answer("disk-v1", attempt);
@@ -68,7 +68,7 @@ test("the lease of the former voters runs on, and is none of the present ones'",
   expect(h.holder.isGrantedByPresent(h.now)).toBe(false);
 });
 
-test("a lease is steady once it was held for as long as one lasts, and not right after it came back", () => {
+test("a lease is steady once it has been held for T_fence, and not right after it was regained", () => {
   const h = new OneHolder();
   const renewedAfter = (ms: number) => {
     const attempt = h.pass(ms).send();
@@ -80,7 +80,7 @@ test("a lease is steady once it was held for as long as one lasts, and not right
   expect(seen).toEqual([false, false, true, false, false, true]);
 });
 
-test("the same voter's answer twice is one voter", () => {
+test("duplicate replies of one voter count once", () => {
   const h = new OneHolder();
   const attempt = h.send();
   h.answer("disk-v1", attempt);
@@ -98,7 +98,7 @@ test("acks for different attempts do not add up to a majority", () => {
   expect(h.leased).toBe(false);
 });
 
-test("an answer that comes when the lease it grants has run out is worth nothing", () => {
+test("ignores a reply that arrives after the lease that it grants has expired", () => {
   const h = new OneHolder();
   const attempt = h.send();
   h.answer("disk-v1", attempt);
@@ -129,7 +129,7 @@ test.each([
   expect(h.leased).toBe(false);
 });
 
-test("one voter's fence is noted, a majority's ends the incarnation", () => {
+test("a fence by one voter does not end the incarnation, but a fence by a majority does", () => {
   const h = new OneHolder();
   const attempt = h.send();
   h.answer("disk-v1", attempt, { kind: "fenced", fenced: 1 });
@@ -139,7 +139,7 @@ test("one voter's fence is noted, a majority's ends the incarnation", () => {
   expect(h.holder.isFenced).toBe(true);
 });
 
-test("a new incarnation lies above everything that was fenced, is durable, and has no lease", () => {
+test("a new incarnation is above every fenced one, is persisted, and has no lease", () => {
   const h = new OneHolder();
   const attempt = h.send();
   for (const voter of ["disk-v1", "disk-v2"]) h.answer(voter, attempt, { kind: "fenced", fenced: 6 });
@@ -151,7 +151,7 @@ test("a new incarnation lies above everything that was fenced, is durable, and h
   expect(h.leased).toBe(false);
 });
 
-test("the moment at which a majority would fence a host is known from their late lists", () => {
+test("computes from the voters' lists of late hosts when a majority would fence a host", () => {
   const h = new OneHolder();
   const late = (voter: string, remainingMs: number) =>
     h.holder.late.learn(voter, [{ host: "h9", inc: 2, remainingMs }], h.now);
@@ -166,7 +166,7 @@ test("the moment at which a majority would fence a host is known from their late
   expect(h.holder.late.fenceableFromMs(voters, "h9", 2)).toBe(12_000);
 });
 
-test("a voter that knows an older incarnation counts beside one that knows the present one, and never before it", () => {
+test("a voter that lists an older incarnation counts toward a fence only once a voter that knows the current one does", () => {
   const h = new OneHolder();
   const late = (voter: string, inc: number, remainingMs: number) =>
     h.holder.late.learn(voter, [{ host: "h9", inc, remainingMs }], h.now);
@@ -178,7 +178,7 @@ test("a voter that knows an older incarnation counts beside one that knows the p
   expect(h.holder.late.fenceableFromMs(voters, "h9", 2)).toBe(10_900);
 });
 
-test("a wake-up that looks ahead brings a renewal that would soon be due, and one that is just over none", () => {
+test("a wake-up with look-ahead sends a renewal that is nearly due, but none right after the last", () => {
   const h = new OneHolder();
   h.send();
   const renewals = (aheadMs: number) => {
@@ -204,7 +204,7 @@ test("a host is strained from when a renewal is a whole period overdue until its
   expect([1_900, 200, 2_000].map((ms) => h.holder.isStrained(h.pass(ms).now))).toEqual([false, true, false]);
 });
 
-test("a lost renewal is repeated as soon as a voter is connected again, and a granted one is not", () => {
+test("repeats a lost renewal as soon as a voter reconnects, but not a granted one", () => {
   const h = new OneHolder();
   const renewsAfterConnecting = (host: string) => {
     h.holder.onConnected(host, h.now);

@@ -44,10 +44,10 @@ function keeperWith(order: ExtenderCommand, rules = productionRules) {
   return Object.assign(host, { keeper });
 }
 
-describe("at a voter", () => {
+describe("the lease extender at a voter", () => {
   const grant: ExtenderCommand = { kind: "grant", grant: { ...name, host: "h1", expires: at(5_000), grantMs: 5_000 } };
 
-  test("a running lease is extended from now, again and again, and the voter is told", () => {
+  test("extends a valid lease repeatedly from the current time, and reports each extension to the voter", () => {
     const voter = keeperWith(grant);
     for (const attempt of [1, 2]) {
       voter.nowMs += 4_000;
@@ -56,11 +56,11 @@ describe("at a voter", () => {
     expect(voter.reports).toMatchObject([{ expires: at(9_000) }, { expires: at(13_000) }]);
   });
 
-  test.each([{ cfg: 2 }, { inc: 4 }, { nonce: "clone" }])("a request with %o is not", (change) => {
+  test.each([{ cfg: 2 }, { inc: 4 }, { nonce: "clone" }])("does not grant a request with %o", (change) => {
     expect(keeperWith(grant).keeper.receive("h1", request(1, change))).toBeUndefined();
   });
 
-  test("an expired lease is not, nor a revoked one, nor another host's", () => {
+  test("does not extend an expired lease, a revoked lease, or another host's lease", () => {
     const [late, revoked] = [keeperWith(grant), keeperWith(grant)];
     expect(late.keeper.receive("h2", request(1))).toBeUndefined();
     late.nowMs = 5_000;
@@ -70,7 +70,7 @@ describe("at a voter", () => {
     expect([...late.reports, ...revoked.reports]).toEqual([]);
   });
 
-  test("no reply leaves if the lease expired before the voter could see the report; a weakened rule sends one", () => {
+  test("sends no reply if the lease expired before the voter could see the report, unless the rule is weakened", () => {
     const replies = [productionRules, { ...productionRules, extendsGrant: () => true }].map((rules) => {
       const voter = Object.assign(keeperWith(grant, rules), { nowMs: 4_990, reportTakesMs: 20 });
       return voter.keeper.receive("h1", request(1))?.kind;
@@ -78,7 +78,7 @@ describe("at a voter", () => {
     expect(replies).toEqual([undefined, "extended"]);
   });
 
-  test("a copy of a request is answered but extends nothing, and an older one is ignored", () => {
+  test("answers a duplicate request without extending the lease, and ignores an older request", () => {
     const voter = keeperWith(grant);
     voter.keeper.receive("h1", request(5));
     voter.nowMs = 1_000;
@@ -90,7 +90,7 @@ describe("at a voter", () => {
   });
 });
 
-describe("at a holder", () => {
+describe("the lease extender at a holder", () => {
   const voters = ["h1", "h2", "h3"].map((host) => ({ host, voter: `disk-${host}` }));
   const lease = { ...name, life: 7, bootId: "b", voters, profile: profiles.lan, validUntil: at(4_000) };
 
@@ -105,7 +105,7 @@ describe("at a holder", () => {
     return Object.assign(holder, { reply });
   }
 
-  test("a late lease is extended by a majority, from the moment of the request", () => {
+  test("extends a late lease once a majority replies, counted from the time of the request", () => {
     const holder = lateHolder();
     expect(holder.sent).toEqual([request(1), request(1), request(1)]);
     holder.nowMs = 2_000;
@@ -117,14 +117,14 @@ describe("at a holder", () => {
     expect(holder.reports).toMatchObject(holder.published);
   });
 
-  test("a lease that has lapsed is left to the protocol machine", () => {
+  test("leaves an expired lease to the protocol machine", () => {
     const holder = lateHolder();
     holder.nowMs = 4_000;
     for (const from of ["h1", "h2"]) holder.reply(from);
     expect(holder.published).toEqual([]);
   });
 
-  test("nothing is requested for an agent that is stuck", () => {
+  test("requests no extension for an agent that is stuck", () => {
     expect(lateHolder(1_000).sent).toEqual([]);
   });
 });

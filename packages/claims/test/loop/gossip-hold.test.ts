@@ -7,7 +7,7 @@ const push = (entries: readonly GossipEntry[], cfg = 1): GossipPush => {
   return { kind: "gossip-push", fleet: "f", cfg, entries };
 };
 
-/** Vitest's own time, or another clock beside its timers. */
+/** A timer on Vitest's fake timers, optionally with a separate clock. */
 const timer = (nowMs: () => number = () => performance.now()): HoldTimer => ({
   nowMs,
   after: (ms, work) => {
@@ -16,7 +16,7 @@ const timer = (nowMs: () => number = () => performance.now()): HoldTimer => ({
   },
 });
 
-/** What a hold has published: configuration, and each entry as `key number`. */
+/** Returns a batcher and a log of its publications: the configuration, and each entry as `key seq`. */
 function holdWithLog() {
   const published: { readonly cfg: number; readonly entries: readonly string[] }[] = [];
   const hold = new GossipBatcher(({ cfg, entries }) => {
@@ -25,11 +25,11 @@ function holdWithLog() {
   return { hold, published };
 }
 
-describe("gossip that waits a moment", () => {
+describe("gossip batching", () => {
   beforeEach(() => void vi.useFakeTimers());
   afterEach(() => void vi.useRealTimers());
 
-  it("is published once for everything that was said meanwhile, with the newest word of each key", () => {
+  it("publishes queued pushes once, with the newest entry for each key", () => {
     const { hold, published } = holdWithLog();
     hold.take(push([entry("guest/web1", 1)]));
     hold.take(push([entry("guest/web2", 2)]));
@@ -41,7 +41,7 @@ describe("gossip that waits a moment", () => {
     expect(published).toHaveLength(1);
   });
 
-  it("does not wait longer because more is said", () => {
+  it("does not extend the delay when more pushes arrive", () => {
     const { hold, published } = holdWithLog();
     for (let seq = 1; seq <= 4; seq += 1) {
       hold.take(push([entry("host", seq)]));
@@ -50,7 +50,7 @@ describe("gossip that waits a moment", () => {
     expect(published.map(({ entries }) => entries)).toEqual([["host 2"], ["host 4"]]);
   });
 
-  it("speaks of the host last, as each of its pushes does", () => {
+  it("keeps the host advert after the guest adverts", () => {
     const { hold, published } = holdWithLog();
     hold.take(push([entry("guest/web1", 1), entry("host", 2)]));
     hold.take(push([entry("guest/web2", 3), entry("host", 4)]));
@@ -58,7 +58,7 @@ describe("gossip that waits a moment", () => {
     expect(published[0]?.entries).toEqual(["guest/web1 1", "guest/web2 3", "host 4"]);
   });
 
-  it("leaves in as many messages as it needs, under the newest configuration", () => {
+  it("splits a batch into as many messages as needed, under the newest configuration", () => {
     const { hold, published } = holdWithLog();
     const many = Array.from({ length: entriesPerMessage }, (_, index) => entry(`guest/g${index}`, index));
     hold.take(push(many));
@@ -73,21 +73,21 @@ describe("gossip that waits a moment", () => {
     expect(published[1]?.entries).toEqual(["guest/g0 101"]);
   });
 
-  it("waits longer on a host whose timers come late, and as long as before once they no longer do", () => {
+  it("lengthens the delay while timers fire late, and restores it once they are on time", () => {
     let nowMs = 0;
     const publish = vi.fn();
     const hold = new GossipBatcher(
       publish,
       timer(() => nowMs),
     );
-    /** News whose timer comes late by `byMs`. @returns how long it waited, lateness apart */
+    /** Queues a push whose timer fires `byMs` late. @returns the delay, excluding the lateness */
     const heldMs = (byMs: number) => {
       publish.mockClear();
       hold.take(push([entry("host", 1)]));
       for (let ms = 1; ; ms += 1) {
         nowMs += 1;
         if (vi.getTimerCount() === 0) throw new Error("nothing waits");
-        // The clock is ahead by the lateness when the timer comes, and only then.
+        // The clock is ahead by the lateness only while the timer fires.
         nowMs += byMs;
         vi.advanceTimersByTime(1);
         nowMs -= byMs;
@@ -104,7 +104,7 @@ describe("gossip that waits a moment", () => {
     expect(calmer.at(-1)).toBe(gossipHoldMs);
   });
 
-  it("leaves with what a calm host says anyway, and waits on one that is short of time", () => {
+  it("flushes with other messages on an idle host, but not on an overloaded one", () => {
     let nowMs = 0;
     const publish = vi.fn();
     const hold = new GossipBatcher(
@@ -124,7 +124,7 @@ describe("gossip that waits a moment", () => {
     hold.flush();
   });
 
-  it("waits three times as long on a late host of a fleet of thirty", () => {
+  it("triples the maximum delay on an overloaded host in a fleet of thirty", () => {
     let nowMs = 0;
     const publish = vi.fn();
     const hold = new GossipBatcher(
@@ -142,7 +142,7 @@ describe("gossip that waits a moment", () => {
     expect(publish).toHaveBeenCalledTimes(2);
   });
 
-  it("waits ever longer in a large fleet while timers stay late, and not at all after a quiet while", () => {
+  it("keeps lengthening the delay in a large fleet while timers stay late, and resets it after an idle period", () => {
     let [nowMs, fire] = [0, () => {}];
     const waits: number[] = [];
     const after = (ms: number, work: () => void) => {
@@ -160,7 +160,7 @@ describe("gossip that waits a moment", () => {
     expect(waits).toEqual([20, 900, 1_800, 3_600, 6_000, 20]);
   });
 
-  it("publishes nothing when nothing waits", () => {
+  it("publishes nothing when nothing is queued", () => {
     const { hold, published } = holdWithLog();
     hold.flush();
     vi.advanceTimersByTime(10 * gossipHoldMs);

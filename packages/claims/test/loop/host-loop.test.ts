@@ -6,7 +6,7 @@ import type { Ready } from "../../src/ready.ts";
 const feedUntil = (bootMs: number, ...guests: string[]) => ({ deadline: { bootMs, monoMs: bootMs }, guests });
 const grantTo = (host: string) => ({ kind: "grant", grant: { host } });
 
-/** A voter whose disk has not finished the write of a promise. */
+/** Returns a host loop whose write of a voter's promise is still pending. */
 function busyVoter() {
   const done: string[] = [];
   const writes: (() => void)[] = [];
@@ -49,7 +49,7 @@ function busyVoter() {
   return { now, done, writes, calls, reports, emit, answer };
 }
 
-test("renewals and their replies pass the writes of claims, once, and no other message does", () => {
+test("renewals and their replies overtake pending claim writes, exactly once, and no other message does", () => {
   const { done, writes, answer } = busyVoter();
   answer("accept-reply");
   answer("renew-reply");
@@ -59,7 +59,7 @@ test("renewals and their replies pass the writes of claims, once, and no other m
   expect(done).toEqual(["renew-reply", "renew", "prepare-reply", "accept-reply"]);
 });
 
-test("a new deadline passes them too, with the old list of guests, and no overtaken batch takes it back", () => {
+test("a new deadline overtakes pending writes with the old guest list, and no overtaken batch reverts it", () => {
   const { done, writes, emit } = busyVoter();
   emit({ persist: [{ kind: "owned" }], feed: feedUntil(100, "old", "new") });
   emit({ persist: [{ kind: "owned" }], feed: feedUntil(200, "new") });
@@ -86,7 +86,7 @@ test("a host whose disk is stuck stops renewing after a minute", () => {
 });
 
 test.each(["voter-host", "voter-active", "config", "identity"])(
-  "a reply waits for a write of %s, its own or an earlier one",
+  "a renewal reply waits for a pending write of %s in its own or an earlier batch",
   (record) => {
     const { done, writes, answer } = busyVoter();
     const replies = () => done.filter((each) => each === "renew-reply");
@@ -101,7 +101,7 @@ test.each(["voter-host", "voter-active", "config", "identity"])(
 test.each([
   [{ kind: "voter-host", host: "h2" }, ["revoke h2", "prepare-reply", "grant h3"]],
   [{ kind: "voter-sealed" }, ["revoke all", "prepare-reply"]],
-])("%o revokes the keeper's grants before it is durable, also those that still wait", (record, expected) => {
+])("%o revokes the lease extender's grants before it is durable, including queued grants", (record, expected) => {
   const { done, writes, emit } = busyVoter();
   emit({ persist: [{ kind: "identity" }], keeper: [grantTo("h2"), grantTo("h3")] });
   emit({ persist: [record] });
@@ -110,7 +110,7 @@ test.each([
   expect(done).toEqual(expected);
 });
 
-test("the keeper's reports are read after the clock, and applied before the event", () => {
+test("the lease extender's reports are read after the clock, and applied before the event", () => {
   const { calls, reports, emit } = busyVoter();
   calls.length = 0;
   reports.push({ kind: "own", bootId: "b", inc: 1, deadline: { bootMs: 1, monoMs: 1 } });

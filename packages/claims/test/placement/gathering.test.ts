@@ -8,7 +8,7 @@ const names = (count: number) => Array.from({ length: count }, (_, i) => `vm${i}
 const listed = (hosts: readonly HostId[], classes = (_host: HostId): readonly string[] => []): FleetHost[] =>
   hosts.map((host) => ({ host, hypervisor: true, classes: classes(host) }));
 
-/** Hosts that start one after the other, with a hundred guests for all of them, until each guest runs. */
+/** Starts the hosts one after the other with `count` shared guests, and waits until every guest runs. */
 function started(order: readonly HostId[], betweenMs: number, count = 100): SmallFleet {
   const guests = names(count).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: five, off: five, guests });
@@ -33,7 +33,7 @@ test.each([
   expect(Math.max(...shares)).toBeLessThanOrEqual(22);
 });
 
-test("after a power cut of the whole fleet each guest starts where it was, although the hosts come back one after the other", () => {
+test("after a fleet-wide power cut each guest starts on its former host, even if the hosts boot one after the other", () => {
   const fleet = started(five, 0, 20);
   const before = names(20).map((g) => fleet.running(g)[0]);
   fleet.pass(5_000);
@@ -47,7 +47,7 @@ test("after a power cut of the whole fleet each guest starts where it was, altho
   expect(names(20).map((g) => fleet.running(g)[0])).toEqual(before);
 });
 
-test("a member that never turns up is waited for no longer than 5 s, and its share goes to the others", () => {
+test("a member that never comes up is waited for at most 5 s, and its share goes to the others", () => {
   const guests = names(20).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: five, off: ["h5"], guests });
   fleet.pass(8_000);
@@ -56,7 +56,7 @@ test("a member that never turns up is waited for no longer than 5 s, and its sha
   expect(Math.max(...loads(fleet))).toBeLessThanOrEqual(6);
 });
 
-test("a guest that only the first host may have starts as soon as that host has heard a host that may not", () => {
+test("a guest that only one host matches starts without waiting for missing members once another host advertises no match", () => {
   const mine = (host: HostId) => [
     promised("pinned", { placementKey: "h1_class", classMatch: host === "h1", eligible: host === "h1" }),
     promised("any"),
@@ -66,7 +66,7 @@ test("a guest that only the first host may have starts as soon as that host has 
   expect(fleet.passUntil(() => fleet.running("pinned").length === 1, 20_000)).toBeLessThan(4_600);
 });
 
-test("where the class is a host's own name no other host is waited for", () => {
+test("a guest whose class is a host's own name waits for no other host", () => {
   const own = (host: HostId) => [`${host}_example_com`];
   const guests = names(10).map((g) => promised(g, { placementKey: "h1_example_com" }));
   const hosts = ["h1", "h2"];
@@ -74,7 +74,7 @@ test("where the class is a host's own name no other host is waited for", () => {
   expect(fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);
 });
 
-test("a fleet of one host starts its guests as fast as ever", () => {
+test("a single-host fleet starts its guests without waiting for other members", () => {
   const guests = names(10).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"], guests });
   expect(fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);
@@ -91,7 +91,7 @@ test("a host that was dead before this one started is not waited for", () => {
   expect(fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(6_000);
 });
 
-test("a removed host takes no turn, whatever was last heard of it", () => {
+test("a removed host is not planned for, whatever it last advertised", () => {
   const fleet = started(five, 0, 10);
   fleet.pass(3_000);
   fleet.machine("h5").cut = true;
@@ -117,7 +117,7 @@ test("new guests of a class that is in use are spread, although their policy rea
   expect(Math.max(...shares)).toBeLessThanOrEqual(30);
 });
 
-test("a host does not claim more than its memory holds, however many guests it claims in one step", () => {
+test("a host claims no more guests than fit into its memory, even within one step", () => {
   const guests = names(40).map((g) => promised(g, { memoryKib: 1_000 }));
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests });
   fleet.give("h1", { kind: "capacity", weight: 1, memoryFreeKib: 12_500, hypervisorUp: true });
@@ -125,7 +125,7 @@ test("a host does not claim more than its memory holds, however many guests it c
   expect(fleet.machine("h1").domains.size).toBeLessThanOrEqual(12);
 });
 
-test("memory that guests here were promised is taken, although they do not use it yet", () => {
+test("memory promised to a host's guests counts as taken even if they do not use it yet", () => {
   const guests = names(20).map((g) => promised(g, { memoryKib: 1_000 }));
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests });
   const capacity = { kind: "capacity", weight: 1, memoryFreeKib: 1_000_000, memoryForGuestsKib: 8_500 } as const;
@@ -136,7 +136,7 @@ test("memory that guests here were promised is taken, although they do not use i
   expect(["h1", "h2"].map((host) => fleet.machine(host).domains.size)).toEqual([8, 8]);
 });
 
-test("what ran on a host comes back there after a power cut, although more was promised than it has", () => {
+test("an overcommitted host restarts its own guests after a power cut, but takes no new ones", () => {
   const guests = names(10).map((g) => promised(g, { memoryKib: 1_000 }));
   const fleet = new SmallFleet({ hosts: ["h1"], guests });
   const runAll = () => names(10).every((g) => fleet.running(g).length === 1);
@@ -151,7 +151,7 @@ test("what ran on a host comes back there after a power cut, although more was p
   expect(fleet.running("more")).toEqual([]);
 });
 
-test("guests that run already are never moved, and count as the load of their host", () => {
+test("guests that are already running are not moved, and count as their host's load", () => {
   const guests = names(20).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: five, off: five, guests });
   for (const g of names(4)) fleet.place("h1", g, "running");

@@ -22,7 +22,7 @@ function guest(
   return { guest: name, placementKey: "any", memoryKib: sizeGib * gib, wishes, host };
 }
 
-/** Hosts h1, h2 and so on, of these sizes. */
+/** Builds a snapshot with hosts h1, h2 and so on, of these memory sizes. */
 function books(
   sizesGib: readonly number[],
   guests: readonly PlacementGuest[],
@@ -76,7 +76,7 @@ const fullness = ({ hosts, guests }: PlacementSnapshot) =>
     ({ host, capacityKib }) => guests.reduce((sum, g) => sum + (g.host === host ? g.memoryKib : 0), 0) / capacityKib,
   );
 
-test("every host makes the same plan, in whatever order it has heard of hosts and guests", () => {
+test("the plan does not depend on the order of hosts and guests in the snapshot", () => {
   forAll((fleet) => {
     expect([...planned({ hosts: fleet.hosts.toReversed(), guests: fleet.guests.toReversed() })]).toEqual([
       ...planned(fleet),
@@ -84,7 +84,7 @@ test("every host makes the same plan, in whatever order it has heard of hosts an
   });
 });
 
-test("no host is promised more than it has, and no guest is left out that has room", () => {
+test("no host is overcommitted, and no guest that fits is left unplaced", () => {
   forAll((fleet) => {
     const after = settled(fleet);
     const leftKib = fullness(after).map((share, at) => (1 - share) * (fleet.hosts[at]?.capacityKib ?? 0));
@@ -104,7 +104,7 @@ test.each([0.01, 4])("guests of %s GiB spread by weight, and a host of weight 0 
   expect(counts(fleet, planned(fleet).values())).toEqual([4, 8, 0]);
 });
 
-test("free memory in pieces is no room for a large guest", () => {
+test("a large guest is not placed when the free memory is split across hosts", () => {
   const fleet = books([16, 16, 16], [guest("db", 8, "h1"), guest("a", 10, "h2"), guest("b", 10, "h3")]);
   expect(planLoss(fleet, ["h1"]).get("db")).toEqual({
     host: null,
@@ -113,7 +113,7 @@ test("free memory in pieces is no room for a large guest", () => {
   });
 });
 
-test("guests of priority 0 give way on the host where the fewest must go, and not to a drain", () => {
+test("guests of priority 0 are displaced on the host where the fewest must stop, and never for a drain", () => {
   const zeros = [guest("z1", 4, "h2"), guest("z2", 4, "h2"), guest("z3", 8, "h3")].map((g) => ({
     ...g,
     wishes: { priority: 0 },
@@ -124,7 +124,7 @@ test("guests of priority 0 give way on the host where the fewest must go, and no
   expect(planLeaving(fleet, ["db"]).get("db")?.host).toBeNull();
 });
 
-test("a wish that no host can meet is passed over, and named", () => {
+test("an affinity rule that no host can meet is ignored and reported", () => {
   const fleet = settled(
     books(
       [64, 64],
@@ -136,12 +136,12 @@ test("a wish that no host can meet is passed over, and named", () => {
   expect(fleet.guests.filter(({ guest }) => !unmetWishes(fleet, guest).includes("apart=web"))).toHaveLength(1);
 });
 
-test.each([0.01, 8])("balance gives a host that is back its part of nine guests of %s GiB", (size) => {
+test.each([0.01, 8])("balance gives an empty host its share of nine guests of %s GiB", (size) => {
   const moves = balance(books([64, 64, 64], [...many(5, size, "h1"), ...many(4, size, "h2")]));
   expect(moves.map(({ from, to }) => `${from}>${to}`).sort()).toEqual(["h1>h3", "h1>h3", "h2>h3"]);
 });
 
-test("balance parts no group, and sends nothing to a host that is held or drained", () => {
+test("balance splits no affinity group, and moves nothing to a held or drained host", () => {
   const group = many(4, 8, "h1").map((g) => ({ ...g, wishes: { with: ["shop"] } }));
   expect(balance(books([64, 64], group))).toEqual([]);
   expect(
@@ -149,7 +149,7 @@ test("balance parts no group, and sends nothing to a host that is held or draine
   ).toEqual([]);
 });
 
-test("balance never makes the fullest host fuller, and comes to rest", () => {
+test("balance never makes the fullest host fuller, and terminates", () => {
   forAll((fleet) => {
     let now = { ...settled({ ...fleet, hosts: fleet.hosts.slice(1) }), hosts: fleet.hosts };
     for (let round = 0; round < 5; round += 1) {

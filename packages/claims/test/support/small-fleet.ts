@@ -1,7 +1,7 @@
 /**
- * A fleet small enough to read: every message takes 5 ms, every act its usual time, clocks agree. It drives the machines as
- * an agent would and lets a test cut cables, stop agents and pull plugs. The real simulator, with everything that can go
- * wrong, is packages/sim; this one is for saying one sentence of the protocol at a time.
+ * A minimal fleet fixture: every message takes 5 ms, every action a fixed time, and all clocks agree. It drives the
+ * state machines as an agent would, and lets a test partition hosts, stop agents and cut power. It tests one protocol
+ * rule at a time; the full simulator with all faults is packages/sim.
  */
 
 import {
@@ -32,7 +32,7 @@ export interface SmallFleetInit {
   readonly guests?: readonly PromisedGuest[];
   readonly rules?: Partial<Rules>;
   readonly profile?: Profile;
-  /** Hosts that are not switched on at the beginning. */
+  /** Hosts that are initially powered off. */
   readonly off?: readonly HostId[];
   readonly members?: readonly FleetHost[];
   readonly retentionMs?: number;
@@ -42,10 +42,10 @@ export class SmallFleet {
   readonly machines = new Map<HostId, Machine>();
   readonly rules: Rules;
   config: Configuration;
-  /** The list that agents are given when they start. @default all machines */
+  /** The member list that agents receive when they start. @default all machines */
   members: readonly FleetHost[] | undefined;
   nowMs = 1_000;
-  /** Agents are told each second who is heard; a real one learns it some seconds late. */
+  /** Whether agents receive the list of reachable peers every second. A real agent gets it a few seconds late. */
   tellsPeers = true;
   /** Drops a message when it returns true. */
   drop: (from: HostId, to: HostId, message: Message) => boolean = () => false;
@@ -75,7 +75,7 @@ export class SmallFleet {
     return found;
   }
 
-  /** Gives the voters of the first configuration their disks. */
+  /** Creates the voter disk of a host that is in the first configuration. */
   #found(name: HostId): void {
     const voter = this.config.voters.find((v) => v.host === name);
     if (voter === undefined) return;
@@ -193,7 +193,7 @@ export class SmallFleet {
     return { bootMs: this.nowMs, monoMs: this.nowMs };
   }
 
-  /** One event to one agent, and everything that comes of it. */
+  /** Delivers one event to an agent, and executes the resulting batch. */
   give(name: HostId, event: HostEvent): void {
     const m = this.machine(name);
     const { agent } = m;
@@ -221,7 +221,7 @@ export class SmallFleet {
     if (ready.nextWakeMs !== undefined) this.#wake(m, agent, ready.nextWakeMs);
   }
 
-  /** One alarm clock per agent: an earlier moment replaces a later one. */
+  /** Each agent has one timer; an earlier wake time replaces a later one. */
   #wake(m: Machine, agent: Host, wantedMs: number): void {
     const atMs = Math.max(this.nowMs + 1, wantedMs);
     if (m.wakeAtMs > this.nowMs && m.wakeAtMs <= atMs) return;
@@ -247,7 +247,7 @@ export class SmallFleet {
     });
   }
 
-  /** The act that was last ordered on a host. */
+  /** Returns the last action that was issued on a host. */
   lastAct(name: HostId): Action | undefined {
     return this.#lastActs.get(name);
   }
@@ -294,14 +294,14 @@ export class SmallFleet {
     else m.domains.set(guest, { ...domain, state });
   }
 
-  /** A domain as if an operator had started it. */
+  /** Creates a domain, as if an operator had started it. */
   place(name: HostId, guest: GuestId, state: "running" | "paused", startedAtMs = this.nowMs): void {
     this.#boots += 1;
     const process = { pid: 1_000 + this.#boots, startTicks: this.nowMs };
     this.machine(name).domains.set(guest, { guest, uuid: `uuid-${guest}`, state, process, startedAtMs });
   }
 
-  /** As after a moment without a lease: the guest is paused, and the agent has heard by whom. */
+  /** Pauses the guest as after a short lease loss, and reports to the agent that the dead-man did so. */
   pauseByDeadMan(name: HostId, guest: GuestId): void {
     const m = this.machine(name);
     m.stoppedMs = this.nowMs;
@@ -324,7 +324,7 @@ export class SmallFleet {
 
   at(inMs: number, run: () => void): void {
     const atMs = this.nowMs + inMs;
-    // Latest first, so that the next one is popped off the end; equal moments keep their order.
+    // Sorted latest first, so that the next task is popped off the end. Tasks with equal times keep their order.
     let low = 0;
     let high = this.#queue.length;
     while (low < high) {
@@ -335,7 +335,7 @@ export class SmallFleet {
     this.#queue.splice(low, 0, { atMs, run });
   }
 
-  /** Lets time pass; `watch` is called after every happening. */
+  /** Advances time, calling `watch` after every task. */
   pass(ms: number, watch?: () => void): void {
     const endMs = this.nowMs + ms;
     for (;;) {
@@ -349,7 +349,7 @@ export class SmallFleet {
     this.nowMs = endMs;
   }
 
-  /** Lets time pass until something holds; how long it took, or an error after the limit. */
+  /** Advances time until the condition holds, and returns the elapsed time. Throws after `limitMs`. */
   passUntil(holds: () => boolean, limitMs: number): number {
     const sinceMs = this.nowMs;
     while (!holds()) {
@@ -359,7 +359,7 @@ export class SmallFleet {
     return this.nowMs - sinceMs;
   }
 
-  /** Hosts on which the guest executes now. */
+  /** Returns the hosts on which the guest is executing. */
   running(guest: GuestId): readonly HostId[] {
     const on = [...this.machines.values()].filter((m) => m.powered && m.domains.get(guest)?.state === "running");
     return on.map((m) => m.name).sort();

@@ -1,4 +1,4 @@
-/** One machine of the small fleet: its disk, its guests, and what an agent on it ordered. */
+/** One machine of `SmallFleet`: its disk, its guests, and the actions that its agent issued. */
 import {
   type Action,
   type Configuration,
@@ -16,7 +16,7 @@ import {
   type StartAwaits,
 } from "../../src/index.ts";
 
-/** A guest as policy would promise it, with what matters to the test changed. */
+/** Returns a default promise for a guest, with `change` applied. */
 export function promised(guest: GuestId, change: Partial<PromisedGuest> = {}): PromisedGuest {
   return {
     guest,
@@ -38,7 +38,6 @@ export function configuration(hosts: readonly HostId[], profile: Profile = profi
   return { number: 1, voters: hosts.map((host) => ({ voter: `disk-${host}`, host })), profile };
 }
 
-/** A machine, switched on or off. */
 export interface Machine {
   readonly name: HostId;
   readonly hypervisor: boolean;
@@ -48,28 +47,27 @@ export interface Machine {
   deadMan: DeadMan | undefined;
   feed: DeadManFeed | undefined;
   domains: Map<GuestId, GuestObservation>;
-  /** Undefined while the text on its disk is damaged: it says nothing then. */
+  /** Undefined while the policy file is invalid; the agent then receives no policy. */
   policy: readonly PromisedGuest[] | undefined;
-  /** Every act that was ordered, in order. */
+  /** Every action that was issued, in order. */
   acts: string[];
   notes: LogEvent[];
-  /** The order in which a batch was carried out. */
+  /** Each step of every batch, in order of execution. */
   trace: string[];
   powered: boolean;
   cut: boolean;
   watchdogFed: boolean;
   wakeAtMs: number;
-  /** Acts of these kinds never end and do nothing. */
+  /** Actions of these kinds never end and have no effect. */
   hanging: Set<Action["kind"] | "let-go" | "sever" | "kill">;
-  /** Acts of these kinds fail. */
+  /** Actions of these kinds fail. */
   failing: Set<Action["kind"]>;
-  /** What starts wait for; they fail until it is undefined. */
+  /** While set, starts fail and report that they wait for this. */
   awaits: StartAwaits | undefined;
   /** When the dead-man last found the deadline passed. */
   stoppedMs: number;
 }
 
-/** A machine that was never switched on. */
 export function newMachine(name: HostId, hypervisor: boolean, policy: readonly PromisedGuest[]): Machine {
   return {
     ...{

@@ -46,7 +46,7 @@ test.each(pairs)("$from.name changes to $to.name without a pause, and voters wai
   expect(fleet.view("h4")?.leaseRemainingMs).toBeGreaterThan(to.fenceMs - to.renewMs - 50);
 });
 
-test("a host whose first renewal under a longer profile comes before the activation asks again within its old lease", () => {
+test("a host whose first renewal under a longer profile precedes the activation retries within its old lease", () => {
   const fleet = running(fast);
   fleet.drop = (_from, _to, { kind }) => kind === "activate";
   ask(fleet, wan);
@@ -58,8 +58,8 @@ test("a host whose first renewal under a longer profile comes before the activat
 });
 
 test.each([
-  ["the rules", {}, true],
-  ["a host that takes them at once", { deadManMs: (_before: number, ms: number) => ms }, false],
+  ["production rules", {}, true],
+  ["a weakened rule that applies them immediately", { deadManMs: (_before: number, ms: number) => ms }, false],
 ])("the dead-man gets longer times only with a lease of the longer profile: %s", (_name, rules, holds) => {
   const fleet = running(lan, rules);
   fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "renew-reply";
@@ -79,7 +79,7 @@ test("an agent that restarts without a policy gives the dead-man the times of a 
   expect(fleet.machine("h4").feed).toMatchObject({ stopMs: fast.stopMs, guests: [{ guest: "g" }] });
 });
 
-test("a voter that restarts waits for the longer profile only until it has once done so in full", () => {
+test("a restarted voter repeats the longer profile's quarantine only until it has served it in full once", () => {
   const fleet = running(wan);
   change(fleet, fast);
   fleet.pass(10_000);
@@ -90,7 +90,7 @@ test("a voter that restarts waits for the longer profile only until it has once 
   expect(quarantineMs(fleet)).toBe(grantMs(fast));
 });
 
-test("after a change to a shorter profile, the way back is open at once, and other changes wait for the old leases", () => {
+test("after a change to a shorter profile, changing back is possible immediately, and other changes wait for the old leases", () => {
   const fleet = running(wan);
   change(fleet, fast);
   change(fleet, wan);
@@ -116,7 +116,7 @@ test("a quorum reset keeps the quarantine for the longer profile", () => {
   expect(quarantineMs(fleet)).toBeGreaterThan(grantMs(wan) - 50);
 });
 
-test("a host that was off during the change returns to the new profile", () => {
+test("a host that was off during a profile change adopts the new profile when it returns", () => {
   const fleet = running(lan);
   fleet.powerOff("h4");
   change(fleet, fast);

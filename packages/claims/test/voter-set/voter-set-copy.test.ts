@@ -12,7 +12,7 @@ function released(n: number): Register {
   return { promised: ballot, acceptedBallot: ballot, value: { owner: null, inc: 0, epoch: n, runId: "" } };
 }
 
-/** Voters on h1 to h3 with that many registers beside the guest's, and an empty voter disk on h4. */
+/** Returns voters on h1 to h3 with `count` extra registers, and an empty voter disk on h4. */
 function aged(count: number, rules: Partial<Rules> = {}): SmallFleet {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], off: hosts, rules });
   applyRecord(fleet.machine("h4").store, { kind: "voter-disk", value: { voter: "disk-h4" } });
@@ -82,7 +82,7 @@ test("the time from the seal to the activation does not depend on the number of 
   expect(windows[1]).toBe(windows[0]);
 });
 
-test("a voter of both sets writes no register that it has already", () => {
+test("a voter that is in both sets does not rewrite registers that it already has", () => {
   const fleet = aged(500);
   change(fleet, ["h1", "h2", "h4"]);
   fleet.passUntil(() => ["h1", "h2", "h4"].every((host) => isActive(fleet, host)), 5_000);
@@ -90,7 +90,7 @@ test("a voter of both sets writes no register that it has already", () => {
   expect(jobsOn(fleet, "h4")).toBe(500);
 });
 
-test("old voters that serve no baseline, as released ones, are copied after the seal", () => {
+test("old voters of a release without baselines are copied after the seal", () => {
   const fleet = aged(500);
   fleet.drop = (_from, to, { kind }) => kind === "snapshot" && fleet.view(to)?.voter?.sealed !== true;
   change(fleet, ["h4"]);
@@ -99,7 +99,7 @@ test("old voters that serve no baseline, as released ones, are copied after the 
   expect(suspends(fleet)).toEqual([]);
 });
 
-test("nobody is sealed for a new voter that does not answer, and another change can follow", () => {
+test("no voter is sealed if the new voter does not respond, and another change can follow", () => {
   const fleet = aged(0);
   fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "install";
   change(fleet, ["h4"], "h1");
@@ -128,7 +128,7 @@ test.each(hosts)("a restart of %s at any step loses no register", (restarted) =>
 });
 
 test.each([
-  ["the rules", {}, true],
+  ["production rules", {}, true],
   ["a voter that ends a snapshot before its seal", { endsSnapshot: () => true }, false],
   ["a voter that overlooks changes", { changedSinceBaseline: () => false }, false],
 ])("a promise between baseline and seal is in the snapshot: %s", (_name, rules, holds) => {
@@ -140,7 +140,7 @@ test.each([
 });
 
 test.each([
-  ["the rules", {}, true],
+  ["production rules", {}, true],
   ["a voter that mixes baselines", { isSameBaseline: () => true }, false],
 ])("a reader whose baseline was lost in a restart misses nothing: %s", (_name, rules, holds) => {
   const fleet = aged(200, rules);
@@ -154,8 +154,8 @@ test.each([
 });
 
 test.each([
-  ["the rules", {}, true],
-  ["a voter that merges at once", { mergesBeforeActivation: () => true }, false],
+  ["production rules", {}, true],
+  ["a voter that merges before the activation", { mergesBeforeActivation: () => true }, false],
 ])("a copy does not make a serving voter accept below its promise: %s", (_name, rules, holds) => {
   const fleet = aged(0, rules);
   promise(fleet, "x", 9);

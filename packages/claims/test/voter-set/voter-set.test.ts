@@ -6,7 +6,7 @@ import { promised } from "../support/small-machine.ts";
 const hosts = ["h1", "h2", "h3", "h4", "h5"];
 const voters = (names: readonly HostId[], disk = "disk") => names.map((host) => ({ voter: `${disk}-${host}`, host }));
 
-/** Five hosts with voters on h1 to h3; h4 and h5 have empty voter disks ready. */
+/** Returns five hosts with voters on h1 to h3, and empty voter disks on h4 and h5. */
 function settled(change: Partial<ConstructorParameters<typeof SmallFleet>[0]> = {}): {
   fleet: SmallFleet;
   owner: string;
@@ -25,7 +25,7 @@ function settled(change: Partial<ConstructorParameters<typeof SmallFleet>[0]> = 
 
 const numberAt = (fleet: SmallFleet, host: HostId) => fleet.view(host)?.config.number;
 
-test("the voter set changes by seal, copy and activation, while the guest runs on without a pause", () => {
+test("the voter set changes by seal, copy and activation without pausing the guest", () => {
   const { fleet, owner } = settled();
   let paused = false;
   fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
@@ -39,14 +39,14 @@ test("the voter set changes by seal, copy and activation, while the guest runs o
   expect(fleet.machine("h4").store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
 });
 
-test("new voters begin with a full quarantine: no host is called dead by them before D_A", () => {
+test("new voters begin with a full quarantine of D_A", () => {
   const { fleet } = settled();
   fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
   fleet.passUntil(() => fleet.view("h4")?.voter?.active === true, 3_000);
   expect(fleet.view("h4")?.voter?.quarantineMs).toBeGreaterThan(5_000);
 });
 
-test("after the change failover works with the new voters and without the old ones", () => {
+test("after a voter change, failover works with the new voters and without the old ones", () => {
   const { fleet, owner } = settled();
   fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
   fleet.pass(10_000);
@@ -55,7 +55,7 @@ test("after the change failover works with the new voters and without the old on
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
-test("a new voter that was off during the change gets its copy when it is back, and then counts when another one is lost", () => {
+test("a new voter that was off during the change gets its copy when it returns, and then counts toward the quorum", () => {
   const { fleet } = settled();
   fleet.powerOff("h4");
   fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
@@ -68,7 +68,7 @@ test("a new voter that was off during the change gets its copy when it is back, 
   fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
-test("two competing changes cannot both win", () => {
+test("two competing voter changes cannot both win", () => {
   const { fleet } = settled();
   fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
   fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h3", "h4", "h5"]) } });
@@ -79,7 +79,7 @@ test("two competing changes cannot both win", () => {
   expect(fleet.running("g")).toHaveLength(1);
 });
 
-test("a change whose coordinator dies half-way is completed by the host that notices", () => {
+test("another host completes a voter change whose coordinator dies midway", () => {
   const { fleet, owner } = settled();
   const coordinator = hosts.find((h) => h !== owner && h !== "h4" && h !== "h5") ?? "";
   fleet.drop = (from, _to, message) =>
@@ -92,7 +92,7 @@ test("a change whose coordinator dies half-way is completed by the host that not
   expect(fleet.running("g")).toHaveLength(1);
 });
 
-test("a host that thought a change was left half-way, and then hears the new voters, does not wait for old ones that are lost since", () => {
+test("a host stops completing a voter change once the new voters grant it a lease, even if the old voters are gone", () => {
   const { fleet } = settled();
   fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
   fleet.pass(15_000);
@@ -109,7 +109,7 @@ test("a host that thought a change was left half-way, and then hears the new vot
   expect(fleet.view("h1")?.voter?.active).toBe(true);
 });
 
-test("a host that slept through the change finds the new voters", () => {
+test("a host that was off during a voter change finds the new voters", () => {
   const { fleet, owner } = settled();
   const sleeper = hosts.find((h) => h !== owner && !["h1", "h4", "h5"].includes(h)) ?? "";
   fleet.powerOff(sleeper);
@@ -128,7 +128,7 @@ test.each([[["h1", "h2"]], [[]], [["h1", "h1", "h2"]]])("a voter set of %j is re
   expect(fleet.machine("h1").notes.at(-1)?.code).toBe("VOTER_COUNT");
 });
 
-test("a voter whose disk was wiped is silent: it must not answer under its old identity", () => {
+test("a voter whose disk was wiped does not reply under its old identity", () => {
   const { fleet } = settled();
   fleet.machine("h3").store.clear();
   fleet.stopAgent("h3");
@@ -146,7 +146,7 @@ test("a voter whose disk was wiped is silent: it must not answer under its old i
   expect(fleet.messages.some((m) => m.from === "h3" && m.message.kind === "renew-reply")).toBe(false);
 });
 
-test("a replaced disk becomes a voter again under its new name, with a copy of the registers", () => {
+test("a replaced disk becomes a voter again under a new id, with a copy of the registers", () => {
   const { fleet, owner } = settled();
   applyRecord(fleet.machine("h3").store, { kind: "voter-disk", value: { voter: "fresh-h3" } });
   for (const key of [...fleet.machine("h3").store.keys()])
@@ -176,7 +176,7 @@ test("witness: two hosts and an agent without hypervisor survive the loss of eit
   expect(fleet.messages.some((m) => m.from === "w" && m.message.kind === "renew")).toBe(false);
 });
 
-test("two hosts without a witness: the host that is left pauses nothing of its own if it is the voter, and takes nothing over if it is not", () => {
+test("of two hosts without a witness, the non-voter runs no guest after the only voter fails", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
   fleet.pass(6_000);
@@ -185,7 +185,7 @@ test("two hosts without a witness: the host that is left pauses nothing of its o
   expect(fleet.running("g")).toEqual([]);
 });
 
-test("confirm-dead moves the guests of a host at once, whatever its lease says", () => {
+test("confirm-dead fails over a host's guests immediately, regardless of its lease", () => {
   const { fleet, owner } = settled();
   const other = hosts.find((h) => h !== owner) ?? "";
   fleet.powerOff(owner);
@@ -197,7 +197,7 @@ test("confirm-dead moves the guests of a host at once, whatever its lease says",
   expect(alarms[0]?.text).toContain("ada");
 });
 
-test("reset-quorum founds a new set from the one voter that is left, and everything the lost majority granted is fenced", () => {
+test("reset-quorum creates a new set from the last remaining voter, and fences every earlier incarnation", () => {
   const { fleet } = settled({ voters: ["h1", "h2", "h3"] });
   for (const host of ["h2", "h3"]) fleet.powerOff(host);
   fleet.pass(20_000);
@@ -217,7 +217,7 @@ test("reset-quorum founds a new set from the one voter that is left, and everyth
   expect(fleet.machine("h1").notes.some((n) => n.code === "QUORUM_RESET")).toBe(true);
 });
 
-test("reset-quorum is refused on a host without a voter of the present set", () => {
+test("reset-quorum is refused on a host without a voter of the current set", () => {
   const { fleet } = settled();
   const command: OperatorCommand = {
     kind: "reset-quorum",
@@ -232,7 +232,7 @@ test("reset-quorum is refused on a host without a voter of the present set", () 
   expect(fleet.machine("h4").notes.at(-1)?.code).toBe("RESET_REFUSED");
 });
 
-test("reset-quorum founds a new set on any host when the disks of all voters are lost, and no member goes on with what it had", () => {
+test("reset-quorum creates a new set on any host when all voter disks are lost, and no member resumes its old copies", () => {
   const { fleet } = settled({ voters: ["h1", "h2", "h3"] });
   const owner = () => fleet.running("g")[0] ?? "";
   fleet.give(owner(), { kind: "operator", command: { kind: "release", guest: "g", to: "h4" } });
@@ -261,7 +261,7 @@ test("reset-quorum founds a new set on any host when the disks of all voters are
   expect(fleet.running("g")).toEqual(["h5"]);
 });
 
-test("a change to a voter whose host is off is completed when it is back, also when it was asked for again meanwhile", () => {
+test("a change to a voter whose host is off completes when that host returns, even if it was requested again meanwhile", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g")] });
   fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
   applyRecord(fleet.machine("h2").store, { kind: "voter-disk", value: { voter: "disk-h2" } });
@@ -271,7 +271,7 @@ test("a change to a voter whose host is off is completed when it is back, also w
   ask("h1");
   fleet.pass(1_500);
   ask("h1");
-  // And of agents that know nothing of the first time.
+  // Request the change again from agents that know nothing of the first request.
   fleet.stopAgent("h1");
   fleet.startAgent("h1");
   ask("h1");

@@ -11,7 +11,7 @@ import type { Ballot, ClaimValue, Profile } from "../../src/types.ts";
 import { Voter } from "../../src/voter/voter.ts";
 import { configuration } from "../support/small-machine.ts";
 
-/** One voter, its disk, and a clock that the test turns. */
+/** One voter with its disk, and a clock that the test advances. */
 class OneVoter {
   readonly store = new Map<string, DurableRecord>();
   now: Now = { bootMs: 1_000, monoMs: 1_000 };
@@ -95,7 +95,7 @@ function settled(): OneVoter {
   return new OneVoter().pass(lan + 1);
 }
 
-test("RENEW of a live incarnation is acknowledged for its attempt and its life", () => {
+test("RENEW of a live incarnation is acknowledged with its attempt number and agent run", () => {
   const reply = settled().renew("h1", 1, "n", 7);
   expect(reply).toMatchObject({ verdict: { kind: "ack" }, attempt: 7, life: 1, voter: "disk-v1", late: [] });
 });
@@ -126,7 +126,7 @@ test("a newer incarnation waits while the old one's lease is live here, and then
   expect(v.renew("h1", 1)?.verdict).toEqual({ kind: "fenced", fenced: 1 });
 });
 
-test("a newer incarnation waits for a voter in quarantine, which does not know what it granted", () => {
+test("a newer incarnation waits while the voter is in quarantine, because the voter has forgotten its grants", () => {
   const v = settled();
   v.renew("h1", 1);
   v.restart();
@@ -167,7 +167,7 @@ test("FENCE is refused by a voter in quarantine: D_A from its start", () => {
   expect(v.fence("h1")).toBe("ack");
 });
 
-test("FENCE of an incarnation older than the one known here is granted, however live the newer one's lease is", () => {
+test("FENCE of an incarnation older than the known one is granted, even while the newer one has a lease", () => {
   const v = settled();
   v.renew("h1", 1);
   v.pass(lan + 1);
@@ -177,7 +177,7 @@ test("FENCE of an incarnation older than the one known here is granted, however 
   expect(v.renew("h1", 3, "m")?.verdict).toEqual({ kind: "ack" });
 });
 
-test("a fence that came with a copy or from before a restart is not granted again before the quarantine is over", () => {
+test("a stored fence is not acknowledged again until the voter's quarantine is over", () => {
   const v = settled();
   expect(v.fence("h1")).toBe("ack");
   v.restart();
@@ -187,7 +187,7 @@ test("a fence that came with a copy or from before a restart is not granted agai
   expect(v.fence("h1")).toBe("ack");
 });
 
-test("FENCE is durable before it is acknowledged, and granted again without a word", () => {
+test("FENCE is persisted before it is acknowledged, and a repeated FENCE writes nothing", () => {
   const v = settled();
   const first = v.ask("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host: "h1", inc: 3 });
   expect(first.persisted).toEqual([{ kind: "voter-host", host: "h1", value: { inc: 3, nonce: "", fenced: 3 } }]);
@@ -196,7 +196,7 @@ test("FENCE is durable before it is acknowledged, and granted again without a wo
   expect(again.reply).toMatchObject({ verdict: { kind: "ack" } });
 });
 
-test("confirm-dead fences a host whose lease is live, and raises an alarm that names the operator", () => {
+test("confirm-dead fences a host whose lease is still valid", () => {
   const v = settled();
   v.renew("h1");
   expect(v.fence("h1", 1, "ada")).toBe("ack");
@@ -246,7 +246,7 @@ test("a ballot in another host's name is not answered", () => {
   expect(reply).toBeUndefined();
 });
 
-test("answers to PREPARE say from when on the owner could be fenced, so that no host fences one that lives", () => {
+test("PREPARE replies report when the owner can be fenced, so that no live host is fenced", () => {
   const v = settled();
   v.renew("h1");
   v.accept(ballot(1), value("h1"));
@@ -257,7 +257,7 @@ test("answers to PREPARE say from when on the owner could be fenced, so that no 
   expect(ask()).toMatchObject({ owners: [{ host: "h1", inc: 1, remainingMs: 0 }] });
 });
 
-test("a host that missed a renewal is named in answers to others, with the time it has left", () => {
+test("a host that missed a renewal is listed in RENEW replies to other hosts, with its remaining time", () => {
   const v = settled();
   v.renew("h1");
   v.renew("h2");
@@ -268,7 +268,7 @@ test("a host that missed a renewal is named in answers to others, with the time 
   expect(v.renew("h2")?.late).toEqual([]);
 });
 
-test("under a long lease a host is named late in the last ten seconds of its grant, not for a missed renewal", () => {
+test("under a long profile a host is listed as late only in the last 10 s of its grant", () => {
   const grantMs = productionRules.grantMs(profiles.wan);
   const v = new OneVoter(profiles.wan).pass(grantMs + 1);
   v.renew("h1");
@@ -276,7 +276,7 @@ test("under a long lease a host is named late in the last ten seconds of its gra
   expect(v.pass(grantMs - 29_000).renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: 9_000 }]);
 });
 
-test("a voter that was deaf to most hosts for T_fence calls no host dead for 5 s after it hears again", () => {
+test("a voter that lost contact with most hosts for T_fence fences nobody for 5 s after contact returns", () => {
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
   v.pass(30_000);
@@ -288,7 +288,7 @@ test("a voter that was deaf to most hosts for T_fence calls no host dead for 5 s
   expect(v.fence("h1")).toBe("ack");
 });
 
-test("one host that dies while the others are heard starts no hold-down", () => {
+test("one host that dies while the others keep renewing starts no hold-down", () => {
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
   for (let i = 0; i < 10; i += 1) {
@@ -299,7 +299,7 @@ test("one host that dies while the others are heard starts no hold-down", () => 
   expect(v.fence("h1")).toBe("ack");
 });
 
-test("a request under an older configuration is told of the present one, a request under a newer one is not answered", () => {
+test("a request under an older configuration gets a notice of the current one, and a request under a newer one gets no reply", () => {
   const v = settled();
   const renew = { kind: "renew", fleet: "f", life: 1, inc: 1, nonce: "n", attempt: 1 } as const;
   expect(v.ask("h1", { ...renew, cfg: 0 }).reply).toMatchObject({ kind: "config-notice", sealed: false });
@@ -324,7 +324,7 @@ test("a sealed voter grants, promises, accepts and fences nothing, and names the
   }
 });
 
-test("the largest answers, with names of 64 and peer ids of 52 characters, stay below 64 KiB", () => {
+test("the largest replies, with names of 64 and peer ids of 52 characters, stay below 64 KiB", () => {
   const v = settled();
   const name = (prefix: string, i: number, length: number) => `${prefix}${i}`.padEnd(length, "x");
   const guests = Array.from({ length: guestsPerMessage }, (_, i) => name("guest", i, 64));
