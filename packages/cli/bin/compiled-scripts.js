@@ -1,12 +1,12 @@
-// Node's own cache keeps what V8 has compiled before a file runs, which is none of its functions. This one keeps what is
-// compiled after the run, so that the next `berth check` or `berth converge` compiles next to nothing.
+// Node's compile cache stores code before a file runs, when V8 has not compiled its functions yet. This cache stores
+// code after the run, so that the next `berth check` or `berth converge` compiles almost nothing.
 const { mkdirSync, readFileSync, renameSync, writeFileSync } = process.getBuiltinModule("node:fs");
 const { createRequire } = process.getBuiltinModule("node:module");
 const { Script } = process.getBuiltinModule("node:vm");
 
 /**
- * Loads the CommonJS files that build/command-scripts.ts made. Their names hold a hash of their text, and V8 refuses code of
- * another version or other flags, so what is kept cannot be stale.
+ * Loads the CommonJS files built by build/command-scripts.ts. The cache cannot be stale: file names contain a content
+ * hash, and V8 rejects code from another version or with other flags.
  */
 export class CompiledScripts {
   #folder;
@@ -20,7 +20,7 @@ export class CompiledScripts {
     this.#cache = cache;
   }
 
-  /** The exports of `./file` in the folder, of a module of Node, or of a package. */
+  /** Returns the exports of `./file` in the directory, of a built-in module, or of a package. */
   require = (name) => {
     if (!name.startsWith("./")) return process.getBuiltinModule(name) ?? createRequire(this.#folder)(name);
     if (!this.#modules.has(name)) {
@@ -32,13 +32,13 @@ export class CompiledScripts {
     return this.#modules.get(name).exports;
   };
 
-  /** Keeps the code of all files if one had none: a run that needs a new file also uses new functions of the others. */
+  /** Caches all files if any was uncached, since a run that needs a new file also uses new functions of the others. */
   save() {
     if (this.#isComplete) return;
     try {
       for (const [path, script] of this.#scripts) {
         mkdirSync(this.#cache, { recursive: true, mode: 0o700 });
-        // Whole or not at all, also after a power cut: V8 trusts what it is given.
+        // Write atomically and durably, because V8 does not verify the integrity of cached data.
         writeFileSync(`${path}.${process.pid}`, script.createCachedData(), { flush: true });
         renameSync(`${path}.${process.pid}`, path);
       }
@@ -50,7 +50,7 @@ export class CompiledScripts {
   #compile(name, filename) {
     const text = readFileSync(filename, "latin1");
     const code = `(function (exports, require, module, __filename, __dirname) {"use strict";${text}\n})`;
-    // The entry has no hash in its name, and only names the file that has.
+    // The entry file has no hash in its name, so it is not cached. It only refers to a hashed file.
     if (name === "./scripts.cjs") return new Script(code, { filename });
     const path = `${this.#cache}/${name}.v8`;
     const script = new Script(code, { filename, cachedData: readIfThere(path) });

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Makes the link that puts Berth's own Node first on the path of every npm script.
+# Creates the link that puts Berth's own Node first on the PATH of every npm script.
 #
-# Debian's npm 9 deletes it together with the package for the other architecture, which names the same command. It does so after the
-# workspaces' scripts have run, so the root's `prepare` script runs this again.
+# Debian's npm 9 deletes the link together with the other architecture's package, which provides the same command.
+# That happens after the workspaces' scripts have run, so the root's `prepare` script runs this script again.
 set -eu
 cd "$(dirname "$0")/../../.."
 case $(uname -m) in

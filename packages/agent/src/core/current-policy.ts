@@ -4,7 +4,7 @@ import { canBeBuilt } from "@berth/planner";
 import type { VolumeResolver } from "@berth/storage";
 import type { PolicyInForce } from "./policy-in-force.ts";
 
-/** Written by the policy service only. */
+/** The current policy and the values derived from it. Only the policy service writes this state. */
 export class PolicyState {
   inForce: PolicyInForce = {
     generation: 0,
@@ -20,7 +20,7 @@ export class PolicyState {
   promises: ReadonlyMap<GuestId, GuestPromise> = new Map();
   /** Every guest that the policy names, wherever it may run, as last submitted to the protocol. */
   guests: ReadonlyMap<GuestId, PromisedGuest> = new Map();
-  /** By the storage pools as last read. */
+  /** Resolves volumes against the most recently read storage pools. */
   resolveVolume: VolumeResolver | undefined;
 
   /** Undefined for a guest that the policy does not name. */
@@ -28,7 +28,9 @@ export class PolicyState {
     return this.guests.get(guest)?.mode;
   }
 
-  /** The promise names the guest without saying what it is, so only a state record can define it on another host. */
+  /**
+   * Whether the promise lacks a definition for the guest, so that only a state record can define it on another host.
+   */
   needsDefinition(guest: GuestId): boolean {
     const promise = this.promises.get(guest);
     return (
@@ -36,7 +38,7 @@ export class PolicyState {
     );
   }
 
-  /** The guest runs in a cloud or in vSphere, not on a host of the fleet. */
+  /** Whether the guest runs in a cloud or in vSphere instead of on a host of the fleet. */
   isManaged(guest: GuestId): boolean {
     return isManagedType(this.promises.get(guest)?.type ?? "");
   }

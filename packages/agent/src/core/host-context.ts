@@ -13,9 +13,11 @@ import type { EventLog } from "./events/event-log.ts";
 import type { ObservedDomains } from "./observed-domains.ts";
 import type { Ownership } from "./ownership.ts";
 
-/** What a service reports to those above it. Delivery is synchronous; all subscriptions are in `daemon/services.ts`. */
+/**
+ * Events that services emit to higher layers. Delivery is synchronous; all subscriptions are in `daemon/services.ts`.
+ */
 export interface HostEvents {
-  /** The protocol orders an action. Its end must reach the protocol in a later turn. */
+  /** The protocol requests an action. The result must be delivered in a later turn of the event loop. */
   action: [Action];
   "protocol-note": [LogEvent];
   persisted: [readonly DurableRecord[]];
@@ -27,24 +29,24 @@ export interface HostEvents {
   "domain-changed": [GuestId];
   /** The protocol has seen the result of a poll. */
   "domains-polled": [];
-  /** The dead-man has frozen or thawed a guest: all that are frozen now. */
+  /** The dead-man has frozen or thawed a guest. The argument lists all currently frozen guests. */
   "frozen-guests-changed": [readonly GuestId[]];
   /** A guest has a new state record here, or an operator has accepted other data for it. */
   "record-changed": [GuestId];
   /** The hypervisors were polled for the first time, or became reachable or unreachable. */
   "hypervisors-changed": [];
   "hypervisors-reachable": [];
-  /** Domains were defined or undefined here. May come by the thousand. */
+  /** Domains were defined or undefined on this host. Thousands of these events can arrive in a burst. */
   "definitions-changed": [];
   /** A command that the agent issues itself, such as a change of voters. */
   "internal-command": [OperatorCommand];
-  /** All guests that this host could not start because a store does not respond. */
+  /** All guests that this host could not start because their storage does not respond. */
   "store-obstacles": [readonly StartObstacle[]];
   "policy-changed": [];
   "promised-guests-changed": [];
 }
 
-/** What every service may depend on. Each one picks the members that it uses. */
+/** Dependencies available to every service. Each service picks the members that it uses. */
 export interface HostContext {
   readonly config: BerthConfig;
   readonly agent: AgentConfig;
@@ -58,9 +60,9 @@ export interface HostContext {
   readonly ownership: Ownership;
 }
 
-/** The signed member list in force. */
+/** Access to the current signed member list. */
 export interface Membership {
   readonly members: MemberDocument;
-  /** This host is no longer on the list. */
+  /** Whether this host has been removed from the member list. */
   readonly isRemoved: boolean;
 }

@@ -1,7 +1,7 @@
 import type { GuestId, Host, HostId } from "@berth/claims";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 
-/** A read-only view of the ownership protocol, as of the moment of each call. */
+/** A read-only view of the ownership protocol. Each call returns the current state. */
 export class Ownership {
   readonly #machine: Host;
   readonly #clock: HostClock;
@@ -19,7 +19,7 @@ export class Ownership {
     return this.guest(guest)?.owned === true;
   }
 
-  /** Configuration, lease and holds: `view` without the guests, and cheap. */
+  /** Returns the configuration, lease and holds. Cheaper than `view` because it omits the guests. */
   standing() {
     return this.#machine.standing(this.#clock.now());
   }
@@ -28,17 +28,16 @@ export class Ownership {
     return this.#machine.view(this.#clock.now());
   }
 
-  /** Without withdrawn entries, of which there can be thousands. */
+  /** Returns the gossip entries without tombstones, of which there can be thousands. */
   gossip() {
     return this.#machine.gossipEntries(this.#clock.now()).filter(({ entry }) => entry.body !== null);
   }
 
-  /** Hosts and guests as placement sees them. */
   placement() {
     return this.#machine.placementSnapshot(this.#clock.now());
   }
 
-  /** Why this host would not accept a live migration of the guest. */
+  /** Returns the reason why this host would refuse a live migration of the guest, if any. */
   refusesArrival(guest: GuestId, from: HostId): string | undefined {
     return this.#machine.refusesArrival(guest, from, this.#clock.now());
   }

@@ -1,24 +1,24 @@
 import { type Diagnostic, type EnvironmentPromise, formatPosition, type GuestPromise } from "@berth/model";
 
-/** The policy in force, and what is wrong with a newer one. */
+/** The active policy, and the diagnostics of the latest load attempt. */
 export interface PolicyInForce {
-  /** Grows by one whenever another policy comes into force in this run of the agent; 0 while there is none. */
+  /** Increments whenever a new policy becomes active in this agent run; 0 while there is no policy. */
   readonly generation: number;
-  /** sha-256 of the sources in force, hexadecimal; empty while there is none. */
+  /** Hexadecimal SHA-256 of the active policy's sources; empty while there is no policy. */
   readonly digest: string;
   readonly files: readonly string[];
-  /** RFC 3339; absent while there is none. */
+  /** When the policy became active (RFC 3339); absent while there is no policy. */
   readonly since?: string;
   readonly promises: readonly EnvironmentPromise[];
-  /** Promised on other hosts only: nothing is done about these here, and no second copy of them may start. */
+  /** Guests promised only on other hosts. This host does not manage them, but must not start a second copy. */
   readonly guarded: readonly GuestPromise[];
   readonly classes: ReadonlySet<string>;
-  /** Of the newest attempt to load; with an error among them the one before stays in force. */
+  /** Diagnostics of the latest load attempt. If they include an error, the previous policy stays active. */
   readonly diagnostics: readonly Diagnostic[];
   readonly bad: boolean;
 }
 
-/** Why the newest policy is not in force; undefined when it is. */
+/** Returns the error that kept the latest policy from becoming active, or undefined if that policy is active. */
 export function policyProblem({ bad, diagnostics }: PolicyInForce): string | undefined {
   const first = bad ? diagnostics.find(({ severity }) => severity === "error") : undefined;
   return first === undefined ? undefined : `${formatPosition(first.position)}: ${first.message}`;

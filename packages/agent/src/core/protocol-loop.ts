@@ -1,11 +1,11 @@
 /**
  * Runs the protocol's state machine on real clocks, disk and network.
  *
- * Events go in one at a time, each with one reading of both clocks. Each output batch is carried out in the order of
- * `HostLoop`. Waiting batches share one write.
+ * Events are handled one at a time, each with one reading of both clocks. Each output batch is executed in the order
+ * that `HostLoop` defines. Queued batches share one disk write.
  *
- * Once per renewal period every host wakes at the same wall-clock instant and does early what would soon be due. Renewals, gossip
- * and heartbeats then leave together and wake each receiver once. A host that misses that instant loses nothing.
+ * Once per renewal period, all hosts wake at the same wall-clock instant and do work that would soon be due. Renewals,
+ * gossip and heartbeats are then sent together and wake each receiver only once. Missing that instant is harmless.
  */
 
 import type { Configuration, DurableRecord, Host, HostEvent, Message, Now, Send, StartEvent } from "@berth/claims";
@@ -26,9 +26,14 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
   readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "members">;
 }
 
-/** `os.uptime()` ticks every 10 ms: to wake between two ticks would be too early by the clock that decides. */
+/**
+ * Resolution of `os.uptime()`. Wake-ups are rounded up to it, since the boot clock would otherwise see them as early.
+ */
 const tickMs = 10;
-/** Node's timers end here; the machine asks for seconds. */
+/**
+ * Upper limit on a timer's delay, to stay within the range of Node's timers. The state machine normally asks for
+ * seconds.
+ */
 const timerMaxMs = 60_000;
 
 export class ProtocolLoop {
@@ -75,26 +80,26 @@ export class ProtocolLoop {
     return this.#loop.ended;
   }
 
-  /** The configuration in force; it has nothing to do with the time, so no clock is read for it. */
+  /** The current configuration. It does not depend on the time, so the last clock reading is reused. */
   get config(): Configuration {
     const { machine, clock } = this.#deps;
     return machine.standing(this.#steppedAt ?? clock.now()).config;
   }
 
-  /** The first event; starts the fleet-wide wake-ups. */
+  /** Handles the start event and schedules the fleet-wide wake-ups. */
   start(event: StartEvent): void {
     this.handle(event);
     if (!this.ended) this.#scheduleCommonWake(this.config.profile.renewMs);
   }
 
-  /** Takes one event. After the end nothing is taken any more. */
+  /** Handles one event. Events are ignored once the loop has ended. */
   handle(event: HostEvent): void {
     this.#loop.handle(event);
   }
 
   /**
-   * Stops between two batches: nothing more is sent or begun, as if the process had crashed, which the protocol allows for
-   * at any moment. Resolves when no write is under way.
+   * Stops the loop between two batches. Nothing more is sent or started, as after a crash, which the protocol tolerates
+   * at any time. Resolves when no write is in progress.
    */
   async freeze(): Promise<void> {
     this.#loop.end();
@@ -107,7 +112,7 @@ export class ProtocolLoop {
     this.#common?.stop();
     this.#common = new WallTicks(renewMs, () => {
       this.handle(commonWake(renewMs));
-      // Pending gossip leaves with the renewal.
+      // Send pending gossip together with the renewal.
       this.#gossip.flushIfCalm();
       const wantedMs = this.ended ? renewMs : this.config.profile.renewMs;
       if (wantedMs !== renewMs) this.#scheduleCommonWake(wantedMs);
@@ -128,12 +133,15 @@ export class ProtocolLoop {
     else network.send(to, message);
   }
 
-  /** Comes back like a peer's message: in a later turn, so that this batch is complete before its reply arrives. */
+  /**
+   * Delivers a message to this host in a later turn of the event loop, so that the batch completes before the reply
+   * arrives.
+   */
   #toSelf(message: Message): void {
     setImmediate(() => this.handle({ kind: "message", from: this.#deps.network.self, message }));
   }
 
-  /** A sleep in between makes a timer come late, and after a sleep all do. */
+  /** Sets the wake-up timer. Timers do not count system suspend, so a timer that spans one fires late. */
   #schedule(nextWakeMs: number, now: Now): void {
     clearTimeout(this.#timer);
     const visible = Math.ceil(nextWakeMs / tickMs) * tickMs;

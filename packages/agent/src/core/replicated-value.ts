@@ -3,7 +3,10 @@ import type { AgentNotice } from "@berth/p2p/agent-notice";
 import type { HostContext } from "./host-context.ts";
 import { type NoticeHandlers, type NoticeOf, retainMembers, type Service } from "./service.ts";
 
-/** A value that each host publishes about itself and keeps of every peer. Delivery is best effort, so no guarantee may rest on it. */
+/**
+ * A value that each host publishes about itself and caches for every peer. Delivery is best effort, so no guarantee may
+ * depend on it.
+ */
 export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Service {
   readonly handlers: NoticeHandlers;
   readonly #context: Pick<HostContext, "clock" | "network">;
@@ -13,8 +16,8 @@ export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Servic
   #published = { whole: "", significant: "", bootMs: 0 };
 
   /**
-   * @param own this host's value; undefined while it has none
-   * @param significant the part of the value whose change is published at once
+   * @param own returns this host's value, or undefined while there is none
+   * @param significant selects the part of the value whose changes are published immediately
    */
   constructor(
     context: Pick<HostContext, "clock" | "network">,
@@ -31,7 +34,7 @@ export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Servic
     };
   }
 
-  /** By host, this one included. */
+  /** Returns the value and its age for every host, including this one. */
   all(): ReadonlyMap<HostId, { readonly what: NoticeOf<Kind>; readonly ageMs: number }> {
     const { clock, network } = this.#context;
     const nowMs = clock.now().bootMs;
@@ -53,7 +56,7 @@ export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Servic
     return this.#received.get(peer);
   }
 
-  /** Broadcasts a significant change at once, and any other change at most every `refreshMs`. */
+  /** Broadcasts a significant change immediately, and any other change at most every `refreshMs`. */
   publish(refreshMs = 0): void {
     const value = this.#own();
     if (value === undefined) return;

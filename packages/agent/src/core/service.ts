@@ -11,12 +11,15 @@ export type NoticeHandlers = {
 export interface Service {
   /** Called once the protocol and the peer network run. Services start one after the other. */
   start?(): unknown;
-  /** May be called without `start`. All services stop together, and what they return is awaited for a limited time. */
+  /**
+   * May be called without `start`. All services stop concurrently, and a returned promise is awaited for a limited
+   * time.
+   */
   stop?(): unknown;
   tick?(): void;
-  /** @default 1000 */
+  /** Interval between calls of `tick`. @default 1000 */
   readonly tickMs?: number;
-  /** A new connection: the peer may have restarted, and notices may have been lost. */
+  /** Called for each new connection: the peer may have restarted, and notices may have been lost. */
   onPeerUp?(host: HostId): void;
   onMembersChanged?(members: ReadonlySet<HostId>): void;
   readonly handlers?: NoticeHandlers;

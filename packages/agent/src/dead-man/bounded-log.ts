@@ -1,11 +1,11 @@
 /**
- * Lines on standard error that can do no harm. Node keeps in memory, without limit, what a hanging log daemon does not
- * read, and ends the process when the log daemon is gone. The dead-man must outlive both: lines that do not fit are
- * counted and dropped, and a log that is gone is done without.
+ * Logging to standard error that cannot harm the dead-man. Node buffers without limit what a hung log daemon does not
+ * read, and ends the process when the log daemon is gone. The dead-man must survive both, so excess lines are counted
+ * and dropped, and write errors are ignored.
  */
 import type { Writable } from "node:stream";
 
-/** Bytes that may wait for the reader. @default 256 KiB: thousands of lines */
+/** Limit on buffered bytes. @default 256 KiB: thousands of lines */
 const waitingMax = 256 * 1024;
 
 export function boundedLog(stream: Writable): (line: string) => void {

@@ -7,7 +7,7 @@ export interface DeadManSources {
   readonly agent: AgentConfig;
 }
 
-/** The dead-man's settings as the configuration of its host has them. It watches the hypervisor of QEMU's guests. */
+/** Derives the dead-man's settings from the host's configuration. The dead-man connects to the QEMU hypervisor. */
 export function configuredDeadMan({ config, agent }: DeadManSources): DeadManSettings {
   return {
     ...defaultDeadManSettings,

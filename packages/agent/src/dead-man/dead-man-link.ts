@@ -2,48 +2,61 @@ import type { DeadManFeed, FrozenGuest, GuestId, Now } from "@berth/claims";
 
 export interface DeadManHeartbeat {
   readonly pid: number;
-  /** Grows by one with every poll; begins again with another `pid` when the dead-man was restarted. */
+  /** Increments with every poll. A restarted dead-man counts from the beginning, with another `pid`. */
   readonly poll: number;
   readonly bootId: string;
   /** The dead-man's own clocks at this poll. */
   readonly at: Now;
-  /** The deadline in its file has passed, or there is none: protected guests are being stopped. */
+  /** Whether the deadline in the feed has passed or is missing, in which case protected guests are being stopped. */
   readonly expired: boolean;
-  /** When that was last so, boot-time; absent in one of an earlier release. */
+  /** Boot time at which `expired` was last true. Absent in heartbeats from an earlier release. */
   readonly expiredMs?: number;
-  /** Whether its own libvirt connection works. Without one it cannot suspend, only kill. */
+  /** Whether the dead-man's libvirt connection works. Without it the dead-man can kill guests but not suspend them. */
   readonly libvirtUp: boolean;
-  /** `absent`: none is configured. `failed`: it cannot be opened or written. `stopped`: the host must reset now. */
+  /**
+   * State of the watchdog device. `absent`: none is configured. `failed`: it cannot be opened or written. `stopped`: it
+   * is no longer fed, so that the host resets.
+   */
   readonly watchdog: "fed" | "stopped" | "failed" | "absent";
-  /** What the device waits before it resets the host; absent where the kernel does not tell. Must not exceed W. */
+  /**
+   * Timeout of the watchdog device; absent if the kernel does not report it. Must not exceed the protocol's bound W.
+   */
   readonly watchdogTimeoutMs?: number;
-  /** What it could not do for itself, in words: priority, watchdog, kill permission. Empty when all is well. */
+  /**
+   * Messages about capabilities that the dead-man lacks, such as priority, watchdog or permission to kill. Empty when
+   * healthy.
+   */
   readonly degraded: readonly string[];
-  /** Guests that let go of their disks and do not have them again: for the dead-man's own next life. @default none */
+  /**
+   * Guests that have released their disks and not yet reacquired them. Read by the dead-man after a restart. @default
+   * none
+   */
   readonly withoutDisks?: readonly GuestId[];
-  /** Guests that it has frozen, and that only it or its successor may thaw or kill. @default none */
+  /** Guests that the dead-man has frozen. Only the dead-man or its successor may thaw or kill them. @default none */
   readonly frozen?: readonly FrozenGuest[];
 }
 
 export type DeadManSign =
-  /** A poll that was not seen before, recent by this process's own clocks. Becomes one `dead-man-alive` event. */
+  /** A new heartbeat that is recent by this process's clocks. Results in one `dead-man-alive` event. */
   | { readonly kind: "alive"; readonly heartbeat: DeadManHeartbeat }
-  /** Nothing new since the last call. */
+  /** No new heartbeat since the last call, or only a stale one. */
   | { readonly kind: "silent"; readonly ageMs: number }
-  /** No file, or one of another boot, or one that cannot be read. */
+  /** The heartbeat file is missing, unreadable or from another boot. */
   | { readonly kind: "absent" }
-  /** Its clocks are not this process's (another time namespace): deadlines would mean something else to it. */
+  /** The dead-man's clocks differ from this process's (another time namespace), so it would misinterpret deadlines. */
   | { readonly kind: "other-clocks"; readonly differenceMs: number };
 
 /** The agent's side of the dead-man's files in tmpfs. Synchronous: the files are small and in memory. */
 export interface DeadManLink {
-  /** The feed that an earlier life left in this boot, for the `start` event. Undefined when absent or damaged. */
+  /**
+   * Reads the feed that an earlier agent run left in this boot, for the `start` event. Undefined if absent or damaged.
+   */
   readFeed(): DeadManFeed | undefined;
   /** Replaces the feed; the dead-man's next poll sees it. @throws AgentError DEAD_MAN_FEED_FAILED */
   writeFeed(feed: DeadManFeed): void;
   /**
-   * Reads the heartbeat, and the clock after it: a process that is preempted in between would else take its own past for
-   * another clock. Call every 100 to 500 ms.
+   * Reads the heartbeat and then the clock. In the opposite order, preemption between the two reads would look like a
+   * clock mismatch. Call every 100 to 500 ms.
    */
   sign(clock: () => Now): DeadManSign;
 }

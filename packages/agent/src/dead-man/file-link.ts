@@ -13,22 +13,22 @@ export function deadManPaths(runDir: string): DeadManPaths {
   return { feed: path("feed"), lease: path("lease"), heartbeat: path("heartbeat") };
 }
 
-/** The feed with the lease thread's extension. Undefined when the feed is absent or damaged. */
+/** Reads the feed and applies the lease thread's extension. Returns undefined if the feed is absent or damaged. */
 export function readExtendedFeed(paths: DeadManPaths): DeadManFeed | undefined {
   const feed = readTmpfsFile(paths.feed) as DeadManFeed | undefined;
   // A missing file is the usual case, and an exception at every poll would cost more than this check.
   return existsSync(paths.lease) ? withExtension(feed, readTmpfsFile(paths.lease) as ExtendedLease | undefined) : feed;
 }
 
-/** How far a reading of the other process may lie ahead of ours: two ticks of the coarser clock. */
+/** How far the dead-man's clock reading may be ahead of the agent's: two ticks of the coarser clock. */
 const clockToleranceMs = 20;
-/** Behind ours by more than this it is old, whatever its number. @default 2 s: what the protocol takes for alive */
+/** A heartbeat older than this is stale, even if its poll number is new. @default 2 s: the protocol's liveness limit */
 const aliveMs = 2_000;
 
 /**
- * The agent's side. Makes the run directory, which must be on a tmpfs: a feed that outlived a boot is recognised by its
- * boot id, but writing it to a disk would wait for the disk.
- * @throws AgentError DEAD_MAN_FEED_FAILED when the directory cannot be made
+ * Opens the agent's side of the link and creates the run directory. The directory must be on a tmpfs so that writes
+ * never wait for a disk; a feed from an earlier boot would be recognized by its boot ID anyway.
+ * @throws AgentError DEAD_MAN_FEED_FAILED if the directory cannot be created
  */
 export function openDeadManLink(runDir: string, bootId: string): DeadManLink {
   try {
@@ -80,8 +80,9 @@ class FileLink implements DeadManLink {
 }
 
 /**
- * By how much the other's clocks cannot be ours: a moment that has not come yet here, or a sleep of the machine that only
- * one of them counts. A sleep since that reading only makes ours larger.
+ * Returns a lower bound on the offset between two processes' clocks. Evidence of an offset is a reading that lies in
+ * our future, or more suspended time than our clocks count. A system suspend after their reading only increases our
+ * count.
  */
 function clockDifferenceMs(theirs: Now, ours: Now): number {
   const future = Math.max(0, theirs.bootMs - ours.bootMs, theirs.monoMs - ours.monoMs);

@@ -1,9 +1,8 @@
 import type { CallOutcome, FeedGuest, FrozenGuest, GuestId, LogEvent } from "@berth/claims";
 
-/** `FenceDriver.reacquireDisks`. */
 type TakeDisks = (guest: GuestId, staysPaused: boolean) => Promise<CallOutcome>;
 
-/** Guests that let go of their disks while there was no lease, until they have them again. */
+/** Tracks guests that released their disks while the host had no lease, until they have reacquired the disks. */
 export class FreedDisks {
   readonly #guests: Set<GuestId>;
   readonly #asked = new Set<GuestId>();
@@ -24,12 +23,15 @@ export class FreedDisks {
     else if (code === "KILLED") this.#guests.delete(guest);
   }
 
-  /** One that was frozen while it released its disks completes that when it is thawed. */
+  /** Adds guests that were frozen while releasing their disks, since the release completes when they are thawed. */
   noteFrozen(frozen: readonly FrozenGuest[]): void {
     for (const { guest, drained } of frozen) if (drained) this.#guests.add(guest);
   }
 
-  /** To be called while a lease holds. One that is no longer listed is off, or was left to libvirt long after its resume. */
+  /**
+   * Reacquires the guests' disks. Call only while the lease is valid. A guest that is no longer listed is forgotten: it
+   * is off, or was handed back to libvirt long after it resumed.
+   */
   leased(listed: readonly FeedGuest[], frozen: readonly FrozenGuest[]): void {
     for (const guest of this.#guests) {
       if (frozen.some((one) => one.guest === guest)) continue;

@@ -1,6 +1,7 @@
 /**
- * A small file in memory that one process replaces and another reads: a checked line of JSON, replaced by rename, so that
- * the reader sees the old one or the new one. Not synced: a tmpfs ends with the boot in any case, which is what is wanted.
+ * Format version of the small tmpfs files that one process writes and another reads. A file is one checksummed line of
+ * JSON and is replaced by rename, so the reader sees either the old or the new content. Files are not synced, since
+ * they are not meant to survive a reboot.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
@@ -8,14 +9,14 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 
 const layout = 1;
 
-/** Replaces the file. Throws what the file system throws. */
+/** Replaces the file atomically. File system errors propagate. */
 export function replaceTmpfsFile(path: string, value: unknown): void {
   const draft = `${path}.new`;
   writeFileSync(draft, `${checksummedLine(JSON.stringify({ layout, value }))}\n`, { mode: 0o600 });
   renameSync(draft, path);
 }
 
-/** What was written last, or undefined where there is no file, a damaged one, or one of another layout. */
+/** Returns the last value written, or undefined if the file is missing, damaged or in another format version. */
 export function readTmpfsFile(path: string): unknown {
   let line: string;
   try {

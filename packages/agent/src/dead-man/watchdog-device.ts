@@ -1,8 +1,8 @@
 /**
- * The hardware's last word: a device that resets the host unless the dead-man writes to it in time. Opening it arms it,
- * every write feeds it, and closing it disarms it only after the letter V (Linux, Documentation/watchdog/watchdog-api).
- * How long it waits cannot be set from here (that is an ioctl, which Node does not have): the module's parameter sets it,
- * and `watchdogTimeoutMs` reads what is set.
+ * The watchdog device is the last line of defense: it resets the host unless the dead-man writes to it in time. Opening
+ * arms the device, every write feeds it, and closing disarms it only after a `V` was written (Linux,
+ * Documentation/watchdog/watchdog-api). Setting the timeout needs an ioctl, which Node lacks, so the kernel module's
+ * parameter sets it and `watchdogTimeoutMs` reads it.
  */
 import { closeSync, constants, openSync, writeSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -10,7 +10,7 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export type WatchdogState = "fed" | "stopped" | "failed" | "absent";
 
-/** An open attempt that failed is repeated this often. */
+/** Interval between attempts to open the device. */
 const retryMs = 1_000;
 
 export class WatchdogDevice {
@@ -29,7 +29,7 @@ export class WatchdogDevice {
     return this.#state;
   }
 
-  /** Why it cannot be fed; empty unless the state is `failed`. */
+  /** Why the device cannot be fed; empty unless the state is `failed`. */
   get reason(): string {
     return this.#state === "failed" ? this.#reason : "";
   }
@@ -48,12 +48,15 @@ export class WatchdogDevice {
     }
   }
 
-  /** Lets it run out: the host resets. It stays open, because closing could be taken for an orderly end. */
+  /**
+   * Lets the timer expire, which resets the host. The device stays open, because closing could be taken for a clean
+   * exit.
+   */
   starve(): void {
     if (this.#file !== undefined) this.#state = "stopped";
   }
 
-  /** The orderly end: disarms the device. Only where nothing is protected any more. */
+  /** Disarms the device on a clean exit. Call only when no guest depends on it. */
   disarm(): void {
     if (this.#file === undefined) return;
     writeSync(this.#file, "V");
@@ -64,9 +67,9 @@ export class WatchdogDevice {
   }
 }
 
-/** What the device waits before it resets the host, in milliseconds; undefined where the kernel does not tell. */
+/** Reads the device's timeout from sysfs. Returns undefined if the kernel does not report it. */
 export function watchdogTimeoutMs(path: string, sysfs = "/sys/class/watchdog"): number | undefined {
-  // /dev/watchdog is the first device under its old name.
+  // /dev/watchdog is the legacy name of the first device.
   const name = basename(path) === "watchdog" ? "watchdog0" : basename(path);
   try {
     const seconds = Number(readUtf8(join(sysfs, name, "timeout"), "state").trim());

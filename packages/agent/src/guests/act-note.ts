@@ -13,7 +13,7 @@ const actCodes: Readonly<Record<Action["kind"], readonly [code: string, done: st
   "clear-autostart": ["AUTOSTART_CLEARED", "no longer autostarted by libvirt"],
 };
 
-/** The event for a completed action. The protocol reports failed ones itself. */
+/** Returns the log event for a completed action. The protocol logs failed actions itself. */
 export function actNote({ kind, guest, why }: Action, { outcome, reason }: ActionResult): LogEvent | undefined {
   if (outcome !== "done" || kind === "fence-disk") return undefined;
   if (kind === "shutdown" && reason !== undefined)

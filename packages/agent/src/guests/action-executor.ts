@@ -21,13 +21,13 @@ import type { ConnectionName } from "./host-hypervisors.ts";
 
 export interface ActionResult {
   readonly outcome: ActionOutcome;
-  /** Why not; of an act that is done, what of it is still to be seen. */
+  /** Why the action failed. For a completed action, a remark on its effect. */
   readonly reason?: string;
-  /** Another order for the same was under way already, and its end is told as the end of both. */
+  /** Whether an identical action was already in progress, so that both share one result. */
   readonly isRepeat?: boolean;
   readonly awaits?: StartAwaits;
   readonly lockedDisk?: LockedDisk;
-  /** Of a move, as the event `act-done` has them. */
+  /** `ticket` and `boots` are set for migrations only, and are passed on in the `act-done` event. */
   readonly ticket?: string;
   readonly boots?: true;
 }
@@ -36,40 +36,49 @@ export interface ActDependencies {
   readonly clock: HostClock;
   readonly hypervisorOf: (guest: GuestId, which: ConnectionName) => Promise<Hypervisor>;
   readonly retire: (guest: GuestId, which: ConnectionName) => void;
-  /** Calls `start` once the guest's networks, disks and definition are there. */
+  /** Calls `start` once the guest's networks, disks and definition are ready. */
   readonly prepare: (guest: GuestId, required: StateVersion | undefined, start: () => Promise<void>) => Promise<void>;
   /** Awaited after a start, before the protocol learns of it and resumes the guest. */
   readonly onStarted?: (guest: GuestId) => Promise<void>;
-  /** Lets libvirt's hook know, while `start` is under way, that it is the agent's own. */
+  /** Runs `start` with the guest listed as the agent's own start, so that libvirt's hook permits it. */
   readonly ownStart: (guest: GuestId, start: () => Promise<void>) => Promise<void>;
-  /** The state in which the guest was seen last, where it matters how one begins. */
+  /** Returns the guest's last observed state, which determines how it is started or resumed. */
   readonly stateOf: (guest: GuestId) => string | undefined;
   readonly shutdownTimeoutMs: number;
-  /** Keeps a host from the disks of a guest, and says how or why it cannot. */
+  /**
+   * Fences a host off from a guest's disks. Resolves with a description of how that was done, or rejects with the
+   * reason.
+   */
   readonly fenceDisk: (target: { readonly host: HostId; readonly inc: number }, guest: GuestId) => Promise<string>;
-  /** @default those for libvirt */
+  /** Concurrency limit per lane. @default the limits for libvirt */
   readonly lanePlaces?: Readonly<Record<LaneName, number>>;
-  /** @default this process's own */
+  /** Source of event loop backpressure. @default this process's event loop */
   readonly loop?: Pick<LoopBackpressure, "whenResponsive">;
 }
 
-/** After this long an act is told as failed and its connection given up. The protocol gives up at 60 s. */
+/**
+ * Deadlines in ms, after which an action is reported as failed and its connection is replaced. The protocol gives up at
+ * 60 s.
+ */
 const deadlines = { "start-paused": 55_000, resume: 5_000, suspend: 5_000, destroy: 30_000, "clear-autostart": 5_000 };
 
-/** With more acts than these under way, starts and resumes wait for a calm loop; fewer never wait. @default 4 */
+/** With more actions than this in progress, starts and resumes wait until the event loop is responsive. @default 4 */
 const fewActs = 4;
 
-/** How much of what is left of its lease a resume waits for a calm loop. @default an eighth: twenty in a row leave the last one some of it */
+/**
+ * Fraction of the remaining lease for which a resume may wait for a responsive event loop. @default 1/8: after twenty
+ * waits in a row some of the lease remains
+ */
 const resumeShare = 1 / 8;
 
-/** A guest that was asked to shut down is waited for so long at most, then the protocol asks again. @default 10 s, as the protocol does */
+/** Longest wait for a guest to shut down before the protocol repeats the request. @default 10 s, as in the protocol */
 const askedMaxMs = 10_000;
 
 const why = { tag: "live" } as const;
 
 /**
- * Carries out the protocol's acts. Acts of different guests run side by side, and force never waits behind a start: each
- * kind has its own few places.
+ * Executes the protocol's actions. Actions for different guests run concurrently. Each kind has its own concurrency
+ * limit, so a suspend or destroy never waits behind a start.
  */
 export class ActionExecutor {
   readonly #deps: ActDependencies;
@@ -84,12 +93,12 @@ export class ActionExecutor {
     this.#loop = deps.loop ?? new LoopBackpressure();
   }
 
-  /** Acts that have begun or wait for a place, with the boot time at which they were ordered. */
+  /** Actions that are running or queued, with the boot time at which each was requested. */
   get underWay(): ReadonlyMap<Action, number> {
     return this.#underWay;
   }
 
-  /** Never rejects, and never answers in the turn in which it was called. */
+  /** Never rejects, and never completes synchronously. */
   async perform(act: Action): Promise<ActionResult> {
     this.#underWay.set(act, this.#deps.clock.now().bootMs);
     const repeat = this.#forces.has(forceKey(act)) && { isRepeat: true };
@@ -118,8 +127,8 @@ export class ActionExecutor {
   }
 
   /**
-   * The protocol repeats force every second until it sees its effect. A guest that does not answer would so fill all places;
-   * what is under way for it already is the answer to the next one too.
+   * Runs an action, merging duplicate suspends and destroys. The protocol repeats these every second until it sees
+   * their effect, so one unresponsive guest would otherwise fill all slots.
    */
   async #once(act: Action): Promise<void> {
     const run = () =>
@@ -139,8 +148,9 @@ export class ActionExecutor {
   }
 
   /**
-   * A resume waits for a calm loop within its lease, and leaves most of it to those behind it: else all that were ordered together
-   * would be too late by the time that the loop is calm, and be ordered anew, for ever. One that is too late already does not wait.
+   * Returns how long an action may wait for a responsive event loop. A resume uses only part of the remaining lease and
+   * leaves the rest to those queued behind it. Otherwise a batch of resumes would all expire while waiting and be
+   * requested again forever. A resume that has already expired throws.
    */
   #patienceMs(act: Action): number | undefined {
     if (act.kind !== "resume") return undefined;
@@ -174,8 +184,8 @@ export class ActionExecutor {
   }
 
   /**
-   * What is left of a guest that crashed goes first: libvirt may still hold its process. Once told as failed it is not begun any
-   * more: the protocol may have given the guest away meanwhile.
+   * Starts a guest paused. A crashed guest is destroyed first, because libvirt may still hold its process. The start is
+   * skipped if the action was already reported as failed, since the protocol may have reassigned the guest.
    */
   async #startPaused(act: Extract<Action, { kind: "start-paused" }>, hypervisor: Hypervisor): Promise<void> {
     const base = { domain: act.guest, reason: act.why, ...why };
@@ -193,7 +203,10 @@ export class ActionExecutor {
     if (!this.#underWay.has(act)) throw new AgentError("ABORTED", "it was already reported as failed");
   }
 
-  /** Looked at right before the call that resumes: whatever came before it may have taken too long. */
+  /**
+   * Throws if the resume's deadline has passed. Checked immediately before the hypervisor call, since any earlier step
+   * may have been slow.
+   */
   #requireTime(act: Extract<Action, { kind: "resume" }>): void {
     this.#requireHeard(act);
     if (eitherPassed(act.notAfter, this.#deps.clock.now())) {
@@ -202,8 +215,8 @@ export class ActionExecutor {
   }
 
   /**
-   * Asks, and waits a while to see whether the guest goes. When it is time for force, and whether the guest is still to go by then, the
-   * protocol decides: a drain may have been taken back meanwhile. The wait holds no place that others need.
+   * Requests a shutdown and waits briefly for it. The protocol decides whether and when to force the guest off, since a
+   * drain may have been canceled meanwhile. The wait holds no slot that other actions need.
    */
   async #shutDown(act: Action): Promise<void> {
     const hypervisor = await this.#deps.hypervisorOf(act.guest, "calm");
@@ -242,20 +255,23 @@ export class ActionExecutor {
   }
 }
 
-/** Saved by `virsh save` to a file that libvirt does not know: a start would boot the guest, and make that file worthless. */
+/**
+ * Throws unless the guest has a managed save. After `virsh save` to a file that libvirt does not track, a start would
+ * boot the guest and invalidate that file.
+ */
 async function requireSave(guest: GuestId, hypervisor: Hypervisor): Promise<void> {
   const { domains } = await hypervisor.observe();
   if (domains.find(({ name }) => name === guest)?.managedSave !== true)
     throw new SavedByHand("OPERATION_INVALID", "its memory was saved to a file manually");
 }
 
-/** What QEMU, virtlockd and sanlock say where another process has the lock of a disk. */
+/** Matches the errors of QEMU, virtlockd and sanlock when another process holds a disk's lock. */
 const lockWords =
   /Failed to get .*lock|another process using the image|Failed to acquire lock|Lockspace .*held|resource busy/i;
 
 function awaitedBy(error: unknown): StartAwaits | undefined {
   if (error instanceof SavedByHand) return "memory";
-  // A storage tool may use the same words.
+  // A storage tool's error may match the same pattern.
   if (error instanceof DiskAccessError) return undefined;
   return lockWords.test(reasonOf(error)) ? "disk" : undefined;
 }
@@ -269,20 +285,20 @@ function lockedDiskOf(error: unknown): LockedDisk | undefined {
   };
 }
 
-/** Only an operator can give the guest its memory back. */
+/** The guest's memory was saved manually, so only an operator can restore it. */
 class SavedByHand extends AgentError {}
 
-/** A guest was asked to shut down, and has not yet. */
+/** The guest was asked to shut down but is still running. */
 class NotYet extends AgentError {}
 
-/** A resume that was not begun, as opposed to one that may land yet. */
+/** The resume was never issued. Unlike a failed resume, it cannot take effect later. */
 class TooLate extends AgentError {}
 
 function forceKey({ kind, guest }: Action): string {
   return `${kind} ${guest}`;
 }
 
-/** What adds to the work of this host may wait; what takes guests off it may not. */
+/** Whether the action is subject to backpressure. Actions that add load may wait; those that stop guests must not. */
 function isPaced({ kind }: Action): boolean {
   return kind === "start-paused" || kind === "resume";
 }

@@ -1,16 +1,17 @@
 /**
- * How many acts may be at the hypervisor at the same moment, by kind.
+ * Lanes limit the number of concurrent hypervisor actions by kind.
  *
- * libvirtd serves five calls of a connection at once and lets the others wait, so each connection has four places at most:
- * suspends and resumes share one, destroys have one, and starts use the third with what makes them ready. A shutdown mostly
- * waits for the guest and holds no call while it does. A fence is a command of the operator's and asks no hypervisor.
+ * libvirtd serves five calls per connection at a time and queues the rest, so each connection gets at most four slots.
+ * Suspends and resumes share one connection, destroys have the second, and starts and their preparation use the third.
+ * A shutdown mostly waits for the guest, without an open call. A fence runs an operator-supplied command and uses no
+ * hypervisor.
  */
 import { availableParallelism } from "node:os";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 
 export type LaneName = "starts" | "resumes" | "suspends" | "destroys" | "shutdowns" | "definitions" | "fences";
 
-/** Places per lane. Starts: twice the processors, as measured, but no more than leave room for the rest. */
+/** Slots per lane. Starts get two per CPU, based on measurement, capped to leave slots for other calls. */
 export const lanePlaces: Readonly<Record<LaneName, number>> = {
   starts: Math.min(3, 2 * availableParallelism()),
   resumes: 1,
@@ -21,7 +22,10 @@ export const lanePlaces: Readonly<Record<LaneName, number>> = {
   fences: 16,
 };
 
-/** At a hypervisor that writes its whole state once for all changes that come together, waiting in a line would make it write more. */
+/**
+ * Slots per lane for the embedded hypervisor. It writes its whole state once per batch of concurrent changes, so
+ * queuing would cause more writes.
+ */
 export const embeddedLanePlaces: Readonly<Record<LaneName, number>> = {
   starts: 16,
   resumes: 16,

@@ -1,11 +1,14 @@
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** A deadline passes in steps, and what a step comes late is not counted: the answer may have waited for this process. */
+/**
+ * A deadline counts down in steps of this length. Event loop delays are not counted, since the response may have been
+ * waiting for this process.
+ */
 const stepMs = 250;
-/** But none is put off beyond this: the protocol gives an act up at 60 s. */
+/** Limit on how far event loop delays can extend a deadline: the protocol abandons an action at 60 s. */
 const putOffMaxMs = 30_000;
 
-/** The result, or HYPERVISOR_LOST once it was listened for during `ms`; what was begun goes on unheard. */
+/** Resolves with the result of `work`, or rejects with HYPERVISOR_LOST after `ms`. The work is not canceled. */
 export async function withDeadline<Result>(work: Promise<Result>, ms: number, message: string): Promise<Result> {
   const { promise, reject } = Promise.withResolvers<never>();
   const lastMs = performance.now() + Math.max(ms, putOffMaxMs);

@@ -1,22 +1,21 @@
 /**
- * What the hypervisors have, in the protocol's words: running, paused or off, with the process that runs it.
+ * Translates the hypervisors' domains into the protocol's states: running, paused or off, with the guest's process.
  *
- * A guest that is on its way down, or whose state is unknown, may still execute, so it counts as running; one
- * that sleeps or has crashed executes nothing until it is woken or cleared away. A crashed one whose process libvirt
- * keeps (`on_crash=preserve`) is not off: it holds its memory and its disks' locks.
+ * A guest that is shutting down or in an unknown state may still execute, so it counts as running. A sleeping or
+ * crashed guest executes nothing until it is woken or destroyed. A crashed guest whose process libvirt keeps
+ * (`on_crash=preserve`) counts as paused, because it still holds its memory and disk locks.
  */
 import type { GuestObservation, ProcessIdentity } from "@berth/claims";
 import { type ObservedDomain, whyUnknown } from "@berth/model";
 
-/** What belongs to one run of a guest: looked up once per run, not at every look. */
+/** Facts about one run of a guest, looked up once per run instead of at every poll. */
 export interface GuestRun {
   readonly process?: ProcessIdentity;
-  /** Wall clock, ms. */
   readonly startedAtMs: number;
   readonly agentUp?: boolean;
 }
 
-/** The whole list. `runOf` is asked for active domains only. */
+/** Converts the complete list of domains. `runOf` is called for active domains only. */
 export function guestObservations(
   domains: readonly ObservedDomain[],
   runOf: (domain: ObservedDomain) => GuestRun,
@@ -25,7 +24,7 @@ export function guestObservations(
   for (const domain of domains) {
     const { name: guest, uuid, autostart, cause } = domain;
     const state = guestState(domain);
-    // Domains that are off for no special reason and do not start by themselves say no more than those that are not there.
+    // A domain that is off, without a special cause and without autostart, is equivalent to an absent one.
     if (state === "off" && !autostart && cause === undefined) continue;
     const why =
       domain.state === "unknown" ? { unknownReason: whyUnknown(domain) } : cause === undefined ? {} : { cause };

@@ -9,22 +9,25 @@ const ticksPerSecond = 100;
 
 interface KnownRun extends GuestRun {
   readonly uuid: string;
-  /** The hypervisor's number of it. */
+  /** The hypervisor's ID for this run. */
   readonly run: number | undefined;
-  /** When its process was last seen, or looked for. */
+  /** When the process was last seen or searched for. */
   atMs: number;
   readonly sought: number;
 }
 
-/** A run whose process is known is believed this long before its process is looked at again. @default 10 s */
+/** How long a cached process is trusted before it is checked again. @default 10 s */
 const believedMs = 10_000;
-/** Right after a start the pid file may not be there yet, so it is looked for again soon; a driver without any has none. */
+/**
+ * Interval between the first `searches` attempts to find a pid file. The file may be missing right after a start, and
+ * some drivers never write one.
+ */
 const searchMs = 1_000;
 const searches = 3;
 
 /**
- * Which process runs which guest, and since when. Found by libvirt's pid files once per run and remembered: to look for a
- * thousand of them at each look would cost more than everything else. A lifecycle event makes it forget.
+ * Caches each guest's process and start time. They are looked up from libvirt's pid files once per run, because reading
+ * a thousand files would dominate the cost of a poll. Lifecycle events invalidate the cache.
  */
 export class GuestRuns {
   readonly #places: ProcessPaths;
@@ -49,7 +52,7 @@ export class GuestRuns {
     return found;
   }
 
-  /** Its life changed: what was known is looked up anew. `ended`: the next run is another one. */
+  /** Invalidates the cached run after a lifecycle change. `ended` means that the next lookup belongs to a new run. */
   forget(name: string, ended: boolean): void {
     const known = this.#known.get(name);
     if (known === undefined) return;
@@ -70,13 +73,13 @@ export class GuestRuns {
   }
 }
 
-/** Wall clock at which a process with these start ticks began; now where there is no process to ask. */
+/** Converts a process's start ticks to wall-clock time. Returns the current time if there is no process. */
 function startOf(startTicks: number | undefined): number {
   if (startTicks === undefined) return Date.now();
   return Math.round(Date.now() - (bootSeconds() - startTicks / ticksPerSecond) * 1000);
 }
 
-/** Seconds since boot with two decimals, as the ticks count them. */
+/** Seconds since boot, at the 10 ms resolution of the ticks. */
 function bootSeconds(): number {
   try {
     return Number(readUtf8("/proc/uptime", "state").split(" ", 1)[0]);

@@ -1,7 +1,6 @@
 /**
- * Types of guests that this host has had, in a small file. A list of domains in which a whole hypervisor is missing would
- * say that its guests are off; so a hypervisor that was ever used is looked at from the start on, also while no policy is
- * in force that mentions it.
+ * Persists the guest types that this host has ever had. A poll that omitted a hypervisor would report its guests as
+ * off, so every hypervisor that was ever used is polled from startup, even if the current policy does not mention it.
  */
 import { join } from "node:path";
 import { type GuestType, guestTypes, isGuestType } from "@berth/model";
@@ -9,12 +8,15 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
-/** Where they stand, one per line. An operator who takes a hypervisor off a host for good removes its line. */
+/** Path of the file, which has one type per line. An operator who permanently removes a hypervisor deletes its line. */
 export function knownTypesPath(stateDir: string): string {
   return join(stateDir, "hypervisors");
 }
 
-/** None where there is no such file. @throws AgentError STATE_FILE_UNAVAILABLE, STATE_FILE_CORRUPT */
+/**
+ * Returns an empty list if the file does not exist.
+ * @throws AgentError STATE_FILE_UNAVAILABLE, STATE_FILE_CORRUPT
+ */
 export function readKnownTypes(stateDir: string): readonly GuestType[] {
   const text = readKnown(stateDir);
   const types = text === undefined ? [] : typesIn(text);
@@ -25,9 +27,10 @@ export function readKnownTypes(stateDir: string): readonly GuestType[] {
 }
 
 /**
- * Writes a file anew that was cut off in the middle of a word, as by a full disk or a copy that broke: each type is known by its first letter.
+ * Rewrites a file that was truncated within a type name, for example by a full disk or an interrupted copy. The first
+ * letter identifies each type.
  *
- * @returns what the operator is to be told; undefined where nothing was wrong
+ * @returns a warning for the operator, or undefined if the file was intact
  */
 export function mendKnownTypes(stateDir: string): string | undefined {
   const text = readKnown(stateDir);
@@ -37,12 +40,12 @@ export function mendKnownTypes(stateDir: string): string | undefined {
     return `${path} is empty: only hypervisors that the policy or the configuration names are monitored; add a line for each other type that has guests here`;
   }
   const types = typesIn(text);
-  // A last line without its end is how an editor may leave it.
+  // An editor may omit the final newline.
   if (types === undefined || isGuestType(lastLine(text))) return undefined;
   try {
     writeKnownTypes(stateDir, types);
   } catch {
-    // It is read the same way at the next start.
+    // The next start interprets the truncated file the same way.
   }
   return `${path} is truncated after "${lastLine(text)}", and is read as ${types.join(", ")}`;
 }
@@ -57,7 +60,9 @@ function readKnown(stateDir: string): string | undefined {
   }
 }
 
-/** Undefined where a line is no type. Of the last line a beginning is enough, unless its end is there. */
+/**
+ * Parses the file; returns undefined if a line is not a guest type. An unterminated last line may be a unique prefix.
+ */
 function typesIn(text: string): readonly GuestType[] | undefined {
   const last = lastLine(text);
   const meant = guestTypes.filter((type) => last !== "" && type.startsWith(last));
@@ -70,12 +75,12 @@ function typesIn(text: string): readonly GuestType[] | undefined {
   return [...new Set([...types, ...meant])];
 }
 
-/** What stands behind the last line end: empty in a whole file. */
+/** Returns the text after the last newline, which is empty in a complete file. */
 function lastLine(text: string): string {
   return text.slice(text.lastIndexOf("\n") + 1);
 }
 
-/** Throws what the file system throws. */
+/** File system errors propagate. */
 export function writeKnownTypes(stateDir: string, types: readonly GuestType[]): void {
   writeFileAtomically(knownTypesPath(stateDir), `${[...types].sort().join("\n")}\n`);
 }

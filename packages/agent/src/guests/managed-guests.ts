@@ -1,9 +1,9 @@
 /**
- * Guests in a cloud, as the protocol sees them from a host: not the guest, which runs in no host, but the managing of it.
+ * Represents cloud guests to the protocol. Such a guest runs on no host, so what "runs" here is the right to manage it.
  *
- * The protocol makes sure that a guest runs on one host only. What "runs" here for a guest in a cloud is the right to manage it, so at most one
- * host does. It costs nothing, ends with the agent, and stopping it stops no instance: a cloud guest goes on without its manager. What the manager
- * does for the guest is the pass's.
+ * The protocol ensures that a guest runs on only one host, so at most one host manages a cloud guest. The right uses no
+ * resources and ends with the agent. Giving it up does not stop the cloud instance. The managing itself happens in
+ * convergence runs.
  */
 
 import type { Hypervisor, LifecycleEvent, XmlResults } from "@berth/drivers/hypervisor";
@@ -11,12 +11,12 @@ import type { Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** Stands for all clouds. */
+/** Pseudo-URI shared by all clouds. */
 export const managedUri = "managed:";
 
 const nothingTold: XmlResults = { texts: new Map(), refused: new Map() };
 
-/** In the memory of this process. */
+/** An in-memory hypervisor that records which cloud guests this host manages. */
 export class ManagedGuests implements Hypervisor {
   readonly uri = managedUri;
   readonly alive = true;
@@ -29,7 +29,7 @@ export class ManagedGuests implements Hypervisor {
     this.#uuidOf = components.uuidOf;
   }
 
-  /** Whether this host may act for the guest, as long as its lease holds. */
+  /** Whether this host may manage the guest, provided that its lease is valid. */
   manages(guest: string): boolean {
     return this.#states.get(guest) === "running";
   }

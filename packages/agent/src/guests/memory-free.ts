@@ -1,25 +1,27 @@
 import { totalmem } from "node:os";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
-/** Steps in which it is told: a host that breathes must not speak to the whole fleet. @default 256 MiB */
+/** Free memory is reported in steps of this size, so that small changes cause no gossip. @default 256 MiB */
 const memoryStepKib = 256 * 1024;
 
-/** What the host keeps for itself: its kernel, its page cache, and what each QEMU needs beside its guest's memory. */
+/** Fraction of memory reserved for the host: kernel, page cache and the overhead of each QEMU process. */
 const ownShare = 1 / 16;
-/** And 1 GiB at least, but of a small host no more than a quarter. */
+/** Minimum reserve for the host. On a small host it is capped at a quarter of the memory. */
 const ownLeastKib = 1024 * 1024;
 
 /**
- * What guests may be promised together, KiB. A guest that has just started uses little of its memory; when all of them use theirs, the kernel kills
- * one to save the others.
- * @param overcommit `memory_overcommit`: above 1 for hosts whose guests share or never use a part of it
+ * Returns the total memory that may be promised to guests, in KiB. Free memory is no guide: a new guest uses little of
+ * its memory, and the kernel kills a guest when all use theirs.
+ * @param overcommit `memory_overcommit`; above 1 for hosts whose guests share memory or leave some unused
  */
 export function memoryForGuestsKib(overcommit: number, totalKib = totalmem() / 1024): number {
   const ownKib = Math.max(totalKib * ownShare, Math.min(ownLeastKib, totalKib / 4));
   return Math.floor((totalKib - ownKib) * overcommit);
 }
 
-/** What guests could still have of this machine's memory, KiB: the kernel's own estimate (proc_meminfo(5), MemAvailable). */
+/**
+ * Returns the kernel's estimate of available memory (MemAvailable in proc_meminfo(5)), in KiB, rounded down to a step.
+ */
 export function memoryFreeKib(): number {
   let text: string;
   try {
@@ -31,11 +33,14 @@ export function memoryFreeKib(): number {
   return Math.floor(kib / memoryStepKib) * memoryStepKib;
 }
 
-/** A change by less than this share of what is free is told once in so many ms: all hosts hear each, and it matters to none. */
+/**
+ * A change below this fraction of free memory is reported at most once per `smallChangeMs`, because every report
+ * reaches all hosts.
+ */
 const slightShare = 1 / 16;
 const slightMs = 60_000;
 
-/** Free memory as it is told. A value that sways about a step is told once. */
+/** Applies hysteresis to reported free memory, so that a value oscillating around a step is reported once. */
 export class SteadyMemory {
   #toldKib = 0;
   #toldMs = 0;

@@ -1,8 +1,8 @@
 /**
- * Keeps the protocol's picture of the hypervisors true: asks when something happened, and from time to time in any case.
+ * Keeps the protocol's view of the hypervisors current by polling after events and at a fixed interval.
  *
- * Before the next list three times as long is waited as one took to make and to tell, so that looking never takes more than a quarter of
- * the agent's or the hypervisor's time.
+ * After each poll the observer pauses for three times the poll's duration, up to `restMaxMs`, so that polling takes
+ * about a quarter of the agent's and the hypervisor's time at most.
  */
 import { ObservationOrder } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -11,19 +11,19 @@ import type { HostLook } from "./host-hypervisors.ts";
 export interface ObserverDependencies {
   readonly look: () => Promise<HostLook>;
   readonly onLook: (look: HostLook) => void;
-  /** Whether all hypervisors answer; with the reason when not. Told at every look. */
+  /** Called after every poll with the reason why a hypervisor did not respond, or with undefined if all did. */
   readonly onReach: (problem: string | undefined) => void;
-  /** Time between two looks when nothing happens, ms. */
+  /** Returns the interval between polls when no events occur. */
   readonly idleMs: () => number;
 }
 
-/** A hypervisor that does not answer is asked again this soon, and later with each further time. */
+/** Initial retry delay for an unresponsive hypervisor. The delay doubles with each failure. */
 const retryFirstMs = 250;
 const retryMaxMs = 2_000;
 
 /**
- * How much longer than a look the rest after it is, and how long it is at most: the protocol repeats force whose effect it does
- * not see within a second.
+ * The pause after a poll, as a multiple of the poll's duration. It is capped at `restMaxMs`, because the protocol
+ * repeats a suspend or destroy whose effect it does not see within a second.
  */
 const restFactor = 3;
 const restMaxMs = 300;
@@ -44,7 +44,10 @@ export class Observer {
     if (!this.#stopped && this.#order.request()) this.#plan(Math.max(0, this.#restUntilMs - performance.now()));
   }
 
-  /** An act ended; `tell` hands its end to the protocol, now or after the list that is being made. */
+  /**
+   * Signals that an action has ended. `report` passes the result to the protocol, either now or after the poll in
+   * progress.
+   */
   actEnded(tell: () => void): void {
     this.#order.actEnded(tell);
     this.request();

@@ -1,9 +1,9 @@
 /**
- * Names of the guests that the agent itself is starting now, in tmpfs, for libvirt's hook.
+ * Path of a tmpfs file that lists the guests that the agent is currently starting, for libvirt's hook.
  *
- * libvirt runs the hook before each start and waits for it. To ask the agent whether its own start is its own costs a process
- * with its own runtime for every guest; when a host with a hundred guests dies, that is most of the time. So the hook, a
- * shell script, looks here first: the first line is the agent's pid, which must live, and the others are guests.
+ * libvirt runs the hook before each start and waits for it. Querying the agent costs one Node process per guest, which
+ * would dominate the failover of a hundred guests. The hook, a shell script, therefore checks this file first. The
+ * first line is the agent's pid, which must be alive; the other lines are guest names.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ export class OwnStarts {
   readonly #path: string;
   readonly #guests = new Map<GuestId, number>();
 
-  /** What an earlier life left is replaced at once. Throws what the file system throws. */
+  /** Immediately replaces the file of an earlier agent run. File system errors propagate. */
   constructor(components: { readonly runDir: string }) {
     this.#path = ownStartsPath(components.runDir);
     this.#write();
@@ -27,7 +27,7 @@ export class OwnStarts {
     return this.#guests.has(guest);
   }
 
-  /** Does `work` with the guest on the list. Throws what the file system or `work` throw. */
+  /** Runs `work` with the guest on the list. Errors from the file system and from `work` propagate. */
   async during<Result>(guest: GuestId, work: () => Promise<Result>): Promise<Result> {
     this.#count(guest, 1);
     try {
@@ -45,18 +45,22 @@ export class OwnStarts {
     else this.#guests.delete(guest);
   }
 
-  /** A name too many in the file is believed for three seconds; a start that ended well must not be told as failed for it. */
+  /**
+   * Writes the file and ignores errors, so that a successful start is not reported as failed. The hook trusts a stale
+   * entry for only three seconds.
+   */
   #tryWrite(): void {
     try {
       this.#write();
     } catch {
-      // The next start writes it anew, or fails for the same reason and says so.
+      // The next start rewrites the file, or fails for the same reason and reports it.
     }
   }
 
   #write(): void {
     const draft = `${this.#path}.new`;
-    // A name with a line break would be two names; libvirt has none, and such a guest asks the agent.
+    // A name with a newline would be read as two names. libvirt forbids such names, and the hook would query the agent
+    // for one.
     const names = [...this.#guests.keys()].filter((name) => !name.includes("\n"));
     writeFileSync(draft, `${[process.pid, ...names].join("\n")}\n`, { mode: 0o600 });
     renameSync(draft, this.#path);

@@ -1,4 +1,4 @@
-/** What a look at all domains does not tell, asked of the few where it matters. No look waits for an answer. */
+/** Fetches details that a poll omits, only for the few domains that need them. Polls never wait for these queries. */
 
 import type { GuestId } from "@berth/claims";
 import { childNamed, childrenNamed, domainSize, parseXml, type XmlElement } from "@berth/domain-xml";
@@ -22,14 +22,19 @@ interface Asked {
   readonly run: number | undefined;
   detail: RunDetail;
   times: number;
-  /** By `performance.now()`; infinity while an answer is awaited. */
+  /** Time of the next query, by `performance.now()`; infinite while a query is in progress. */
   againMs: number;
 }
 
-/** A guest is asked after every look so many times, which is longer than any start waits for it, and then seldom. */
+/**
+ * A guest is queried after every poll this many times, which outlasts any wait for its start, and then every
+ * `slowIntervalMs`.
+ */
 const eagerTimes = 150;
 const seldomMs = 10_000;
-/** Before its first policy a host counts no guest, and may have thousands. */
+/**
+ * Limit on queries per poll. Before the first policy is loaded, all guests need a query, and there may be thousands.
+ */
 const askedAtOnce = 32;
 
 export class RunDetails {
@@ -45,14 +50,14 @@ export class RunDetails {
     return asked?.run === run ? asked?.detail : undefined;
   }
 
-  /** Memory of guests that merely run here. */
+  /** Total memory of running guests that placement does not account for. */
   get unbookedKib(): number {
     let sum = 0;
     for (const [guest, { detail }] of this.#asked) if (this.#isUnbooked(guest)) sum += detail.memoryKib ?? 0;
     return sum;
   }
 
-  /** A guest agent is expected any moment. */
+  /** Whether a guest agent is expected to connect soon, so that polls should be frequent. */
   get isEager(): boolean {
     return [...this.#asked].some(
       ([guest, { times, detail }]) => times < eagerTimes && !detail.agentUp && this.#awaitsAgent(guest),
@@ -73,7 +78,7 @@ export class RunDetails {
     return this.#deps.policy.promises.get(guest)?.placement?.up === "agent";
   }
 
-  /** Placement does not count this guest's memory. */
+  /** Whether placement leaves this guest's memory out of its accounting. */
   #isUnbooked(guest: GuestId): boolean {
     const { policy, ownership, hypervisors } = this.#deps;
     return !policy.guests.has(guest) && !ownership.owns(guest) && hypervisors.hasMemory(guest);
@@ -91,7 +96,7 @@ export class RunDetails {
     this.#asked.set(domain.name, asked);
     asked.againMs = Number.POSITIVE_INFINITY;
     const before = asked.detail;
-    // A hypervisor that does not answer is the next look's news.
+    // Ignore errors: the next poll reports an unresponsive hypervisor.
     asked.detail = { ...before, ...(await this.#read(domain).catch(() => ({}))) };
     const isEager = ++asked.times < eagerTimes && domain.cause !== "io-error";
     asked.againMs = performance.now() + (isEager ? 500 : seldomMs);
@@ -111,7 +116,10 @@ export class RunDetails {
   }
 }
 
-/** libvirt says so once the guest agent has opened its channel. The guest is sent nothing, so one that hangs holds nothing up. */
+/**
+ * Whether libvirt reports that the guest agent has opened its channel. Nothing is sent to the guest, so a hung guest
+ * cannot block the check.
+ */
 function isAgentConnected(domain: XmlElement): boolean {
   return childrenNamed(childNamed(domain, "devices") ?? domain, "channel").some((channel) => {
     const target = childNamed(channel, "target")?.attributes;

@@ -5,28 +5,31 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export interface AuditEntry {
-  /** RFC 3339. */
+  /** Time of the action (RFC 3339). */
   readonly at: string;
   readonly operator: string;
-  /** Such as `remove h3`. */
+  /** The audited action, such as `remove h3`. Entries are stored, so the field name is fixed. */
   readonly act: string;
   readonly reason: string;
 }
 
 export const auditFile = "fleet-audit.jsonl";
 
-/** Adds a line. Throws what the file system throws: what cannot be written down is not done. */
+/**
+ * Appends an entry and syncs it. File system errors propagate, so that an action that cannot be audited is not
+ * performed.
+ */
 export function appendAudit(stateDir: string, entry: AuditEntry): void {
   appendFileSync(join(stateDir, auditFile), `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
 }
 
-/** As {@link appendAudit}, for the agent: a disk that is slow to sync must not hold up its renewals. Rejects where that throws. */
+/** Asynchronous form of {@link appendAudit} for the agent, whose lease renewals must not wait for a slow disk. */
 export async function appendAuditAsync(stateDir: string, entry: AuditEntry): Promise<void> {
   await appendFile(join(stateDir, auditFile), `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
 }
 
 /**
- * Everything that was written down on this host, oldest first. A line that a crash cut off is left out.
+ * Returns this host's audit entries, oldest first. A line truncated by a crash is skipped.
  *
  * @throws AgentError STATE_FILE_UNAVAILABLE
  */

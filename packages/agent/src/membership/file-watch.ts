@@ -1,8 +1,9 @@
 import { statSync } from "node:fs";
 
 /**
- * Notices that a file was replaced, by its inode, size and time of change: asked once a second it costs less than a watcher of the
- * kernel's, and works on every file system. What this process wrote itself counts too; readers compare what they read.
+ * Detects that a file was replaced, by its inode, size and modification time. Polling once a second is cheaper than a
+ * kernel watch and works on every file system. This process's own writes are detected too, so callers compare the
+ * content.
  */
 export class FileWatch {
   readonly #path: string;
@@ -12,7 +13,7 @@ export class FileWatch {
     this.#path = path;
   }
 
-  /** Whether the file is another one than at the last call; true at the first. */
+  /** Whether the file has changed since the previous call. The first call returns true. */
   hasChanged(): boolean {
     const now = stampOf(this.#path);
     const changed = now !== this.#seen;

@@ -15,7 +15,7 @@ export function fleetPaths(stateDir: string): {
   readonly tokens: string;
   readonly networkKey: string;
   readonly store: string;
-  /** Hosts that were removed while they were away, and are to be told. */
+  /** File of hosts that were removed while unreachable and must still be notified. */
   readonly removalNotices: string;
 } {
   return {
@@ -42,27 +42,32 @@ export function readFleetFile(stateDir: string): FleetFile {
   });
 }
 
-/** Writes `fleet.json`. It is written last of all files: where it is, the host belongs to the fleet. */
+/** Writes `fleet.json`. Call this after writing all other files: its presence makes the host a member of the fleet. */
 export function writeFleetFile(stateDir: string, file: FleetFile): void {
   writeJson(fleetPaths(stateDir).fleet, file);
 }
 
-/** The list as it stands on the disk, not verified. @throws AgentError FLEET_INVALID */
+/** Reads the member list without verifying it. @throws AgentError FLEET_INVALID */
 export function readMemberFile(stateDir: string): MemberDocument | undefined {
   return readJson(fleetPaths(stateDir).members, memberDocumentSchema);
 }
 
-/** Writes the list as it is; `saveMembers` verifies it before. */
+/** Writes the member list without verifying it; `saveMembers` does both. */
 export function writeMemberFile(stateDir: string, document: MemberDocument): void {
   writeJson(fleetPaths(stateDir).members, document);
 }
 
-/** One process at a time changes the member list or the tokens of this host. @throws AgentError STATE_FILE_LOCKED */
+/**
+ * Takes the lock that serializes changes to this host's member list and tokens. @throws AgentError STATE_FILE_LOCKED
+ */
 export function lockFleetFiles(stateDir: string): Promise<FileLock> {
   return acquireFileLock(join(stateDir, "fleet.lock"));
 }
 
-/** A JSON file that fits its schema, or undefined where there is none. @throws AgentError FLEET_INVALID */
+/**
+ * Reads a JSON file and validates it against a schema. Returns undefined if the file does not exist.
+ * @throws AgentError FLEET_INVALID
+ */
 export function readJson<T>(
   path: string,
   schema: ZodType<T>,
@@ -80,7 +85,7 @@ export function readJson<T>(
   try {
     value = JSON.parse(text);
   } catch {
-    // The parser's message quotes the text, which may be a key.
+    // The parser's message is omitted because it quotes the content, which may be a key.
     throw new AgentError("FLEET_INVALID", `${path} is not JSON`, { remedy });
   }
   const parsed = schema.safeParse(value);

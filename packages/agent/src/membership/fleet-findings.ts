@@ -1,6 +1,6 @@
 /**
- * What a policy or a setting asks for that a fleet does not do. On one host both have an effect, so they are no mistakes; a fleet that says nothing
- * about them would be wrong. Shown by `berth check` on a host of a fleet, by its agent's status, and in its log.
+ * Codes of warnings about policy or settings that work on a standalone host but that a fleet ignores. They are shown by
+ * `berth check` on a fleet host, in the agent's status and in its log.
  */
 import { matchesMax } from "@berth/claims";
 import { type Diagnostic, type EnvironmentPromise, hypervisorOf } from "@berth/model";
@@ -15,7 +15,7 @@ export const fleetFindingCodes: ReadonlySet<string> = new Set([
   "FLEET_CLASSES_MANY",
 ]);
 
-/** Warnings; none where nothing of the kind is asked for. */
+/** Returns a warning for each feature in use that a fleet does not support. */
 export function fleetFindings(
   promises: readonly EnvironmentPromise[],
   { notOwnedState }: Pick<BerthConfig, "notOwnedState">,
@@ -29,7 +29,7 @@ export function fleetFindings(
   ];
 }
 
-/** A start waits for guests to be up, never for one to be off. */
+/** Warns of dependencies on guests that are not promised to run. A start can wait only for guests to be up. */
 function dependencyFindings(promises: readonly EnvironmentPromise[]): readonly Diagnostic[] {
   return dependenciesOf(promises).flatMap(({ promise: { kind, name, position }, on }) => {
     const idle = on.find((other) => other.kind === "guest" && other.state !== "create" && other.state !== "running");
@@ -39,7 +39,7 @@ function dependencyFindings(promises: readonly EnvironmentPromise[]): readonly D
   });
 }
 
-/** A fleet knows a guest by its name alone, and libvirt by its hypervisor too. */
+/** Warns of one name used on two hypervisors. libvirt allows that, but a fleet identifies a guest by its name alone. */
 function nameFindings(promises: readonly EnvironmentPromise[]): readonly Diagnostic[] {
   const first = new Map<string, EnvironmentPromise>();
   return promises.flatMap((promise) => {
@@ -54,7 +54,7 @@ function nameFindings(promises: readonly EnvironmentPromise[]): readonly Diagnos
   });
 }
 
-/** Hosts tell each other for which classes they may run guests, and only so many: once, at the first class beyond that. */
+/** Warns once, at the first host class beyond the number that a host can advertise to its peers. */
 function classesFinding(promises: readonly EnvironmentPromise[]): readonly Diagnostic[] {
   const classes = new Map(promises.filter(({ kind }) => kind === "guest").map((p) => [p.hostClass, p.position]));
   const position = [...classes.values()][matchesMax];
@@ -66,8 +66,8 @@ function classesFinding(promises: readonly EnvironmentPromise[]): readonly Diagn
 }
 
 /**
- * Once, at the first promise that it would be about. A suspended copy beside the running one is one resume by hand away from a second run, and on the
- * way there it would have to be created by a host without a claim; so the protocol knows no such copy.
+ * Warns once, at the first affected promise, that `not_owned_state: suspended` is ignored. A suspended second copy
+ * would be one manual resume away from split brain, and a host without a claim would have to start it.
  */
 function notOwnedFinding(
   promises: readonly EnvironmentPromise[],

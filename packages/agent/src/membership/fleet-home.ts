@@ -1,6 +1,6 @@
 /**
- * One host's place in a fleet, as files: who it is, whom it trusts, where it began. Made once by `berth fleet init` or `berth
- * fleet join`, read at every start of the agent.
+ * The files that record a host's fleet membership: its identity, the key that it trusts and the initial configuration.
+ * They are created by `berth fleet init` or `berth fleet join`, and read at every start of the agent.
  */
 import { randomBytes } from "node:crypto";
 import {
@@ -31,28 +31,28 @@ import { signMembers, verifyMembers } from "./member-signing.ts";
 import { createNetworkKeyFile } from "./network-key-file.ts";
 
 export interface HostAddresses {
-  /** @default every IPv4 address, port 7946 */
+  /** Addresses on which to listen for peers. @default every IPv4 address, port 7946 */
   readonly listen?: readonly string[] | undefined;
-  /** As the member list has it. @default the machine's own addresses, where it listens on all */
+  /** Addresses to publish in the member list. @default the machine's own addresses, if it listens on all */
   readonly advertise?: readonly string[] | undefined;
-  /** Addresses of the join listener. @default the port after the one for peers */
+  /** Addresses of the join listener. @default the peer port plus one */
   readonly joinListen?: readonly string[] | undefined;
 }
 
 export interface FleetFounding extends HostAddresses {
-  /** @default `berth-` and eight random digits: two fleets on one network must differ */
+  /** The fleet's name, which must be unique on its network. @default `berth-` and eight random hex digits */
   readonly fleet?: string | undefined;
   readonly host: HostId;
   /** False for a witness. @default true */
   readonly hypervisor?: boolean | undefined;
   /** @default lan */
   readonly profile?: Profile | undefined;
-  /** Makes a private-network key as well, the second ring around the member list. @default false */
+  /** Also creates a private-network key, a second layer of access control besides the member list. @default false */
   readonly networkKey?: boolean | undefined;
 }
 
 /**
- * Founds a fleet of one host, which has the fleet key and the only vote.
+ * Creates a fleet of one host, which holds the fleet key and is the only voter.
  *
  * @throws AgentError FLEET_EXISTS, CONFIG_INVALID, STATE_FILE_CORRUPT, STORE_CORRUPT, STORE_LOCKED, STORE_UNAVAILABLE
  */
@@ -75,7 +75,7 @@ export async function foundFleet(stateDir: string, founding: FleetFounding): Pro
   }
 }
 
-/** This host's place in its fleet. @throws AgentError FLEET_ABSENT, FLEET_INVALID */
+/** Loads and verifies this host's membership files. @throws AgentError FLEET_ABSENT, FLEET_INVALID */
 export function openFleetHome(stateDir: string): FleetHome {
   const { version: _, fleetKey, ...home } = readFleetFile(stateDir);
   const { fleet } = home;
@@ -89,10 +89,9 @@ export function openFleetHome(stateDir: string): FleetHome {
 }
 
 /**
- * Takes a newer list: verified against the key that this host knows, then on the disk before it is used. Follows a rotation of the
- * fleet key.
+ * Verifies a newer member list against the pinned key and persists it before use. Follows a rotation of the fleet key.
  *
- * @throws AgentError FLEET_INVALID when its signature, chain or number does not hold
+ * @throws AgentError FLEET_INVALID if the signature, key chain or number is invalid
  */
 export function saveMembers(stateDir: string, document: MemberDocument): MemberDocument {
   const file = readFleetFile(stateDir);
@@ -105,10 +104,10 @@ export function saveMembers(stateDir: string, document: MemberDocument): MemberD
 }
 
 /**
- * Writes down where this host is reached from its next start on. Its agent tells the fleet, and the list is signed anew where the
- * fleet key is.
+ * Persists this host's new addresses, effective from the agent's next start. The agent then reports them, and a host
+ * with the fleet key signs a new member list.
  *
- * @throws AgentError FLEET_ABSENT, CONFIG_INVALID for what is no address
+ * @throws AgentError FLEET_ABSENT, CONFIG_INVALID for an invalid address
  */
 export function moveHost(
   stateDir: string,
@@ -127,7 +126,7 @@ export interface PreparedHost {
   readonly join: JoinEndpoint;
 }
 
-/** Makes what a host brings into any fleet: its key, its store, its addresses. @throws as `foundFleet` */
+/** Creates the host's key and store, and determines its addresses. @throws the same errors as `createFleet` */
 export async function prepareHost(
   stateDir: string,
   init: HostAddresses & {
@@ -141,7 +140,7 @@ export async function prepareHost(
   const joinListen = init.joinListen ?? withNextPort(listen);
   const addresses = init.advertise ?? reachableAddresses(listen);
   checkAddresses([...listen, ...joinListen, ...addresses]);
-  // What others dial has the host of the advertised addresses and the port of the join listener.
+  // Joining hosts dial the advertised address at the join listener's port.
   const advertise = init.joinListen === undefined ? withNextPort(addresses) : reachableAddresses(joinListen);
   const { peerId } = await loadHostKey(stateDir);
   const disk = await recordVoter(stateDir, {});
@@ -154,7 +153,7 @@ export function firstConfiguration(voters: readonly FleetMember[], profile: Prof
   return { number: 1, voters: voters.map(({ disk, hostId }) => ({ voter: disk, host: hostId })), profile };
 }
 
-/** Writes into the store which voter lives on this disk, and from which configuration on it answers. */
+/** Records this disk's voter ID in the store and, if given, the configuration from which the voter is active. */
 export async function recordVoter(
   stateDir: string,
   { activeFor }: { readonly activeFor?: Configuration },
@@ -170,7 +169,7 @@ export async function recordVoter(
   }
 }
 
-/** Writes the files that make a prepared host a member; `fleet.json` last. */
+/** Writes the files that make a prepared host a member, `fleet.json` last. */
 export function settleIn(
   stateDir: string,
   init: Omit<PreparedHost, "member"> & {
@@ -187,7 +186,7 @@ export function settleIn(
   return openFleetHome(stateDir);
 }
 
-/** A host is in one fleet at most. @throws AgentError FLEET_EXISTS */
+/** Throws if this host is already in a fleet. @throws AgentError FLEET_EXISTS */
 export function refuseSecondFleet(stateDir: string): void {
   if (!hasFleet(stateDir)) return;
   const { fleet, self } = readFleetFile(stateDir);

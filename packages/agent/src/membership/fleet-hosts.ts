@@ -3,8 +3,8 @@ import type { MemberDocument } from "@berth/p2p/member-document";
 import { canonify } from "@berth/policy";
 
 /**
- * The list of members in the protocol's words. A host's own classes are the names that CFEngine makes of its name, the qualified
- * one and the short one: a guest whose `environment_host` is one of them is meant for that host alone.
+ * Converts the member list to the protocol's hosts. Each host gets the classes that CFEngine derives from its qualified
+ * and short name; a guest whose `environment_host` is such a class may run only on that host.
  */
 export function fleetHosts({ members }: MemberDocument): readonly FleetHost[] {
   return members.map(({ hostId, hypervisor, role }) => {

@@ -12,7 +12,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 
 /** The key that signs the member list. Its holder decides who belongs to the fleet. */
 export interface FleetKey {
-  /** Base64 of the 32 bytes of the public key. */
+  /** The 32-byte public key, in base64. */
   readonly publicKey: string;
   readonly signer: KeyObject;
 }
@@ -24,13 +24,13 @@ const kind: KeyFileKind = {
   remedy: "restore it with `berth fleet key import FILE`; without it no host can join or be removed",
 };
 
-/** The fleet key of this host, or undefined where it has none. @throws AgentError STATE_FILE_CORRUPT */
+/** Loads the fleet key. Returns undefined if this host does not have it. @throws AgentError STATE_FILE_CORRUPT */
 export function loadFleetKey(stateDir: string): FleetKey | undefined {
   const raw = readKeyFile(join(stateDir, fleetKeyFile), kind);
   return raw === undefined ? undefined : toFleetKey(raw);
 }
 
-/** Makes the first key of a fleet. @throws AgentError FLEET_EXISTS where there is one */
+/** Creates a fleet's first key. @throws AgentError FLEET_EXISTS if the key file exists */
 export function createFleetKey(stateDir: string): FleetKey {
   const path = join(stateDir, fleetKeyFile);
   if (readKeyFile(path, kind) !== undefined) {
@@ -43,27 +43,27 @@ export function createFleetKey(stateDir: string): FleetKey {
   return toFleetKey(raw);
 }
 
-/** The key's 64 bytes, to be copied. @throws AgentError STATE_FILE_CORRUPT */
+/** Reads the key's raw 64 bytes, for export. @throws AgentError STATE_FILE_CORRUPT */
 export function readRawFleetKey(stateDir: string): Uint8Array | undefined {
   return readKeyFile(join(stateDir, fleetKeyFile), kind);
 }
 
-/** Puts a copy of the key where this host signs with it, in the place of an older one. */
+/** Installs a copy of the fleet key as this host's signing key, replacing any older one. */
 export function installFleetKey(stateDir: string, raw: Uint8Array): void {
   replaceKeyFile(join(stateDir, fleetKeyFile), kind, raw);
 }
 
-/** What was read from `fleet.key`, wherever that was copied to. @throws AgentError STATE_FILE_CORRUPT */
+/** Reads a copy of `fleet.key` from any path. @throws AgentError STATE_FILE_CORRUPT */
 export function readCopiedKeyFile(path: string): Uint8Array | undefined {
   return readKeyFile(path, kind);
 }
 
-/** A rotation in two steps: the next key lies beside the present one until the list that names it is on the disk. */
+/** The next key of a rotation. It is stored beside the current key until the member list that names it is on disk. */
 export interface NextFleetKey extends FleetKey {
   install(): void;
 }
 
-/** Makes the key that shall follow, or finds the one of a rotation that was interrupted. */
+/** Creates the next key, or reuses the one left by an interrupted rotation. */
 export function prepareNextFleetKey(stateDir: string): NextFleetKey {
   const path = nextPath(stateDir);
   createKeyFile(path, kind, createRawKey());
@@ -71,23 +71,23 @@ export function prepareNextFleetKey(stateDir: string): NextFleetKey {
   return { ...toFleetKey(raw), install: () => installNext(stateDir, raw) };
 }
 
-/** Completes a rotation whose list was saved and whose key was not moved: the list names the key that still waits. */
+/** Completes a rotation that was interrupted after the member list was saved but before the next key was installed. */
 export function settleFleetKey(stateDir: string, fleetKey: string): void {
   const raw = readKeyFile(nextPath(stateDir), kind);
   if (raw !== undefined && toFleetKey(raw).publicKey === fleetKey) installNext(stateDir, raw);
 }
 
-/** Hexadecimal sha-256 of a public key: what a token carries, and what people compare. */
+/** Returns the hexadecimal SHA-256 of a public key, which tokens carry and operators compare. */
 export function fleetKeyHash(publicKey: string): string {
   return createHash("sha256").update(Buffer.from(publicKey, "base64")).digest("hex");
 }
 
-/** Signature of a text, base64. */
+/** Returns the string's signature in base64. */
 export function signText(text: string, key: { readonly signer: KeyObject }): string {
   return sign(null, Buffer.from(text), key.signer).toString("base64");
 }
 
-/** Whether the owner of this public key signed the text. False for a key or signature that is none. */
+/** Verifies a signature. Returns false for a malformed key or signature. */
 export function isSignedBy(text: string, signature: string, publicKey: string): boolean {
   const [key, bytes] = [Buffer.from(publicKey, "base64"), Buffer.from(signature, "base64")];
   if (key.length !== 32 || bytes.length !== 64) return false;
@@ -103,7 +103,7 @@ function installNext(stateDir: string, raw: Uint8Array): void {
   removeKeyFile(nextPath(stateDir));
 }
 
-/** The key that these 64 bytes are. */
+/** Builds a fleet key from its raw 64 bytes. */
 export function toFleetKey(raw: Uint8Array): FleetKey {
   return { publicKey: Buffer.from(raw.subarray(32)).toString("base64"), signer: privateKeyOf(raw) };
 }

@@ -9,19 +9,20 @@ import { readTokens, type TokenRecord, writeTokens } from "./token-store.ts";
 
 export type LedgerOutcome =
   | { readonly kind: "changed"; readonly document: MemberDocument }
-  /** Nothing had to be written. */
+  /** The member list needed no change. */
   | { readonly kind: "same"; readonly document: MemberDocument }
   | { readonly kind: "refused"; readonly why: string };
 
-/** What a change may do with the tokens, which are under the same lock. */
+/** A member change together with updated tokens, which the same lock protects. */
 export interface TokenChange {
   readonly tokens: readonly TokenRecord[];
   readonly change: MemberChange;
 }
 
 /**
- * Signs the next list, on the host that has the fleet key. One change at a time, be it the agent's or a command's. Tokens are
- * written before the list, so that after a crash in between a token is spent and can be used again by its host only.
+ * Applies a change and signs the next member list, on a host with the fleet key. A file lock serializes changes by the
+ * agent and by commands. Tokens are written before the list, so after a crash in between the token is spent and only
+ * the same host can use it again.
  *
  * @throws AgentError NOT_AUTHORISED without the fleet key; FLEET_ABSENT, FLEET_INVALID, STATE_FILE_LOCKED
  */
@@ -48,9 +49,10 @@ export async function changeMembers(
 }
 
 /**
- * Lets a new fleet key follow the present one. Members follow the signature; tokens carry the old key's hash and are revoked.
+ * Replaces the fleet key. Members accept the new key because the old key signs it. Tokens carry the old key's hash and
+ * are revoked.
  *
- * @throws as `changeMembers`
+ * @throws the same errors as `changeMembers`
  */
 export async function rotateFleetKey(stateDir: string, nowMs: number): Promise<MemberDocument> {
   const lock = await lockFleetFiles(stateDir);
@@ -71,7 +73,10 @@ export async function rotateFleetKey(stateDir: string, nowMs: number): Promise<M
   }
 }
 
-/** The key that signs the next list. @throws AgentError NOT_AUTHORISED, FLEET_INVALID */
+/**
+ * Returns the fleet key, if this host has the one that signed the member list.
+ * @throws AgentError NOT_AUTHORISED, FLEET_INVALID
+ */
 export function fleetKeyOf(stateDir: string, members: MemberDocument): FleetKey {
   const key = loadFleetKey(stateDir);
   if (key === undefined) {

@@ -1,4 +1,7 @@
-/** What is held, and what an operator may therefore not ask for. Safety does not rest on this: it keeps a hold's word that nothing moves. */
+/**
+ * The active holds, against which operator commands are checked. Safety does not depend on these checks; they only
+ * ensure that nothing moves during a hold.
+ */
 
 import type { GuestId, HoldOrder, HoldSubject, HostId, HostSummary, OperatorCommand } from "@berth/claims";
 import { shellWord } from "@berth/model";
@@ -6,18 +9,17 @@ import { AgentError } from "@berth/runtime/agent-error";
 
 type Standing = Pick<HostSummary, "holds">;
 
-/** The longer one of the host's own hold and the fleet's. */
+/** Returns the host's hold or the fleet's, whichever lasts longer. */
 export function hostHold({ holds }: Standing, host: HostId | undefined): HoldOrder | undefined {
   const found = holds?.orders.filter(({ subject }) => subject === "fleet" || subject === `host/${host}`);
   return found?.sort((a, b) => b.remainingMs - a.remainingMs)[0];
 }
 
-/** The guest's own hold. */
 export function guestHold({ holds }: Standing, guest: GuestId): HoldOrder | undefined {
   return holds?.orders.find(({ subject }) => subject === `guest/${guest}`);
 }
 
-/** The hold that stands against a command for this host. */
+/** Returns the hold that blocks a command on this host, if any. */
 export function holdAgainst(command: OperatorCommand, host: HostId, standing: Standing): HoldOrder | undefined {
   switch (command.kind) {
     case "drain":
@@ -48,7 +50,7 @@ export function endCommand(subject: HoldSubject): string {
   return subject === "fleet" ? "berth hold --end" : `berth hold ${shellWord(subject)} --end`;
 }
 
-/** `04:00` on this host's clock: no hold is longer than a day. */
+/** Formats a local time such as `04:00`. No date is needed, since a hold lasts at most a day. */
 export function timeOfDay(moment: number | string): string {
   return new Date(moment).toTimeString().slice(0, 5);
 }
@@ -57,7 +59,7 @@ export function heldText({ subject, remainingMs }: Pick<HoldOrder, "subject" | "
   return `${subjectText(subject)} is held until ${timeOfDay(Date.now() + remainingMs)}`;
 }
 
-/** @throws AgentError REFUSED where there is a hold */
+/** @throws AgentError REFUSED if `hold` is defined */
 export function refuseHeld(hold: Pick<HoldOrder, "subject" | "remainingMs"> | undefined): void {
   if (hold === undefined) return;
   throw new AgentError("REFUSED", heldText(hold), {

@@ -1,8 +1,9 @@
 /**
- * What makes a host a member of its fleet, in one file: its keys, the signed list, the fleet key where it has that, pushed policy, tokens, audit trail.
+ * A host backup: one file with the host's keys, the signed member list, the fleet key if present, pushed policy, tokens
+ * and the audit trail.
  *
- * The store of the protocol is left out on purpose. What a voter promised and who owned what is true at one moment only: put back later,
- * it could make a guest run twice. A host that is restored begins with an empty store, under a new id of its disk, as after the loss of its disk.
+ * The protocol's store is omitted on purpose. Restoring outdated votes and claims could cause split brain. A restored
+ * host starts with an empty store and a new disk ID, as after the loss of its disk.
  */
 
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -34,19 +35,19 @@ const backupSchema = z.object({
 export interface HostBackup {
   readonly fleet: string;
   readonly host: string;
-  /** RFC 3339. */
+  /** Time of the backup (RFC 3339). */
   readonly at: string;
 }
 
 export interface BackupInit {
-  /** A file that is not there yet. */
+  /** Path of the backup, which must not exist yet. */
   readonly file: string;
   readonly nowMs: number;
-  /** @default the file's mode alone keeps others from the keys in it */
+  /** Encrypts the backup. @default none: only the file's mode protects the keys */
   readonly passphrase?: string | undefined;
 }
 
-/** Writes a backup; the agent may run. @throws AgentError FLEET_ABSENT, FLEET_INVALID, OPERATION_FAILED */
+/** Writes a backup. The agent may be running. @throws AgentError FLEET_ABSENT, FLEET_INVALID, OPERATION_FAILED */
 export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: BackupInit): Promise<HostBackup> {
   const lock = await lockFleetFiles(stateDir);
   try {
@@ -72,9 +73,10 @@ export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: 
 }
 
 /**
- * Makes this machine the host of a backup, with an empty store and no open tokens.
+ * Restores a backup on this machine, with an empty store and all tokens revoked.
  *
- * @throws AgentError FLEET_EXISTS where a fleet is; FLEET_INVALID for what is no backup, or one that others may have read; NOT_AUTHORISED
+ * @throws AgentError FLEET_EXISTS if the host is in a fleet; FLEET_INVALID for an invalid backup, or an unencrypted one
+ * that other users can read; NOT_AUTHORISED
  */
 export async function restoreHost(
   stateDir: string,
@@ -92,7 +94,7 @@ export async function restoreHost(
   const lock = await lockFleetFiles(stateDir);
   try {
     await recordVoter(stateDir, {});
-    // Last the file that makes it a member: after a crash in between nothing has begun, and it can be done again.
+    // Write `fleet.json` last, so that a crash before that point does not leave a partly restored member.
     const home = paths.fleet.slice(stateDir.length + 1);
     const { [home]: membership, ...others } = files;
     for (const [name, text] of Object.entries(others)) write(join(stateDir, name), text);

@@ -8,22 +8,25 @@ import { createToken, type TokenRecord } from "./token-store.ts";
 import { formatToken } from "./token-text.ts";
 
 export interface Invitation {
-  /** @default a day: long enough to set a host up, short enough to be forgotten */
+  /**
+   * The token's lifetime. @default one day: long enough to set up a host, short enough that a forgotten token expires
+   */
   readonly ttlMs?: number;
-  /** The most that the host may become. @default voter */
+  /** The highest role that the token grants. @default voter */
   readonly role?: MemberRole;
-  /** Only this host may use it, and it may take its old place. */
+  /** Restricts the token to this host, which may then replace its existing member entry. */
   readonly forHost?: string | undefined;
   readonly nowMs: number;
 }
 
-/** Time that a token is good for unless told otherwise. Milliseconds. */
+/** Default lifetime of a join token. */
 export const tokenTtlMs = 24 * 3_600_000;
 
 /**
- * Creates a token for joining through this host. Its text is shown once and never stored.
+ * Creates a token for joining through this host. The token string is shown once and never stored.
  *
- * @throws AgentError NOT_AUTHORISED without the fleet key; OPERATION_INVALID when the join listener has no address others could dial
+ * @throws AgentError NOT_AUTHORISED without the fleet key; OPERATION_INVALID if the join listener has no address that
+ * other hosts can dial
  */
 export async function invite(
   stateDir: string,

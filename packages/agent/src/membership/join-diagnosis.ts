@@ -2,12 +2,16 @@ import { endpointsOf } from "@berth/p2p/lease-channel/endpoints";
 import { defaultPorts, diagnosePort, openingAdvice } from "../core/host-facts/port-diagnosis.ts";
 import { isAnswer, isLoopback, probePort } from "../core/host-facts/port-probe.ts";
 
-/** Why a token's addresses cannot be reached, with the remedy for a firewall. Undefined if they can, or nothing is known. */
+/**
+ * Explains why a token's addresses are unreachable, with firewall advice. Returns undefined if they are reachable or
+ * the cause is unknown.
+ */
 export async function diagnoseJoin(addresses: readonly string[]): Promise<string | undefined> {
   const endpoints = (await Promise.all(addresses.map(endpointsOf))).flat();
   const [first] = endpoints;
   if (first === undefined) return undefined;
-  // Any other port may be forwarded, and its neighbor another program's.
+  // Probe the peer port only beside the default join port. Another port may be forwarded, and its neighbor may belong
+  // to another program.
   const peerEndpoints = endpoints
     .filter((endpoint) => endpoint.port === defaultPorts.join && !isLoopback(endpoint))
     .map(({ ip }) => ({ ip, port: defaultPorts.peers }));

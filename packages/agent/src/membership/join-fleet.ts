@@ -33,10 +33,10 @@ import { admittedRole } from "./token-store.ts";
 import { type JoinToken, parseToken } from "./token-text.ts";
 
 export interface JoinAttempt {
-  /** As `berth token create` printed it. */
+  /** The token as printed by `berth token create`. */
   readonly token: string;
   readonly release: string;
-  /** How long to retry: its agent may be starting. @default 60 s */
+  /** How long to retry, since the inviter's agent may still be starting. @default 60 s */
   readonly waitMs?: number | undefined;
   readonly onWaiting?: ((reason: string) => void) | undefined;
   /** Wall clock, ms. @default Date.now */
@@ -46,7 +46,7 @@ export interface JoinAttempt {
 export interface JoinInit extends JoinAttempt, HostAddresses {
   /** @default the machine's host name up to its first dot */
   readonly host?: string | undefined;
-  /** @default the highest that the token admits; voter for a witness */
+  /** @default the highest role that the token admits; voter for a witness */
   readonly role?: MemberRole | undefined;
   /** False for a witness. @default true */
   readonly hypervisor?: boolean | undefined;
@@ -58,8 +58,8 @@ const attemptsPerDiagnosis = 5;
 /**
  * Sends the token's secret to the inviter, and persists the membership that it returns.
  *
- * @throws AgentError TOKEN_REFUSED, FLEET_EXISTS, FLEET_INVALID, CONFIG_INVALID, OPERATION_FAILED when the inviter is unreachable, and what
- *   `foundFleet` throws about files
+ * @throws AgentError TOKEN_REFUSED, FLEET_EXISTS, FLEET_INVALID, CONFIG_INVALID, OPERATION_FAILED if the inviter is
+ * unreachable, and the file errors of `createFleet`
  */
 export async function joinFleet(stateDir: string, init: JoinInit): Promise<FleetHome> {
   const token = readToken(init);
@@ -88,10 +88,10 @@ async function joinAs(stateDir: string, token: JoinToken, init: JoinInit): Promi
 }
 
 /**
- * Gives this host another key: its name, disk and place in the fleet stay, and the holder of the old key is a stranger from then on. The token was
- * made for this host (`berth token create --for`). Its agent must not run.
+ * Replaces this host's key. The host keeps its name, disk and role, and peers reject the old key from then on. Requires
+ * a token for this host (`berth token create --for`) and a stopped agent.
  *
- * @throws as `joinFleet`
+ * @throws the same errors as `joinFleet`
  */
 export async function rekeyHost(stateDir: string, init: JoinAttempt): Promise<FleetHome> {
   const token = readToken(init);
@@ -106,7 +106,8 @@ export async function rekeyHost(stateDir: string, init: JoinAttempt): Promise<Fl
     const key = prepareNextHostKey(stateDir);
     try {
       const { document } = await requestJoin(key, token, { ...before, peerId: key.peerId }, init);
-      // First the key: after a crash in between the old list is on the disk, and any member sends the new one.
+      // Install the key first. A crash in between leaves the old member list on disk, and any member then sends the new
+      // one.
       key.install();
       saveMembers(stateDir, document);
     } finally {
@@ -142,7 +143,7 @@ async function requestJoin(key: HostKey, token: JoinToken, member: FleetMember, 
         throw refused("the host at the token's address is not the one that created the token");
       if (outcome.kind === "unsupported")
         throw refused(`the host at the token's address does not accept joins to fleet ${fleet}`);
-      // Not each time: firewalls limit the rate of their rejections.
+      // Do not probe on every attempt: firewalls rate-limit their rejections.
       if (attempt % attemptsPerDiagnosis === 0) diagnosis = await diagnoseJoin(addresses);
       const reason = diagnosis ?? outcome.reason;
       if (performance.now() + retryMs > deadline) throw unanswered(token, reason);
@@ -178,7 +179,7 @@ function valid<T>(message: Received<T>): T {
   throw refused(`the inviting host sent a message that this release does not understand: ${message.reason}`);
 }
 
-/** What a host is called unless it is told otherwise: its host name up to the first dot. */
+/** Returns the default name of a host: its host name up to the first dot. */
 export function shortHostname(): string {
   return hostname().split(".", 1)[0] ?? hostname();
 }

@@ -25,7 +25,10 @@ export interface JoinListenerOptions extends Pick<ServerOptions, "listen" | "rep
   readonly config: () => Configuration;
   /** The private-network key, which is handed to the new host and so cannot protect this listener. */
   readonly networkKey?: string;
-  /** Called once the new list is persisted, and before the response: peers must have it before the new host dials them. */
+  /**
+   * Called after the new member list is persisted and before the response, because peers need the list before the new
+   * host dials them.
+   */
   readonly onJoined: (document: MemberDocument) => void;
   /** Wall clock. */
   readonly nowMs?: () => number;

@@ -5,7 +5,7 @@ import { fleetPaths } from "./fleet-files.ts";
 import { type JoinListenerOptions, listenForJoins } from "./join-listener.ts";
 import { isJoinExpected, readTokens, type TokenRecord } from "./token-store.ts";
 
-/** After a failure to listen: the port may be in use, or the address not yet configured. */
+/** Retry delay after a failure to listen: the port may be in use, or the address not yet configured. */
 const retryMs = 5_000;
 
 export interface JoinServiceOptions extends JoinListenerOptions {

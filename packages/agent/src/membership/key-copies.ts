@@ -1,4 +1,4 @@
-/** Whether the fleet key is anywhere but on this disk: with the last copy the membership would be frozen for good. */
+/** The record of known backups of the fleet key. Losing the last copy would freeze the membership permanently. */
 import { join } from "node:path";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -13,11 +13,11 @@ const copiesSchema = z.object({
 });
 
 export interface KeyCopy {
-  /** Public part: after a rotation the copies of before are worth nothing. */
+  /** The public key. A rotation makes copies of earlier keys useless. */
   readonly fleetKey: string;
-  /** RFC 3339. */
+  /** Time of the export or import (RFC 3339). */
   readonly at: string;
-  /** The file that was written, or `elsewhere` for a key that came from one. */
+  /** Path of the exported file, or `elsewhere` for an imported key. */
   readonly where: string;
 }
 
@@ -25,7 +25,7 @@ export function keyCopiesPath(stateDir: string): string {
   return join(stateDir, "fleet-key-copies.json");
 }
 
-/** Copies that are known here. What cannot be read counts as none: the worst of that is a warning too many. */
+/** Reads the known copies. An unreadable file counts as empty, which at worst causes a needless warning. */
 export function readKeyCopies(stateDir: string): readonly KeyCopy[] {
   try {
     return copiesSchema.parse(JSON.parse(readUtf8(keyCopiesPath(stateDir), "state"))).copies;
@@ -34,7 +34,7 @@ export function readKeyCopies(stateDir: string): readonly KeyCopy[] {
   }
 }
 
-/** Writes one down; those of older keys are dropped. Throws what the file system throws. */
+/** Records a copy and drops the records of older keys. File system errors propagate. */
 export function recordKeyCopy(stateDir: string, copy: KeyCopy): void {
   const others = readKeyCopies(stateDir).filter(
     ({ fleetKey, where }) => fleetKey === copy.fleetKey && where !== copy.where,
@@ -48,7 +48,10 @@ export interface KeySituation {
   readonly copies: readonly Pick<KeyCopy, "fleetKey">[];
 }
 
-/** What a person should do about the key; undefined where it is elsewhere too. A host alone would lose its fleet with its key. */
+/**
+ * Returns a warning if this host has the only known copy of the fleet key. A fleet of one host gets no warning, because
+ * losing its disk loses the whole fleet anyway.
+ */
 export function fleetKeyTrouble({ members, isHere, copies }: KeySituation): string | undefined {
   if (!isHere || members.members.length < 2) return undefined;
   if (copies.some(({ fleetKey }) => fleetKey === members.fleetKey)) return undefined;
@@ -58,7 +61,10 @@ export function fleetKeyTrouble({ members, isHere, copies }: KeySituation): stri
   );
 }
 
-/** The same for a running agent, which asks each second: files are read only when they have changed. */
+/**
+ * Tracks the fleet key and its copies for the running agent, which checks every second. Files are read only after they
+ * change.
+ */
 export class KeyCopyWatch {
   readonly #stateDir: string;
   readonly #watch: FileWatch;
@@ -72,19 +78,19 @@ export class KeyCopyWatch {
     this.#keyWatch = new FileWatch(join(stateDir, fleetKeyFile));
   }
 
-  /** False also for a key that was rotated elsewhere, or that cannot be read: neither can sign. */
+  /** Whether this host can sign the member list. False for a key that is unreadable or was rotated on another host. */
   holdsKey({ fleetKey }: MemberDocument): boolean {
     try {
       if (this.#keyWatch.hasChanged()) this.#publicKey = loadFleetKey(this.#stateDir)?.publicKey;
     } catch {
       this.#publicKey = undefined;
-      // A repair by chmod is no change to the watch.
+      // Reset the watch so that the next call reads again: it would not detect a fix by chmod.
       this.#keyWatch = new FileWatch(join(this.#stateDir, fleetKeyFile));
     }
     return this.#publicKey === fleetKey;
   }
 
-  /** @returns as {@link fleetKeyTrouble} */
+  /** @returns the result of {@link fleetKeyWarning} */
   trouble(members: MemberDocument): string | undefined {
     if (this.#watch.hasChanged()) this.#copies = readKeyCopies(this.#stateDir);
     return fleetKeyTrouble({ members, isHere: this.holdsKey(members), copies: this.#copies });

@@ -1,6 +1,4 @@
-/**
- * The fleet key in a file that can be carried away: protected by a passphrase, or by its mode alone.
- */
+/** Export and import of the fleet key as a portable file, protected by a passphrase or only by its file mode. */
 
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import { operands } from "@berth/model";
@@ -36,22 +34,23 @@ type KeyExport = z.infer<typeof exportSchema>;
 export interface CopiedKey {
   readonly fleet: string;
   readonly self: string;
-  /** Of the public part. */
+  /** Fingerprint of the public key. */
   readonly fingerprint: string;
 }
 
 export interface ExportInit {
-  /** A file that is not there yet. */
+  /** Path of the export, which must not exist yet. */
   readonly file: string;
   readonly nowMs: number;
-  /** @default the file's mode alone keeps others from the key */
+  /** Encrypts the export. @default none: only the file's mode protects the key */
   readonly passphrase?: string | undefined;
 }
 
 /**
- * Writes a copy of the fleet key, and writes down that there is one.
+ * Exports the fleet key and records that a copy exists.
  *
- * @throws AgentError NOT_AUTHORISED without the key, OPERATION_FAILED where the file cannot be made; as `openFleetHome`
+ * @throws AgentError NOT_AUTHORISED without the key, OPERATION_FAILED if the file cannot be created, and the errors of
+ * `openFleetHome`
  */
 export async function exportFleetKey(stateDir: string, { file, nowMs, passphrase }: ExportInit): Promise<CopiedKey> {
   const { fleet, self, members } = openFleetHome(stateDir);
@@ -78,10 +77,11 @@ export async function exportFleetKey(stateDir: string, { file, nowMs, passphrase
 }
 
 /**
- * Lets this host sign for its fleet. Takes what `exportFleetKey` wrote, and a plain copy of `fleet.key`.
+ * Installs the fleet key on this host, from a file written by `exportFleetKey` or a plain copy of `fleet.key`.
  *
- * @param passphrase asked for only where the file is sealed
- * @throws AgentError FLEET_INVALID for the key of another fleet, an old one, or a file that is no key; NOT_AUTHORISED for a wrong passphrase
+ * @param init.passphrase called only if the file is encrypted
+ * @throws AgentError FLEET_INVALID for another fleet's key, an obsolete key or an invalid file; NOT_AUTHORISED for a
+ * wrong passphrase
  */
 export async function importFleetKey(
   stateDir: string,
@@ -134,7 +134,7 @@ async function readCopy(file: string, passphrase: () => Promise<Passphrase>): Pr
   });
 }
 
-/** A plain `fleet.key` begins with a word. */
+/** Distinguishes a JSON export from a plain `fleet.key`, which begins with a header line. */
 function isJson(file: string): boolean {
   try {
     return decodeSecret(readBytes(file, "secret")).trimStart().startsWith("{");

@@ -12,7 +12,7 @@ import { fleetKeyFile } from "./fleet-key.ts";
 import { keyCopiesPath } from "./key-copies.ts";
 import { pushedPolicyPath } from "./pushed-policy-path.ts";
 
-/** What this host's disk says when its agent does not run. */
+/** The configuration and owned guests in this host's store, read while the agent is stopped. */
 export interface DiskView {
   readonly config: Configuration;
   readonly owned: readonly string[];
@@ -36,8 +36,8 @@ export async function readDiskView(stateDir: string): Promise<DiskView> {
 }
 
 /**
- * Moves everything of the fleet into a folder beside it, which is returned: nothing is deleted. The host key stays, it is the
- * host's own.
+ * Moves all fleet state into a new subdirectory and returns its path. Nothing is deleted. The host key stays, since it
+ * does not belong to the fleet.
  *
  * @throws AgentError STORE_LOCKED while the agent runs; FLEET_ABSENT
  */
@@ -50,7 +50,7 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
     if (existsSync(directory)) throw new AgentError("FLEET_EXISTS", `${directory} already exists`);
     mkdirSync(directory, { mode: 0o700 });
     const paths = fleetPaths(stateDir);
-    // First the file that makes it a member: after a crash in between the host is out, and the rest lies where it lay.
+    // Move `fleet.json` first, so that after a crash the host has left the fleet even if other files remain.
     const parts = [
       paths.fleet,
       paths.members,
@@ -61,7 +61,8 @@ export async function leaveFleet(stateDir: string, nowMs: number): Promise<strin
       paths.removalNotices,
       pushedPolicyPath(stateDir),
     ];
-    // Without an agent the hook would refuse those names for ever; and the epochs of definitions mean nothing in another fleet.
+    // Without an agent, the hook would refuse to start the listed guests forever. The epochs of state records are
+    // meaningless in another fleet.
     const known = [ownedGuestsPath(stateDir), promisedGuestsPath(stateDir), definitionsPath(stateDir)];
     for (const path of [...parts, paths.store, ...known]) {
       if (existsSync(path)) renameSync(path, join(directory, basename(path)));

@@ -3,9 +3,12 @@ import type { AgentNotice, NoticeChannel } from "@berth/p2p/agent-notice";
 import type { MemberDocument } from "@berth/p2p/member-document";
 import type { PeerNetwork } from "@berth/p2p/peer-network";
 
-/** Between two questions for a newer list: many peers have it at once, one answer is enough. Milliseconds. */
+/**
+ * Minimum interval between requests for a newer member list. Many peers announce it at once, and one response is
+ * enough.
+ */
 const askMs = 1_000;
-/** Looks between two words about the list's number to one random peer: a notice may get lost, and no host would say it again. */
+/** Ticks between announcements of the list's number to a random peer, which make up for lost notices. */
 const looksPerWord = 8;
 
 export interface ListNumbersDependencies {
@@ -14,8 +17,8 @@ export interface ListNumbersDependencies {
 }
 
 /**
- * How hosts find out that one is behind: they tell each other the number of their member list, and a host that is told a lower one
- * than its own answers with the whole list.
+ * Detects outdated member lists. Hosts announce the number of their list, and a host that receives a lower number than
+ * its own responds with the whole list.
  */
 export class ListNumbers {
   readonly #deps: ListNumbersDependencies;
@@ -26,12 +29,12 @@ export class ListNumbers {
     this.#deps = deps;
   }
 
-  /** The word about the list in force. */
+  /** The notice that announces this host's list number. */
   get own(): AgentNotice {
     return { kind: "members-number", number: this.#deps.members().number };
   }
 
-  /** Now and then tells one peer. */
+  /** Announces the number to one random peer every `ticksPerAnnouncement` calls. */
   look(): void {
     this.#looks += 1;
     if (this.#looks % looksPerWord !== 0) return;
@@ -41,7 +44,7 @@ export class ListNumbers {
     if (host !== undefined) network.sendNotice(host, this.own);
   }
 
-  /** Another host has the list of this number. */
+  /** Handles a peer's announcement of its list number. */
   heard(from: HostId, number: number): void {
     const { network, members } = this.#deps;
     const document = members();
@@ -49,7 +52,7 @@ export class ListNumbers {
       network.sendNotice(from, { kind: "members", document });
     } else if (number > document.number && performance.now() - this.#askedMs > askMs) {
       this.#askedMs = performance.now();
-      // A host that is told a lower number than its own sends the whole list.
+      // Announcing the lower number makes the peer send its whole list.
       network.sendNotice(from, this.own);
     }
   }

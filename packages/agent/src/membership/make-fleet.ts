@@ -12,7 +12,7 @@ export interface FleetHostPlan extends HostAddresses {
   readonly host: HostId;
   /** @default true; false for a witness */
   readonly hypervisor?: boolean;
-  /** @default voter: may hold a vote */
+  /** @default voter */
   readonly role?: FleetMember["role"];
 }
 
@@ -21,15 +21,15 @@ export interface FleetPlan {
   readonly fleet?: string;
   /** @default lan */
   readonly profile?: Profile;
-  /** How many of those that may vote do so from the beginning, in their order. @default the recommended number */
+  /** Number of initial voters, taken in order from the hosts with the voter role. @default the recommended number */
   readonly voters?: number;
 }
 
 /**
- * Makes a whole fleet whose hosts all are on this machine, with no agent running yet: for simulations, tests and benchmarks. The
- * fleet key lies with the first host.
+ * Creates the state of a complete fleet on this machine, without starting agents, for simulations, tests and
+ * benchmarks. The first host gets the fleet key.
  *
- * @throws AgentError FLEET_EXISTS, CONFIG_INVALID, and what the stores throw
+ * @throws AgentError FLEET_EXISTS, CONFIG_INVALID, and the store's errors
  */
 export async function makeFleet(hosts: readonly FleetHostPlan[], plan: FleetPlan = {}): Promise<readonly FleetHome[]> {
   const [first] = hosts;
@@ -40,7 +40,7 @@ export async function makeFleet(hosts: readonly FleetHostPlan[], plan: FleetPlan
     prepared.push({ stateDir, ...(await prepareHost(stateDir, { ...host, role })) });
   }
   const key = createFleetKey(first.stateDir);
-  // All folders are on one disk: a copy of the key would be no safer there, and a warning of no use.
+  // Suppress the key backup warning: all state directories are on one disk, so a copy would be no safer.
   recordKeyCopy(first.stateDir, { fleetKey: key.publicKey, at: new Date().toISOString(), where: "not wanted" });
   const eligible = prepared.filter(({ member }) => member.role === "voter");
   const voters = eligible.slice(0, plan.voters ?? recommendedVoters(eligible.length));

@@ -1,19 +1,19 @@
 /**
- * Changes of the member list, as functions from list to list. They say why they refuse; who may ask, and signing, is
- * the caller's.
+ * Pure functions that change the member list or return a reason for refusing. The caller handles authorization and
+ * signing.
  */
 import { type HostId, isVoterCountAllowed, type VoterId } from "@berth/claims";
 import type { FleetMember, MemberDocumentBody } from "@berth/p2p/member-document";
 import type { MemberRole } from "@berth/p2p/peer-network";
 import { membersMax } from "@berth/p2p/schemas/fleet-schema";
 
-/** What became of a wish. `same`: the list says so already. */
+/** The outcome of a requested change. `same` means that the list already matches the request. */
 export type MemberChange =
   | { readonly kind: "changed"; readonly body: MemberDocumentBody }
   | { readonly kind: "same" }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Adds a member. `replaces` lets it take the place of the member of its name. */
+/** Adds a member. With `replaces`, it may replace an existing member of the same name. */
 export function withMember(
   body: MemberDocumentBody,
   member: FleetMember,
@@ -40,7 +40,8 @@ export function withoutMember(body: MemberDocumentBody, host: HostId): MemberCha
   if (!body.members.some(({ hostId }) => hostId === host)) return refused(unknown(host, body));
   if (body.members.length === 1) return refused(`${host} is the last member: a fleet needs at least one`);
   const members = body.members.filter(({ hostId }) => hostId !== host);
-  // A wish that names the host cannot be kept, and half of it would be an even number: back to the recommended set.
+  // If the explicit voter list names the host, fall back to the recommended set: the remaining voters would be an even
+  // number.
   return next(voters?.includes(host) === true ? rest : body, { members });
 }
 
@@ -55,7 +56,7 @@ export function withRole(body: MemberDocumentBody, host: HostId, role: MemberRol
   return withEntry(body, { ...member, role });
 }
 
-/** Asks for these voters by name, or with undefined for the recommended number. */
+/** Sets an explicit list of voters, or with undefined reverts to the recommended number. */
 export function withVoters(body: MemberDocumentBody, hosts: readonly HostId[] | undefined): MemberChange {
   if (hosts === undefined) {
     const { voters, ...rest } = body;
@@ -82,7 +83,7 @@ export function withSelfReport(
   return copyOf(body, host, report.disk) ?? withEntry(body, { ...member, ...report });
 }
 
-/** Two hosts with one disk would be two voters of one name: what one promised, the other would deny. */
+/** Refuses a disk ID that another member has. The two hosts would share one voter ID and could vote inconsistently. */
 function copyOf({ members }: MemberDocumentBody, host: HostId, disk: VoterId): MemberChange | undefined {
   const other = members.find((member) => member.disk === disk && member.hostId !== host);
   if (other === undefined) return undefined;

@@ -1,17 +1,20 @@
-/** What the member list says: to the peer network, to the host that finds itself on it, and in words for the log. */
+/**
+ * Derives values from the member list: the peers for the network, corrections to this host's entry, and log messages.
+ */
 import type { HostId } from "@berth/claims";
 import { checkAddresses, faultOfAddress } from "@berth/p2p/discovery/addresses";
 import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 import type { Member } from "@berth/p2p/peer-network";
 
-/** What a member says of itself. */
+/** The fields of its member entry that a host reports itself. */
 export type SelfReport = Pick<FleetMember, "disk" | "addresses">;
 
 /**
- * Members as the peer network wants them, with addresses that this host knows better.
+ * Converts members to peers for the network, applying this host's address overrides.
  *
- * @param peerAddresses `peer_addresses` of this host's own configuration
- * @throws AgentError CONFIG_INVALID when one of those is none, whichever hosts are members now: so the first call tells, at the start
+ * @param peerAddresses `peer_addresses` from this host's configuration
+ * @throws AgentError CONFIG_INVALID if any override is invalid, even for a non-member, so that the error shows at
+ * startup
  */
 export function peersOf(
   members: readonly FleetMember[],
@@ -27,8 +30,8 @@ export function peersOf(
 }
 
 /**
- * What the list should say of the host with this peer id and does not; undefined when it says so, or does not have that host.
- * @param truth without `addresses`: those of the list are right, as far as they can be dialled
+ * Returns the correction that this host's member entry needs, or undefined if the entry is correct or missing.
+ * @param actual without `addresses`, the listed addresses are kept if they can be dialed
  */
 export function selfReport(
   { members }: MemberDocument,

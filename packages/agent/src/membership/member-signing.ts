@@ -1,11 +1,10 @@
 /**
- * How a member list proves itself.
+ * Signing and verification of the member list.
  *
- * The list is signed as text: `["berth-members-1", {everything but the signature}]` in JSON whose keys are sorted and which has no
- * blanks, so that every release and every decoder comes to the same bytes. A host remembers the fleet's key from the
- * day it joined. A list under another key is believed only if the remembered key signed the next one, that one the
- * next, and so on to the list's own; and any list only if its number is higher than that of the one before, so that an
- * old list with a removed host on it cannot come back.
+ * The signed text is `["berth-members-1", {everything but the signature}]` as JSON with sorted keys and no whitespace,
+ * so that every release and decoder produces the same bytes. A host pins the fleet key when it joins. A list under
+ * another key is accepted only if a chain of signed rotations leads from the pinned key to that key. A list must also
+ * have a higher number than its predecessor, so that an old list with a removed host cannot be replayed.
  */
 
 import { canonicalJson } from "@berth/p2p/canonical-json";
@@ -16,9 +15,9 @@ export type MemberVerdict = { readonly ok: true } | { readonly ok: false; readon
 
 export interface KnownFleet {
   readonly fleet: string;
-  /** The fleet's key as this host remembers it; base64. */
+  /** The fleet key that this host has pinned, in base64. */
   readonly pinnedKey: string;
-  /** A list must have a higher number than this. @default none: any number will do */
+  /** The list's number must be higher than this. @default any number is accepted */
   readonly above?: number;
 }
 
@@ -30,7 +29,7 @@ export function signRotation(fleet: string, from: FleetKey, to: string): FleetKe
   return { from: from.publicKey, to, signature: signText(rotationText(fleet, from.publicKey, to), from) };
 }
 
-/** Looks at fleet, number, chain of keys and signature. */
+/** Checks the fleet name, list number, key chain and signature. */
 export function verifyMembers(document: MemberDocument, known: KnownFleet): MemberVerdict {
   if (document.fleet !== known.fleet) return refuse(`it belongs to fleet ${document.fleet}, not ${known.fleet}`);
   if (document.number <= (known.above ?? -1)) {
@@ -45,7 +44,7 @@ export function verifyMembers(document: MemberDocument, known: KnownFleet): Memb
   return { ok: true };
 }
 
-/** Follows the rotations from the key that is known; each step must be signed by the key before. */
+/** Whether the rotations lead from the pinned key to the list's key. Each step must be signed by the preceding key. */
 function leadsTo({ fleet, rotations, fleetKey }: MemberDocumentBody, pinnedKey: string): boolean {
   let key = pinnedKey;
   const begin = rotations.findIndex(({ from }) => from === key);

@@ -1,9 +1,9 @@
 /**
- * Keeps one running agent's idea of who belongs to the fleet.
+ * Maintains the running agent's member list.
  *
- * The signed list is on the disk before it is used. A newer one comes from another host or from a command on this one; it is verified,
- * saved, given to the peer network, and its number told to every host: one that is behind asks for the whole. The host with the
- * fleet key also runs the join listener and sees to the number of voters.
+ * The signed list is persisted before it is used. A newer list comes from another host or from a local command. It is
+ * verified, saved and passed to the peer network, and its number is broadcast so that outdated hosts request it. A host
+ * with the fleet key also runs the join listener and adjusts the set of voters.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -30,7 +30,7 @@ import { VoterManager } from "./voter-manager.ts";
 const tickMs = 500;
 /** Lets the new list reach a removed host before it is disconnected. */
 const disconnectDelayMs = 200;
-/** Between two changes of the list that one member asks for by what it says of itself. Milliseconds. */
+/** Minimum interval between member list changes that one member's self-reports can trigger. */
 const selfReportMs = 10_000;
 
 export interface KeeperLog {
@@ -42,18 +42,18 @@ export interface KeeperLog {
 export interface FleetKeeperDependencies {
   readonly home: FleetHome;
   readonly key: HostKey;
-  /** `RecordStore.diskId`: when the list says another one, this disk is new and wants to be known. */
+  /** `RecordStore.diskId`. If the member list has a different ID, the disk is new and this host reports it. */
   readonly disk: VoterId;
   readonly network: PeerNetwork & NoticeChannel;
-  /** In force now. */
+  /** Returns the current voter configuration. */
   readonly config: () => Configuration;
   readonly operate: (command: OperatorCommand) => void;
-  /** The voters stay as they are while anything is. @default never */
+  /** Whether any hold is active. The voters are not changed during a hold. @default never */
   readonly isHeld?: () => boolean;
   readonly log: KeeperLog;
-  /** Where to dial a member in place of what the list says. */
+  /** Overrides for the addresses in the member list. */
   readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
-  /** Text of the private-network key in use, for hosts that join. */
+  /** The private-network key in use, which is passed to joining hosts. */
   readonly networkKey?: string;
 }
 
@@ -105,7 +105,9 @@ export class MembershipManager {
     return this.#members;
   }
 
-  /** Whether this host is no longer on the list: it renews nothing and is heard by no other host. */
+  /**
+   * Whether this host has been removed from the member list. It then gets no lease, and no peer accepts its messages.
+   */
   get isRemoved(): boolean {
     return this.#members.members.every(({ peerId }) => peerId !== this.#deps.key.peerId);
   }
@@ -116,8 +118,8 @@ export class MembershipManager {
   }
 
   /**
-   * The list as the peer network wants it. While it has an old address of this host no host can dial here, so this host counts
-   * as one without an address, which dials all others.
+   * The member list as peers for the network. While the list has an outdated address for this host, no peer can dial
+   * it, so this host is given no address and therefore dials all others.
    */
   get peers(): readonly Member[] {
     const peers = peersOf(this.#members.members, this.#deps.peerAddresses);
@@ -146,7 +148,7 @@ export class MembershipManager {
     await this.#saving;
   }
 
-  /** Calls back with each newer list; returns the function that ends it. */
+  /** Subscribes to newer member lists. Returns the function that unsubscribes. */
   onMembers(listener: (document: MemberDocument) => void): () => void {
     const own = (document: MemberDocument) => listener(document);
     this.#listeners.add(own);
@@ -167,7 +169,7 @@ export class MembershipManager {
     this.#removals.tick(performance.now());
   }
 
-  /** A command on this host may have signed a new list. */
+  /** Reloads the member list, which a local command may have replaced. */
   #readFile(): void {
     const { home, log } = this.#deps;
     try {
@@ -177,7 +179,7 @@ export class MembershipManager {
     }
   }
 
-  /** `document` is verified and on the disk. */
+  /** Activates a member list that is already verified and persisted. */
   #apply(document: MemberDocument): void {
     if (document.number <= this.#members.number) return;
     const { network, log, home } = this.#deps;
@@ -189,7 +191,7 @@ export class MembershipManager {
     network.broadcastNotice(isSigner ? { kind: "members", document } : this.#numbers.own);
     clearTimeout(this.#disconnect);
     const isSomebodyGone = before.members.some(({ peerId }) => !document.members.some((one) => one.peerId === peerId));
-    // A removed host is told so by the host that signed; every other one cuts it at once.
+    // The signing host stays connected briefly to notify the removed host. All other hosts disconnect it immediately.
     if (isSigner && isSomebodyGone)
       this.#disconnect = setTimeout(() => network.replaceMembers(this.peers), disconnectDelayMs);
     else network.replaceMembers(this.isRemoved ? [] : this.peers);
@@ -234,7 +236,7 @@ export class MembershipManager {
       network.report("replayed", `${from} sent member list ${document.number}, which is not newer`, from);
       return;
     }
-    // Under the lock: a command may be writing the list at this moment.
+    // Take the lock: a command may be writing the list concurrently.
     this.#saving = this.#saving.then(async () => {
       const lock = await lockFleetFiles(home.stateDir);
       try {
@@ -249,7 +251,7 @@ export class MembershipManager {
     });
   }
 
-  /** A member has another disk or another address than the list says: signed anew where the fleet key is. */
+  /** Signs a new member list if this host has the fleet key and a member reports a changed disk or address. */
   #onSelfReport(from: HostId, report: SelfReport): void {
     const { home, log } = this.#deps;
     if (!existsSync(join(home.stateDir, fleetKeyFile))) return;

@@ -13,7 +13,10 @@ function readNetworkKeyText(stateDir: string): string | undefined {
   return decodeSecret(readBytes(path, "secret"));
 }
 
-/** Makes the key of a new fleet; every host that joins is given it. @throws AgentError FLEET_EXISTS where there is one */
+/**
+ * Creates the private-network key of a new fleet. Every joining host receives it.
+ * @throws AgentError FLEET_EXISTS if the file exists
+ */
 export function createNetworkKeyFile(stateDir: string): void {
   const path = fleetPaths(stateDir).networkKey;
   if (existsSync(path)) {
@@ -24,7 +27,7 @@ export function createNetworkKeyFile(stateDir: string): void {
   writeFileSync(path, createNetworkKey(), { mode: 0o600, flag: "wx", flush: true });
 }
 
-/** Hexadecimal sha-256 of the key's text, to compare two hosts. */
+/** Returns the hexadecimal SHA-256 of the key, for comparison between hosts. */
 export function networkKeyHash(stateDir: string): string | undefined {
   const text = readNetworkKeyText(stateDir);
   return text === undefined ? undefined : createHash("sha256").update(text.trimEnd()).digest("hex");

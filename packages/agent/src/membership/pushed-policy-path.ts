@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-/** Folder of the policy that was pushed to the fleet. Loads nothing: every command asks which policy its host follows. */
+/** Directory of the policy that was pushed to the fleet. This module stays small because every command imports it. */
 export function pushedPolicyPath(stateDir: string): string {
   return join(stateDir, "pushed-policy");
 }

@@ -8,12 +8,14 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { z } from "zod";
 import { readJson, writeJson } from "./fleet-files.ts";
 
-/** Doubled after each failed attempt. Short, because a removed host is often just starting. */
+/**
+ * Initial retry delay, doubled after each failed attempt. It is short because a removed host is often just starting.
+ */
 const firstPauseMs = 5_000;
-/** An attempt costs 20 ms of CPU time. */
+/** Longest retry delay. An attempt costs 20 ms of CPU time. */
 const maxPauseMs = 60_000;
 const retentionMs = 30 * 86_400_000;
-/** Beyond this the oldest entry is dropped. */
+/** Limit on pending notices. The oldest is dropped first. */
 const maxEntries = 64;
 
 const entrySchema = z.strictObject({
@@ -36,8 +38,8 @@ export interface RemovalNotifierOptions {
 }
 
 /**
- * A host that was removed while unreachable cannot tell that from a partition. The host that signed the removal remembers its
- * addresses and retries sending it the member list.
+ * Notifies hosts that were removed while unreachable, since they cannot distinguish removal from a partition. The host
+ * that signed the removal remembers their addresses and retries sending them the member list.
  */
 export class RemovalNotifier {
   readonly #options: RemovalNotifierOptions;

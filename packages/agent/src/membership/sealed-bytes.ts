@@ -1,6 +1,6 @@
 /**
- * Secrets in a file that can be carried away, closed by a passphrase: AES-256-GCM under what scrypt makes of it. What the file says of itself
- * is bound to it, so that a file cannot pass for that of another fleet.
+ * Passphrase encryption for secrets in portable files: AES-256-GCM with a key derived by scrypt. The file's metadata is
+ * authenticated too, so that a file cannot be passed off as another fleet's.
  */
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -8,16 +8,16 @@ import { z } from "zod";
 
 const base64 = z.string();
 
-/** As it stands in a file. */
+/** The stored form of encrypted data. */
 export const sealedSchema = z.object({ salt: base64, nonce: base64, tag: base64, text: base64 });
 
-/** What {@link sealBytes} makes; each part base64. */
+/** The result of {@link sealBytes}. Every field is base64. */
 export type SealedBytes = z.infer<typeof sealedSchema>;
 
-/** 128 MiB and some tenths of a second for each guess. */
+/** The scrypt parameters. Each passphrase guess costs 128 MiB and a few tenths of a second. */
 const cost = { N: 2 ** 17, r: 8, p: 1, maxmem: 256 * 1024 ** 2 };
 
-/** @param bound what must be the same when it is opened */
+/** @param associatedData authenticated values that must be the same on decryption */
 export async function sealBytes(bytes: Uint8Array, bound: readonly string[], passphrase: string): Promise<SealedBytes> {
   const [salt, nonce] = [randomBytes(16), randomBytes(12)];
   const cipher = createCipheriv("aes-256-gcm", await stretched(passphrase, salt), nonce);
@@ -26,10 +26,10 @@ export async function sealBytes(bytes: Uint8Array, bound: readonly string[], pas
   return { salt: word(salt), nonce: word(nonce), tag: word(cipher.getAuthTag()), text: word(text) };
 }
 
-/** A passphrase, or several readings of one, which are tried in order. */
+/** A passphrase, or several candidate forms of it that are tried in order. */
 export type Passphrase = string | readonly string[];
 
-/** @throws AgentError NOT_AUTHORISED for another passphrase, or a file that was changed */
+/** @throws AgentError NOT_AUTHORISED for a wrong passphrase or a modified file */
 export async function openSealed(
   { salt, nonce, tag, text }: SealedBytes,
   bound: readonly string[],

@@ -1,18 +1,18 @@
-/** Guests that are kept off by `berth stop`. */
+/** The stop orders that keep guests off after `berth stop`. */
 import type { GuestId, HostSummary } from "@berth/claims";
 import { guestWord } from "@berth/model";
 
 type Standing = Pick<HostSummary, "stops">;
 export type KnownStop = NonNullable<HostSummary["stops"]>[number];
 
-/** As the API shows it. */
+/** A stop order as the API reports it. */
 export interface Stopped {
   readonly by: string;
-  /** By the answering host's clock; null until `berth start`. */
+  /** End of the stop, by the responding host's clock; null if it lasts until `berth start`. */
   readonly until: string | null;
 }
 
-/** The latest order about the guest, also one that lifts a stop. */
+/** Returns the guest's latest stop order, including one that lifts a stop. */
 export function lastStopOrder({ stops }: Standing, guest: GuestId): KnownStop | undefined {
   return stops?.find((order) => order.guest === guest);
 }
@@ -32,7 +32,7 @@ export function stoppedOf(
   return { by, until: new Date(Math.round((wallClockMs + remainingMs) / 1_000) * 1_000).toISOString() };
 }
 
-/** `stopped by ann until 2027-01-05 04:00`, in local time. */
+/** Formats a stop as `stopped by ann until 2027-01-05 04:00`, in local time. */
 export function stoppedText({ by, until }: Stopped): string {
   if (until === null) return `stopped by ${by} until it is started`;
   const end = new Date(until);

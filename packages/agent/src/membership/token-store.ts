@@ -1,6 +1,6 @@
 /**
- * The tokens of this host, in `tokens.json`: hashes of secrets, never secrets. Commands and the agent change it under the lock of the
- * fleet's files, so a token can be made and revoked while the agent runs, and can be used once by one host only.
+ * This host's join tokens, stored in `tokens.json` as hashes of their secrets. Commands and the agent change the file
+ * under the fleet lock, so tokens can be created and revoked while the agent runs, and only one host can use each.
  */
 import { randomBytes } from "node:crypto";
 import type { MemberRole } from "@berth/p2p/peer-network";
@@ -10,15 +10,17 @@ import { z } from "zod";
 import { fleetPaths, lockFleetFiles, readJson, writeJson } from "./fleet-files.ts";
 import { secretHash, tokenId } from "./token-text.ts";
 
-/** What is kept of a token. All times are the wall clock's, ms since 1970. */
+/** The stored record of a token. Times are milliseconds since 1970. */
 export interface TokenRecord {
   readonly id: string;
   readonly hash: string;
   readonly createdMs: number;
   readonly expiresMs: number;
-  /** The most that a host may become with it. */
+  /** The highest role that the token grants. */
   readonly role: MemberRole;
-  /** The only host that may use it, and it may take the place of the member of this name: after its disk or key was lost. */
+  /**
+   * The only host that may use the token. It may replace its member entry, for example after losing its disk or key.
+   */
   readonly forHost?: string;
   readonly used?: { readonly host: string; readonly peerId: string; readonly atMs: number };
   readonly revokedMs?: number;
@@ -39,12 +41,12 @@ const schema: z.ZodType<readonly TokenRecord[]> = z.array(
   }),
 );
 
-/** A token that is no longer open is remembered for this long, for `berth token list`. Milliseconds: a week. */
+/** How long an expired token is retained for `berth token list`: one week. */
 const keptMs = 7 * 24 * 3_600_000;
-/** Open tokens at once; more is a script gone wild. */
+/** Limit on open tokens; only a runaway script reaches it. */
 const openMax = 256;
 
-/** Every token that is remembered. @throws AgentError FLEET_INVALID */
+/** Reads all stored tokens. @throws AgentError FLEET_INVALID */
 export function readTokens(stateDir: string): readonly TokenRecord[] {
   return readJson(fleetPaths(stateDir).tokens, schema) ?? [];
 }
@@ -60,14 +62,17 @@ export function isJoinExpected(tokens: readonly TokenRecord[], nowMs: number): b
   return tokens.some((token) => token.revokedMs === undefined && token.expiresMs > nowMs && !isSettled(token, nowMs));
 }
 
-/** How long a host that used a token may ask again, because the answer got lost. Milliseconds. */
+/** How long the join listener waits for a host that used a token to retry, in case the response was lost. */
 const settleMs = 120_000;
 
 function isSettled({ used }: TokenRecord, nowMs: number): boolean {
   return used !== undefined && nowMs - used.atMs > settleMs;
 }
 
-/** Makes a token and returns its secret, which is kept nowhere. @throws AgentError OPERATION_INVALID with too many open ones */
+/**
+ * Creates a token and returns its secret, which is not stored.
+ * @throws AgentError OPERATION_INVALID if too many tokens are open
+ */
 export async function createToken(
   stateDir: string,
   init: {
@@ -96,9 +101,9 @@ export async function createToken(
 }
 
 /**
- * Revokes the token of this id, or all that are open.
+ * Revokes the token with the given ID or, without an ID, all open tokens.
  *
- * @returns the ids of those that were not revoked before
+ * @returns the IDs of the newly revoked tokens
  * @throws AgentError NOT_FOUND
  */
 export async function revokeTokens(
@@ -149,7 +154,10 @@ export function judgeSecret(tokens: readonly TokenRecord[], secret: string, who:
   return { kind: "granted", token };
 }
 
-/** The role that a refusal of {@link judgeSecret} names. Neither a token's text nor the join protocol has a field for it. */
+/**
+ * Extracts the granted role from a refusal by {@link checkSecret}. Neither the token nor the join protocol has a field
+ * for it.
+ */
 export function admittedRole(refusal: string): "member" | "observer" | undefined {
   return /^the token admits a host as (member|observer), /.exec(refusal)?.[1] as "member" | "observer" | undefined;
 }
@@ -166,20 +174,23 @@ export function markUsed(
   return tokens.map((token) => (token.id === id && token.used === undefined ? { ...token, used } : token));
 }
 
-/** The tokens with all that this peer used revoked: a removed host must not come back with the token it came with. */
+/** Revokes all tokens that this peer used, so that a removed host cannot rejoin with its original token. */
 export function revokeUsedBy(tokens: readonly TokenRecord[], peerId: string, nowMs: number): readonly TokenRecord[] {
   return tokens.map((token) =>
     token.used?.peerId === peerId && token.revokedMs === undefined ? { ...token, revokedMs: nowMs } : token,
   );
 }
 
-/** For a restored host, which cannot know what was used or revoked after its backup. The caller holds the lock of the fleet's files. */
+/**
+ * Revokes all tokens of a restored host, which cannot know what was used or revoked after its backup. The caller holds
+ * the fleet lock.
+ */
 export function revokeAllTokens(stateDir: string, nowMs: number): void {
   const tokens = readTokens(stateDir).map((token) => ({ revokedMs: nowMs, ...token }));
   if (tokens.length > 0) writeTokens(stateDir, tokens, nowMs);
 }
 
-/** Writes the tokens; those that are long over are left out. The caller holds the lock of the fleet's files. */
+/** Writes the tokens, except those past the retention period. The caller holds the fleet lock. */
 export function writeTokens(stateDir: string, tokens: readonly TokenRecord[], nowMs: number): void {
   const kept = tokens.filter((token) => tokenState(token, nowMs) === "open" || token.expiresMs + keptMs > nowMs);
   writeJson(fleetPaths(stateDir).tokens, kept);

@@ -1,8 +1,9 @@
 /**
- * The text form of a join token: fleet, inviter, addresses and secret in one string.
+ * The string form of a join token, which encodes the fleet, inviter, addresses and secret.
  *
- * The joining host sends the secret only after Noise has authenticated the inviter's peer id and the fleet key has matched its hash
- * here, so an impostor learns nothing. The checksum distinguishes a truncated or mistyped token from a refused one.
+ * The joining host sends the secret only after Noise has authenticated the inviter's peer ID and the fleet key has
+ * matched the hash in the token, so an impostor learns nothing. The checksum distinguishes a truncated or mistyped
+ * token from a refused one.
  */
 import { createHash } from "node:crypto";
 import { faultOfAddresses } from "@berth/p2p/discovery/addresses";
@@ -15,12 +16,12 @@ export interface JoinToken {
   readonly fleet: string;
   /** Hexadecimal sha-256 of the fleet's public key. */
   readonly fleetKeyHash: string;
-  /** Peer id of the host that issued it. */
+  /** Peer ID of the host that issued the token. */
   readonly inviter: string;
   readonly addresses: readonly string[];
   /** 32 random bytes, base64url. */
   readonly secret: string;
-  /** Wall clock, ms since 1970. */
+  /** Expiry time in milliseconds since 1970. */
   readonly expiresMs: number;
 }
 
@@ -47,7 +48,7 @@ export function formatToken(token: JoinToken): string {
   return `${prefix}${Buffer.concat([body, sumOf(body)]).toString("base64url")}`;
 }
 
-/** Reads a token. @throws AgentError TOKEN_REFUSED when it is not whole */
+/** Parses a token. @throws AgentError TOKEN_REFUSED if it is truncated or malformed */
 export function parseToken(text: string): JoinToken {
   const readings = readingsOf(text);
   if (readings.length === 0) throw refused("this is not a join token");
@@ -62,8 +63,8 @@ export function parseToken(text: string): JoinToken {
 }
 
 /**
- * What follows the prefix, in the ways in which it can be meant. Mail programs and chats put quotes around a token, break it over
- * lines, or make long dashes of its hyphens; the sum tells which reading is the right one.
+ * Returns candidate payloads from the text after the prefix. Mail and chat programs quote a token, wrap it or turn its
+ * hyphens into dashes; the checksum identifies the correct candidate.
  */
 function readingsOf(text: string): string[] {
   const plain = text
@@ -76,14 +77,14 @@ function readingsOf(text: string): string[] {
   return [/^[\w-]*/.exec(rest)?.[0] ?? "", rest.replace(/[^\w-]+/g, "")].filter((word) => word.length <= charsMax);
 }
 
-/** The bytes before the sum, if it is theirs. */
+/** Decodes a payload and returns its body if the checksum matches. */
 function wholeBody(word: string): Buffer | undefined {
   const bytes = Buffer.from(word, "base64url");
   const body = bytes.subarray(0, -8);
   return bytes.length > 8 && sumOf(body).equals(bytes.subarray(-8)) ? body : undefined;
 }
 
-/** What is stored in place of a secret. Plain sha-256 is enough for 256 random bits. */
+/** Returns the hash that is stored instead of a secret. Plain SHA-256 suffices for 256 random bits. */
 export function secretHash(secret: string): string {
   return createHash("sha256").update(secret).digest("hex");
 }

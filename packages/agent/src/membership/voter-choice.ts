@@ -1,9 +1,9 @@
 /**
- * Who should vote.
+ * Selects the voters.
  *
- * One voter for a fleet of one or two, three up to nine, five from ten on, never an even number. A host that votes
- * keeps voting: a change of voters copies registers and costs a quarantine. A host is added only while it is heard, because a
- * new set must answer; and the set is left as it is while there are too few to make it whole.
+ * A fleet has one voter for up to two eligible hosts, three for up to nine, and five from ten on; never an even number.
+ * Existing voters are preferred, because a change copies registers and costs a quarantine. Only reachable hosts are
+ * added, because the new voters must respond. The set is unchanged while there are too few candidates to complete it.
  */
 import { type Configuration, type HostId, majority, recommendedVoters, type Voter } from "@berth/claims";
 import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
@@ -11,11 +11,11 @@ import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 export interface VoterSituation {
   readonly members: Pick<MemberDocument, "members" | "voters">;
   readonly config: Configuration;
-  /** Hosts that are heard now, this one included. */
+  /** The currently reachable hosts, including this one. */
   readonly up: ReadonlySet<HostId>;
 }
 
-/** The set that should take the place of the one in force; undefined when that is right, or cannot be changed now. */
+/** Returns the voters that should replace the current ones, or undefined if no change is needed or possible now. */
 export function chooseVoters({ members, config, up }: VoterSituation): readonly Voter[] | undefined {
   const upNow = config.voters.filter(({ host }) => up.has(host)).length;
   if (upNow < majority(config.voters.length)) return undefined;
@@ -41,7 +41,7 @@ function recommended(
   const wanted = recommendedVoters(eligible.length);
   const votes = ({ disk, hostId }: FleetMember) =>
     config.voters.some((one) => isSame(one, { voter: disk, host: hostId }));
-  // Present voters first, those that are heard before those that are not; then other hosts that are heard, in the order of joining.
+  // Prefer current voters, reachable ones first, then other reachable hosts in the order in which they joined.
   const present = eligible.filter(votes).sort((a, b) => Number(up.has(b.hostId)) - Number(up.has(a.hostId)));
   const others = eligible.filter((member) => !votes(member) && up.has(member.hostId));
   const chosen = [...present, ...others].slice(0, wanted);

@@ -2,21 +2,25 @@ import type { Configuration, HostId, OperatorCommand, Voter } from "@berth/claim
 import type { MemberDocument } from "@berth/p2p/member-document";
 import { chooseVoters } from "./voter-choice.ts";
 
-/** A choice must stay the same this long: hosts that start together are heard one after the other. Milliseconds. */
+/** How long a choice must stay the same before it is applied. Hosts that start together become reachable one by one. */
 const settleMs = 3_000;
-/** Between two wishes: a change copies registers to all new voters, and may meet another one. Milliseconds. */
+/**
+ * Minimum interval between requests. A change copies registers to all new voters and may conflict with another change.
+ */
 const pauseMs = 15_000;
 
 export interface VoterKeeperDependencies {
   readonly members: () => MemberDocument;
   readonly config: () => Configuration;
-  /** Hosts that are heard now, this one included. */
+  /** Returns the currently reachable hosts, including this one. */
   readonly up: () => ReadonlySet<HostId>;
   readonly operate: (command: OperatorCommand) => void;
   readonly onWish: (text: string) => void;
 }
 
-/** Asks the protocol for another set of voters when the list calls for one. Runs where the fleet key is. */
+/**
+ * Requests a change of voters from the protocol when the member list calls for one. Runs on hosts with the fleet key.
+ */
 export class VoterManager {
   readonly #deps: VoterKeeperDependencies;
   #wished = "";
@@ -27,7 +31,7 @@ export class VoterManager {
     this.#deps = deps;
   }
 
-  /** One look; `nowMs` is of a monotonic clock. */
+  /** Checks whether a change is due. `nowMs` is monotonic. */
   look(nowMs: number): void {
     const { members, config, up, operate, onWish } = this.#deps;
     const voters = chooseVoters({ members: members(), config: config(), up: up() });

@@ -18,10 +18,10 @@ import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { loadPolicy } from "./policy-load.ts";
 import type { PolicyLoad } from "./policy-load-types.ts";
 
-/** How many folders above a file the policy may start. */
+/** Number of directory levels searched upward for a policy's `promises.cf`. */
 const levelsMax = 4;
 
-/** Policy files while they are written: an editor's text counts in place of the file's, saved or not. */
+/** Policy files that are open in an editor. The editor's text overrides the file on disk, whether saved or not. */
 export class EditedPolicies {
   readonly #config: BerthConfig;
   readonly #texts = new Map<string, string>();
@@ -36,13 +36,16 @@ export class EditedPolicies {
     this.#texts.set(file, text);
   }
 
-  /** From now on the file on disk counts. */
+  /** Drops the editor's text, so that the file on disk applies again. */
   close(file: string): void {
     this.#texts.delete(file);
     this.#known.delete(file);
   }
 
-  /** The findings of `berth check`, of the whole policy where the file belongs to one that starts in a `promises.cf` above it. */
+  /**
+   * Runs `berth check` on the file, or on the whole policy if a `promises.cf` in an enclosing directory includes the
+   * file.
+   */
   async check(file: string): Promise<PolicyLoad> {
     const start = startOf(file);
     const whole = start === undefined ? undefined : await this.#load(start);
@@ -78,7 +81,7 @@ export class EditedPolicies {
     return loadPolicy({ files: [file], config: this.#config, mayBePart: true, openTexts: this.#texts });
   }
 
-  /** A text that was looked at before is not read again: a library stays while one file of it is written. */
+  /** Returns the names that the sources define. Parse results are cached, so only edited files are parsed again. */
   #namesIn(sources: ReadonlyMap<string, string>): readonly DefinedName[] {
     const files = [...sources]
       .filter(([file]) => !file.endsWith(".json"))

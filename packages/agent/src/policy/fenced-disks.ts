@@ -7,7 +7,10 @@ export function fencedDisk(disk: GuestDisk, host: DiskHost): FencedDisk {
   return { ...classifyDisk(disk, host), isBlock: disk.type === "block" };
 }
 
-/** The disks that only this guest writes, by policy and by its state record, which also has those attached by hand. */
+/**
+ * Returns the guest's exclusive disks from the policy and from its state record, which includes manually attached
+ * disks.
+ */
 export function fencedDisks(
   promise: GuestPromise | undefined,
   recordedXml: string | undefined,

@@ -1,6 +1,7 @@
 /**
- * One UUID or one disk promised to two guests. libvirt defines no two guests with one UUID, and two that write on one disk destroy it; a fleet starts only
- * one of them. Found before that, with both places.
+ * Codes of the errors for a UUID or disk that is promised to two guests. libvirt rejects a duplicate UUID, two writers
+ * corrupt a disk, and a fleet starts only one of the guests. These checks report the conflict early, with both
+ * positions.
  */
 import {
   childNamed,
@@ -26,16 +27,17 @@ interface Use {
   readonly promise: GuestPromise;
   readonly what: string;
   readonly key: string;
-  /** Only guests that meet on one host share it. */
+  /** Whether the resource is host-local, so that guests conflict only if they may run on the same host. */
   readonly isLocal: boolean;
-  /** The element that states it, of a definition with places. */
+  /** Finds the element that declares the resource, in a definition parsed with positions. */
   readonly find: (domain: XmlElement) => { readonly offset: number } | undefined;
 }
 
 /**
- * Errors for what two guests cannot share. One that is to be deleted counts no more, and one that is to be down does not write.
+ * Returns errors for resources that two guests cannot share. Guests promised `delete` are ignored, as are the disks of
+ * guests promised `down`.
  *
- * @param sources policy texts by file, so that a place inside the XML shows
+ * @param sources policy text by file, for positions inside the XML
  */
 export function identityFindings(
   promises: readonly EnvironmentPromise[],
@@ -61,7 +63,7 @@ function twice(uses: readonly Use[], code: string, sources: ReadonlyMap<string, 
   });
 }
 
-/** Two promises may share one body, and then only the promises themselves are two places. */
+/** Returns the positions of both uses. If the promises share one body, their own positions are returned instead. */
 function placesOf(
   one: Use,
   other: Use,
@@ -76,7 +78,7 @@ function meet(one: Use, other: Use): boolean {
   return !one.isLocal || (one.promise.hostHolds && other.promise.hostHolds);
 }
 
-/** Only now that something is wrong does it matter where things stand. */
+/** Finds the position of a use. The XML is parsed with positions only here, after a conflict has been found. */
 function positionOf({ promise, find }: Use, sources: ReadonlyMap<string, string>): SourcePosition {
   const { spec } = promise.resources;
   const placed = spec === undefined ? undefined : parseXmlWithPlaces(spec.xml);
@@ -98,7 +100,10 @@ function diskUses(promise: GuestPromise, host: DiskHost): readonly Use[] {
   });
 }
 
-/** What has no name of its own on this host, such as a file that is not there yet, is compared as it is written. */
+/**
+ * A disk whose identity is unknown on this host, such as a file that does not exist yet, is compared by its declared
+ * source.
+ */
 function diskUse(disk: GuestDisk, host: DiskHost): Pick<Use, "what" | "key" | "isLocal"> {
   const { identity, backend } = classifyDisk(disk, host);
   const written = [disk.type, disk.protocol, disk.servers[0], disk.place].join(" ");

@@ -1,19 +1,19 @@
-/** Detects changes to the files that policy looked at, without waiting for a mount that hangs. */
+/** Detects changes to the files that a policy accessed, without blocking on a hung mount. */
 import { statSync } from "node:fs";
 import type { PolicyWorld } from "@berth/policy";
 import { canHang, diskHost, type PathStatus, riskyMountOf, statPaths } from "@berth/storage";
 
-/** Each probe costs a child process for each mount. */
+/** Minimum interval between background probes, each of which costs one child process per mount. */
 const probePeriodMs = 2_000;
 /** How long a load waits for a probe before it goes on with the last result. */
 const probeWaitMs = 1_000;
 
-/** The stamp of a path whose mount did not respond. Any answer is a change. */
+/** The stamp of a path whose mount did not respond. It differs from every real stamp. */
 export const unknownStamp = "unknown";
 
 export class PathStamps {
   readonly #recorded = new Map<string, string>();
-  /** The last answer for each path on a mount that can hang. */
+  /** The last probed stamp of each path on a mount that can hang. */
   readonly #probed = new Map<string, string>();
   #probing: Promise<void> | undefined;
   #probedAtMs = performance.now();
@@ -22,14 +22,17 @@ export class PathStamps {
     return this.#recorded;
   }
 
-  /** False if the path was recorded before with another stamp. */
+  /** Records a path's stamp. Returns false if the path was already recorded with a different stamp. */
   record(path: string, stamp: string): boolean {
     const before = this.#recorded.get(path) ?? stamp;
     this.#recorded.set(path, stamp);
     return before === stamp;
   }
 
-  /** In the order of {@link recorded}. Paths on mounts that can hang have their last known stamp, and are probed in the background. */
+  /**
+   * Returns the current stamps in the order of {@link recorded}. Paths on mounts that can hang yield their last known
+   * stamp and are probed in the background.
+   */
   current(): readonly string[] {
     const risky = this.#riskyPaths();
     if (performance.now() - this.#probedAtMs >= probePeriodMs) void this.#probe(risky);
@@ -49,12 +52,14 @@ export class PathStamps {
     if (risky.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, probeWaitMs);
-    // A probe that is under way may have looked before the change that the caller wants to see.
+    // Start a new probe: one in progress may have read the path before the change that the caller wants to see.
     await Promise.race([promise, Promise.resolve(this.#probing).then(() => this.#probe(risky))]);
     clearTimeout(timer);
   }
 
-  /** Worked out each time, because a file system may be mounted over a path at any moment. */
+  /**
+   * Returns the recorded paths on mounts that can hang. Not cached, because a file system may be mounted at any time.
+   */
   #riskyPaths(): ReadonlySet<string> {
     const host = diskHost();
     if (!host.mounts.some(canHang)) return new Set();
@@ -75,12 +80,12 @@ export class PathStamps {
   }
 }
 
-/** Leaves `..` to the kernel, which follows symbolic links first. */
+/** Makes a path absolute without resolving `..`, since the kernel follows symbolic links first. */
 function absolute(path: string): string {
   return path.startsWith("/") ? path : `${process.cwd()}/${path}`;
 }
 
-/** Other content has another inode, size or time of change. This call blocks on a mount that hangs. */
+/** Returns a string that changes whenever the file's inode, size, timestamps or mode do. Blocks on a hung mount. */
 export function stampOf(path: string): string {
   try {
     // Most watched paths are absent, and an exception costs more than the call.
@@ -104,7 +109,9 @@ export function stampOfStatus(status: PathStatus): string {
   return `${status.inode} ${status.bytes} ${status.modifiedNs} ${status.changedNs} ${status.mode}`;
 }
 
-/** Calls `before` ahead of each access to a path that policy names. What it throws ends the evaluation. */
+/**
+ * Wraps a world so that `before` runs ahead of each access to a path. An exception from `before` aborts the evaluation.
+ */
 export function beforeEachPath(world: PolicyWorld, before: (path: string) => void): PolicyWorld {
   const hooked =
     <Rest extends unknown[], Result>(access: (path: string, ...rest: Rest) => Result) =>

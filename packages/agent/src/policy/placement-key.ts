@@ -1,14 +1,14 @@
 import { hash } from "node:crypto";
 
-/** What hosts tell each other of one class at most; a thousand of them fit into a message. @default 48 characters */
+/** Maximum length of an advertised class, so that a thousand fit into one message. @default 48 characters */
 const keyCharsMax = 48;
 const digestChars = 16;
 
 /**
- * The class of a promise as hosts tell each other of it: hosts that say the same key match the same `environment_host`.
+ * Returns the key under which hosts advertise a promise's `environment_host`. Equal keys mean equal class expressions.
  *
- * It is the text itself, so that people can read it. A long text, such as fifty hosts by their full names, is its beginning and a digest of
- * the whole. No class has a `~` in it, so the two are never mixed up.
+ * A short expression is its own key, for readability. A long one, such as fifty qualified host names, becomes its
+ * prefix, `~` and a digest. No class contains `~`, so the two forms cannot collide.
  */
 export function placementKey(hostClass: string): string {
   if (hostClass.length <= keyCharsMax) return hostClass;

@@ -2,13 +2,13 @@ import { spawnSync } from "node:child_process";
 import type { CommandResult, CommandStream, PolicyWorld } from "@berth/policy";
 import { decodeText } from "@berth/runtime/process/decoded-text";
 
-/** Longest run and largest output of a command that policy runs. @default 10 s and 1 MiB: CFEngine's are unbounded */
+/** Time and output limits for a command that policy runs. @default 10 s and 1 MiB; CFEngine has no limits */
 const commandTimeoutMs = 10_000;
 const commandBytesMax = 1024 * 1024;
 
 /**
- * Runs the commands of one policy, each once: an evaluation asks for the same command in every pass, and loading may evaluate
- * twice. CFEngine remembers their results for a run as well.
+ * Creates a runner that executes each of a policy's commands once and caches the result, as CFEngine does. Every
+ * evaluation pass requests the same commands, and loading may evaluate twice.
  */
 export function createCommandRunner(): NonNullable<PolicyWorld["runCommand"]> {
   const known = new Map<string, Run>();
@@ -31,7 +31,7 @@ const notRun: Run = { result: { ok: false }, stdout: "", stderr: "" };
 function start(command: string, shell: "noshell" | "useshell" | "powershell", stream: CommandStream): Run {
   if (shell === "powershell" || command.includes("\0")) return notRun;
   const words = shell === "useshell" ? ["/bin/sh", "-c", command] : splitWords(command);
-  // With both streams asked for, what was written first comes first: only the shell can join them like that.
+  // Merge both streams through the shell, which is the only way to preserve the order of their output.
   const joined = ["/bin/sh", "-c", 'exec "$@" 2>&1', "sh", ...words];
   const [program = "", ...rest] = stream === "both" && words.length > 0 ? joined : words;
   if (program === "") return notRun;
@@ -41,7 +41,7 @@ function start(command: string, shell: "noshell" | "useshell" | "powershell", st
     killSignal: "SIGKILL",
     maxBuffer: commandBytesMax,
   });
-  // 126 and 127 are the shell's words for a program that cannot be started.
+  // The shell exits with 126 or 127 if it cannot start the program.
   const isMissing = shell === "noshell" && stream === "both" && (run.status === 126 || run.status === 127);
   if (run.status === null || isMissing) return notRun;
   return {
@@ -56,7 +56,7 @@ function textOf(bytes: Buffer | null): string {
   return decoded.ok ? decoded.text : (bytes?.toString("latin1") ?? "");
 }
 
-/** Words of a command line without a shell: separated by blanks, kept together by single or double quotes. */
+/** Splits a command line at whitespace, honoring single and double quotes. */
 function splitWords(command: string): string[] {
   return [...command.matchAll(/"([^"]*)"|'([^']*)'|(\S+)/g)].map((match) => match[1] ?? match[2] ?? match[3] ?? "");
 }

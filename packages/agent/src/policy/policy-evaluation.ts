@@ -10,10 +10,10 @@ import {
 } from "@berth/policy";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 
-/** What a caller may have called while a policy is evaluated. What it throws ends the evaluation. */
+/** Callbacks during policy evaluation. An exception from a callback aborts the evaluation. */
 export interface EvaluationHooks {
   readonly onProgress?: () => void;
-  /** Before a command is run, or anything else that takes as long. */
+  /** Called before a command or any other slow operation. */
   readonly onCommand?: () => void;
 }
 
@@ -62,9 +62,9 @@ function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances
   });
 }
 
-/** What is hashed in some milliseconds. */
+/** Largest file that can be hashed within a few milliseconds. */
 const promptBytes = 8 * 1024 * 1024;
-/** And what is parsed in as many: nothing can end the parse of one file. */
+/** Largest text that can be parsed within a few milliseconds. Parsing a file cannot be interrupted. */
 const promptChars = 128 * 1024;
 
 function withHook(world: PolicyWorld, onCommand: (() => void) | undefined): PolicyWorld {
@@ -82,7 +82,7 @@ function withHook(world: PolicyWorld, onCommand: (() => void) | undefined): Poli
       return runCommand(...asked);
     },
     digest: (name, of) => {
-      // An image of a disk takes as long as a command.
+      // Hashing a disk image is as slow as a command.
       if ("file" in of && (world.fileStatus(of.file)?.sizeBytes ?? 0) > promptBytes) onCommand();
       return digest(name, of);
     },
@@ -113,8 +113,8 @@ function unreadable(file: string, reason: string): PolicyLoad {
 }
 
 /**
- * Several policies side by side: each was evaluated on its own, and nothing of one is visible to another. What two of
- * them promise alike is promised once; where they contradict each other neither is right.
+ * Merges policies that were evaluated independently. Identical promises are kept once, and contradictory promises
+ * produce a diagnostic.
  */
 function mergeLoads(loads: readonly PolicyLoad[]): PolicyLoad {
   const [only] = loads;

@@ -1,4 +1,4 @@
-/** What files say of themselves, for the functions of policy. What is not there has no value. */
+/** File access for policy functions. Each returns undefined for a missing file. */
 import { createHash } from "node:crypto";
 import {
   accessSync,
@@ -25,7 +25,7 @@ export const fileStatus: Answer<"fileStatus"> = (path) => {
   return { kind, sizeBytes: status.size, executable };
 };
 
-/** Does not follow symbolic links, but tells where one leads. */
+/** Does not follow a symbolic link, but reports its target. */
 export const fileDetails: Answer<"fileDetails"> = (path) => {
   const status = answerOf(() => lstatSync(path, { throwIfNoEntry: false }));
   if (status === undefined) return undefined;
@@ -51,7 +51,7 @@ function linkOf(path: string): NonNullable<FileDetails["link"]> {
 
 export const directoryNames: Answer<"folderNames"> = (path) => answerOf(() => readdirSync(path));
 
-/** What is free for programs that are not root's. */
+/** Returns the free space available to unprivileged users. */
 export const freeKibibytes: Answer<"freeKibibytes"> = (path) => {
   const disk = answerOf(() => statfsSync(path));
   return disk === undefined ? undefined : Math.floor((disk.bavail * disk.bsize) / 1024);
@@ -62,7 +62,9 @@ export const digest: Answer<"digest"> = (name, of) => {
   return answerOf(() => createHash(name).update(readBytes(of.file, "hashed")).digest("hex"));
 };
 
-/** Whatever the reason, a question about a file that fails has no answer: a name with a NUL character, a folder that is closed. */
+/**
+ * Returns undefined if the file operation fails for any reason, such as a NUL in the name or an unreadable directory.
+ */
 function answerOf<T>(ask: () => T): T | undefined {
   try {
     return ask();

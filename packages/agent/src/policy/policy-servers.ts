@@ -1,9 +1,11 @@
-/** What policy asks of other hosts. An evaluation cannot wait for a socket, so it waits for a process that does. */
+/**
+ * Network queries from policy. Evaluation is synchronous and cannot wait for a socket, so it waits for a child process.
+ */
 import { spawnSync } from "node:child_process";
 import type { PolicyWorld, ServerQuestion } from "@berth/policy";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
-/** Asks all hosts at once, and prints a line for each that answers. */
+/** Script of the child process. It queries all hosts concurrently and prints one line per response. */
 const asker = `
 const { hosts, port, query, bytes } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
 hosts.forEach((host, index) => {
@@ -16,10 +18,13 @@ hosts.forEach((host, index) => {
   socket.on("data", tell).on("end", tell).on("error", () => {});
 });`;
 
-/** As in CFEngine, an answer is what arrives first. */
+/** Limit on a response. As in CFEngine, only the first chunk received is used. */
 const answerBytesMax = 4096;
 
-/** Asks each question of one policy once. @param timeoutMs for all hosts of a question together */
+/**
+ * Creates a function that runs each of a policy's queries once and caches the result.
+ * @param timeoutMs total for all hosts of one query
+ */
 export function createServerAsker(timeoutMs = 10_000): NonNullable<PolicyWorld["askServers"]> {
   const known = new Map<string, readonly (string | undefined)[]>();
   return (question) => {
@@ -38,7 +43,7 @@ function ask({ hosts, port, query, bytes }: ServerQuestion, timeout: number): re
   return hosts.map((_, index) => answers.get(index));
 }
 
-/** A number, or the name of a service. */
+/** Resolves a port number or a service name. */
 function portOf(port: string): number {
   if (/^\d+$/.test(port)) return Number(port);
   const rows = (readTextOrUndefined("/etc/services") ?? "")

@@ -1,4 +1,4 @@
-/** The thread that evaluates one policy and ends: see policy-aside.ts. */
+/** Worker thread that evaluates one policy and exits. See worker-evaluation.ts. */
 import { getPriority, setPriority } from "node:os";
 import { parentPort, workerData } from "node:worker_threads";
 import { diskHost, riskyMountOf } from "@berth/storage";
@@ -9,7 +9,7 @@ import { createPolicyWorld } from "./policy-world.ts";
 import { withYaml } from "./policy-yaml.ts";
 import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./worker-evaluation.ts";
 
-// On Linux this is the priority of this thread alone: where processors are short, the one that renews the lease goes first.
+// On Linux this lowers only this thread's priority, so that lease renewal comes first when CPU is scarce.
 setPriority(Math.min(19, getPriority() + 10));
 
 /** How long a mount that has responded is used without another probe. */
@@ -17,7 +17,10 @@ const trustMs = 1_000;
 const host = diskHost();
 const trustedUntilMs = new Map<string, number>();
 
-/** A thread that waits here can be terminated; one that waits for a mount cannot. */
+/**
+ * Blocks until the main thread has probed the path's mount. A thread that waits here can be terminated; one that is
+ * blocked on a mount cannot.
+ */
 function awaitProbe(path: string): void {
   const mount = riskyMountOf(path, host);
   if (mount === undefined || performance.now() < (trustedUntilMs.get(mount) ?? 0)) return;
@@ -31,7 +34,7 @@ const { init, facts }: BesidesRequest = workerData;
 const watched = new WatchedWorld(createPolicyWorld());
 const world = beforeEachPath(watched.world, awaitProbe);
 const load = await withYaml(() => evaluateFiles(init, facts, world));
-// Threads hand over plain maps only.
+// Only plain maps can be sent between threads.
 const answer: BesidesAnswer = {
   load: { ...load, variables: new Map(load.variables) },
   inputs: watched.inputs,

@@ -2,16 +2,16 @@ import { type JsonParse, type JsonValue, jsonDepthMax } from "@berth/policy";
 import { withPlainLineEnds } from "@berth/runtime/process/decoded-text";
 
 /**
- * YAML for policy. The library is large and few policies need it, so it is loaded when the first one asks; an evaluation cannot
- * wait, so it is broken off then, and begun anew once the library is there.
+ * YAML support for policy. The library is large and seldom needed, so it is loaded on first use. Evaluation is
+ * synchronous, so it is aborted at that point and restarted once the library has loaded.
  */
 type YamlLibrary = typeof import("yaml");
 let library: YamlLibrary | undefined;
 
-/** Breaks an evaluation off that needs YAML; caught in {@link withYaml}. */
+/** Aborts an evaluation that needs the YAML library; caught in {@link withYaml}. */
 class YamlNeeded extends Error {}
 
-/** Evaluates, and evaluates again where YAML was missing. */
+/** Runs `evaluate`, and runs it again after loading the YAML library if it was needed. */
 export async function withYaml<T>(evaluate: () => T): Promise<T> {
   try {
     return evaluate();
@@ -22,17 +22,17 @@ export async function withYaml<T>(evaluate: () => T): Promise<T> {
   }
 }
 
-/** Nodes that one text may stand for once its aliases are filled in. */
+/** Limit on the nodes of a document after alias expansion. */
 const nodesMax = 1_000_000;
 
-/** Reads YAML 1.1, whose `yes` is true, as CFEngine does. Numbers keep the text they are written with. */
+/** Parses YAML 1.1, in which `yes` is true, as CFEngine does. Numbers keep their source text. */
 export function parseYaml(text: string): JsonParse {
   if (library === undefined) throw new YamlNeeded();
   const document = library.parseDocument(withPlainLineEnds(text), {
     version: "1.1",
     merge: true,
     intAsBigInt: true,
-    // The later of two equal keys counts.
+    // With duplicate keys, the last one wins.
     uniqueKeys: false,
     logLevel: "silent",
   });
@@ -50,10 +50,12 @@ function fault(error: string, index: number): JsonParse {
   return { ok: false, error, index };
 }
 
-/** From the library's tree to the values of policy. */
+/** Converts the library's syntax tree to policy values. */
 class Walk {
   readonly #library: YamlLibrary;
-  /** What the anchors so far stand for, and how many nodes that is: an alias costs no second walk, but counts in full. */
+  /**
+   * The value and node count of each anchor so far. An alias reuses the value but counts fully toward the node limit.
+   */
   readonly #anchors = new Map<string, { readonly value: JsonValue; readonly nodes: number }>();
   #nodes = 0;
 
@@ -84,7 +86,7 @@ class Walk {
     return isScalar(node) ? scalarOf(node.value, node.source) : null;
   }
 
-  /** `<<: *base` stands for the members of `base` that the map does not have itself. */
+  /** Converts a map. A merge key (`<<: *base`) adds the members of `base` that the map does not define itself. */
   #mapOf(pairs: readonly { readonly key: unknown; readonly value: unknown }[], depth: number): JsonValue {
     const own = new Map<string, JsonValue>();
     const merged: [string, JsonValue][] = [];
@@ -103,6 +105,6 @@ function scalarOf(value: unknown, source: string | undefined): JsonValue {
   if (value === null || value === undefined) return null;
   if (typeof value === "string" || typeof value === "boolean") return value;
   const text = source ?? String(value);
-  // As observed: 0755, 0x1F, 1_000, 12:30, +5 and dates are texts.
+  // As observed in CFEngine, 0755, 0x1F, 1_000, 12:30, +5 and dates are strings.
   return /^-?(?:0|[1-9]\d*)(?:\.\d+)?$/.test(text) ? { kind: "number", text } : text;
 }

@@ -1,4 +1,7 @@
-/** What a guest's promise itself says of its definition. Worked out once for each promise: a fleet has thousands, and each is asked for several times. */
+/**
+ * Facts from the definition in a guest's promise. They are cached per promise, because a fleet has thousands and each
+ * is queried several times.
+ */
 import {
   childNamed,
   domainSize,
@@ -12,9 +15,9 @@ import {
 } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 
-/** Nothing of it where policy leaves the definition open. */
+/** The fields are empty where the policy does not specify them. */
 export interface PromisedDefinition {
-  /** Policy states a definition that can be read. */
+  /** Whether the policy has a definition that can be parsed. */
   readonly isStated: boolean;
   readonly uuid: string | undefined;
   readonly memoryKib: number | undefined;
@@ -24,9 +27,9 @@ export interface PromisedDefinition {
 const known = new WeakMap<GuestPromise, PromisedDefinition>();
 
 /**
- * Reads the promise, or remembers it.
+ * Parses the promise's definition, or returns the cached result.
  *
- * @param parse what its XML is, where that has been read already
+ * @param parse the parsed XML, if the caller already has it
  */
 export function promisedDefinition(promise: GuestPromise, parse?: XmlParse): PromisedDefinition {
   const found = known.get(promise) ?? read(promise, parse);

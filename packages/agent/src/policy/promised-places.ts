@@ -1,4 +1,4 @@
-/** What promises say of where and when their guests start, in the protocol's words. Worked out once for each policy. */
+/** A promise's placement and start order rules in the protocol's terms. Computed once per policy. */
 import { hash } from "node:crypto";
 import type { PromisedGuest } from "@berth/claims";
 import { type EnvironmentPromise, type GuestPromise, isManagedType } from "@berth/model";
@@ -11,14 +11,17 @@ type Places = ReadonlyMap<GuestPromise, Place>;
 
 const worked = new WeakMap<PolicyInForce["promises"], Places>();
 
-/** Of every guest, also of those that are promised on other hosts only: all hosts make the same plan. */
+/**
+ * Returns the rules of all guests, including those promised only on other hosts, so that every host makes the same
+ * plan.
+ */
 export function promisedPlaces({ promises, guarded }: Pick<PolicyInForce, "promises" | "guarded">): Places {
   const places = worked.get(promises) ?? workOut([...promises, ...guarded]);
   worked.set(promises, places);
   return places;
 }
 
-/** A guest that Berth starts: no other waits, or is waited for. */
+/** Whether Berth is to start this guest. Only such guests take part in start ordering. */
 export function isToRun({ kind, state, action }: EnvironmentPromise): boolean {
   return kind === "guest" && (state === "create" || state === "running") && action.policy === "fix";
 }
@@ -50,7 +53,9 @@ function tagsOf({ placement = {}, type }: GuestPromise): Place {
   };
 }
 
-/** Without positions: a line that is added above a promise makes no other guest of it. */
+/**
+ * Hashes a guest's definition. Source positions are excluded, so that moving a promise within its file changes nothing.
+ */
 function digestOf({ type, resources: { spec, ...sizes }, interface: card }: GuestPromise): string {
   return hash("sha256", `${JSON.stringify([type, sizes, card])}${spec?.xml ?? ""}`, "base64").slice(0, 12);
 }

@@ -1,6 +1,6 @@
 /**
- * What stands behind a guest's promise on this host: the UUID that it has or would get, its memory, and whether a definition
- * of it can be had. What follows from the promise alone is worked out once for each promise.
+ * Determines what a promised guest needs on this host: its existing or future UUID, its memory, and whether a
+ * definition is available. Values that depend only on the promise are cached.
  */
 import { domainSize, guestDisks, guestUuid, parseXml } from "@berth/domain-xml";
 import { type GuestPromise, isActive, isManagedType, type ObservedDomain } from "@berth/model";
@@ -12,17 +12,23 @@ import type { GuestMeans } from "./promised-guests.ts";
 
 export interface MeansContext {
   readonly hypervisorUp: boolean;
-  /** The hypervisors were looked at in this life; before that, what they have is not known and is not held against a guest. */
+  /**
+   * Whether the hypervisors have been polled in this agent run. Until then their state is unknown and does not make a
+   * guest ineligible.
+   */
   readonly looked: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
   readonly travelled: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks"> | undefined;
   readonly identitySeed: string;
-  /** The UUID under which a guest in a cloud is managed. */
+  /** Returns the UUID under which a cloud guest is managed. */
   readonly managedUuid: (guest: string) => string;
   readonly disks: DiskHost;
 }
 
-/** Names of a guest's disks as last worked out, from which definition, and from when on (ms of this process) that is done again. */
+/**
+ * Cached identities of a guest's disks, with the recorded XML that they came from and their expiry
+ * (`performance.now()`).
+ */
 interface NamedDisks {
   readonly names: readonly string[];
   readonly travelled: string | undefined;
@@ -33,10 +39,10 @@ interface NamedDisks {
 
 const namedDisks = new WeakMap<GuestPromise, NamedDisks>();
 
-/** A disk that is not there yet is looked for again after this long: a host has the files of few guests. */
+/** Retry interval for a disk that does not exist yet. It is long because a host has the files of only a few guests. */
 const missingAgainMs = 30_000;
 
-/** The memory that its promise or the definition there asks for, KiB; undefined where neither says. */
+/** Returns the memory that the promise or its definition specifies, if either does. */
 export function promisedMemoryKib(promise: GuestPromise): number | undefined {
   return promisedDefinition(promise).memoryKib;
 }
@@ -66,7 +72,10 @@ export function startResources(promise: GuestPromise, context: MeansContext): Gu
   };
 }
 
-/** Also covers disks that were attached by hand, and that policy does not name. */
+/**
+ * Whether the state record has a disk that may have to be acquired. Includes manually attached disks that policy does
+ * not name.
+ */
 export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefined): boolean {
   return record?.disks.some(({ source }) => mayBeAcquired(source)) === true;
 }
@@ -83,7 +92,7 @@ function diskNames(promise: GuestPromise, travelled: string | undefined, host: D
   const parse = isStated || travelled === undefined ? undefined : parseXml(travelled);
   const disks = (parse?.ok === true ? guestDisks(parse.root) : promised).filter(({ exclusive }) => exclusive);
   const names = disks.flatMap((disk) => classifyDisk(disk, host).identity ?? []);
-  // Not all at one moment.
+  // Add jitter so that the retries do not coincide.
   const againMs =
     names.length === disks.length ? Number.POSITIVE_INFINITY : nowMs + missingAgainMs * (1 + Math.random());
   const volumes = disks.some(mayBeVolume) ? { resolveVolume, volumeGroups } : undefined;

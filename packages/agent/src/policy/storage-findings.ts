@@ -19,7 +19,7 @@ export const storageFindingCodes: ReadonlySet<string> = new Set([
 ]);
 
 interface Settings extends ProtectionSettings, Pick<AgentConfig, "guestDefaults" | "guestRules"> {
-  /** This host's name in the fleet, where it is known. */
+  /** This host's name in the fleet, if known. */
   readonly self?: string;
 }
 
@@ -29,9 +29,9 @@ interface Fault {
 }
 
 /**
- * For guests in quorum mode: at most one finding per code and guest, at the first disk concerned.
+ * Checks guests in quorum mode. Returns at most one finding per code and guest, at the first affected disk.
  *
- * @param isMember this host belongs to a fleet: without one there is no failover
+ * @param isMember whether this host belongs to a fleet; without one there is no failover
  */
 export function storageFindings(
   promises: readonly EnvironmentPromise[],
@@ -108,7 +108,9 @@ interface Fences {
   readonly agentFaults: ReadonlyMap<string, string | undefined>;
 }
 
-/** Otherwise this would show only when a host is lost, and keep the guest off. */
+/**
+ * Reports a fence that cannot work. Otherwise the fault would surface only when a host is lost, and keep the guest off.
+ */
 function unusableFence({ name }: GuestPromise, disks: Disks, agent: Settings, fences: Fences): Fault | undefined {
   const written = disks.filter(({ disk }) => disk.exclusive);
   const [problem] = (written.length > 0 ? written : [undefined]).flatMap(

@@ -1,6 +1,7 @@
 /**
- * A policy may take its time: commands that wait for something, lists that multiply. The agent's main thread must run the protocol meanwhile, so
- * there it evaluates only what is done at once, and leaves the rest to a thread that exists for that one evaluation.
+ * Evaluates slow policies in a worker thread. Commands can block and list expansion can be large, while the main thread
+ * must keep running the protocol. The main thread therefore evaluates only fast policies, and starts a worker for each
+ * slow evaluation.
  */
 import type { HostFacts, PolicyWorld } from "@berth/policy";
 import { diskHost, riskyMountOf } from "@berth/storage";
@@ -9,17 +10,17 @@ import { type EvaluationHooks, failedLoad } from "./policy-evaluation.ts";
 import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 import type { EvaluationInputs } from "./policy-memo.ts";
 
-/** How long the agent's own thread evaluates. @default 250 ms: a lease lasts seconds */
+/** Time limit for evaluation on the main thread. @default 250 ms: a lease lasts seconds */
 const promptMs = 250;
-/** How long the other one may take, commands included. @default 5 minutes */
+/** Time limit for evaluation in the worker, including commands. @default 5 minutes */
 const besidesMs = 5 * 60_000;
-/** What the other one may use. @default 512 MiB: 10,000 guests take a fifth of it */
+/** Heap limit of the worker. @default 512 MiB: 10,000 guests take a fifth of it */
 const besidesMib = 512;
 
-/** Ends an evaluation that is better done in another thread. */
+/** Aborts an evaluation on the main thread so that a worker can redo it. */
 export class TakesLong extends Error {}
 
-/** Evaluates with hooks that throw {@link TakesLong} as soon as a command is to run or the time is up. */
+/** Evaluates with hooks that throw {@link EvaluationTooSlow} before a command runs or when the time limit passes. */
 export function withoutDelay(evaluate: (hooks: EvaluationHooks) => PolicyLoad): PolicyLoad {
   const began = performance.now();
   return evaluate({
@@ -32,7 +33,7 @@ export function withoutDelay(evaluate: (hooks: EvaluationHooks) => PolicyLoad): 
   });
 }
 
-/** A world that throws {@link TakesLong} instead of touching a mount that can hang. */
+/** Returns a world that throws {@link EvaluationTooSlow} instead of accessing a mount that can hang. */
 export function withoutRiskyMounts(world: PolicyWorld): PolicyWorld {
   const host = diskHost();
   return beforeEachPath(world, (path) => {
@@ -40,7 +41,7 @@ export function withoutRiskyMounts(world: PolicyWorld): PolicyWorld {
   });
 }
 
-/** The thread is about to touch a mount that can hang, and waits until `responds[0]` is 1. */
+/** Sent by the worker before it accesses a mount that can hang. The worker then waits until `responds[0]` is 1. */
 export interface ProbeRequest {
   readonly path: string;
   readonly responds: Int32Array;
@@ -58,9 +59,9 @@ export interface BesidesAnswer {
 
 export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): Promise<BesidesAnswer> {
   const request: BesidesRequest = { init, facts };
-  // The bundle has the thread's file beside its own, and so have the sources.
+  // The worker's file is next to this one, both in the bundle and in the sources.
   const file = import.meta.url.endsWith(".ts") ? "./policy-thread.ts" : "./policy-thread.mjs";
-  // Only here: most policies never need a thread.
+  // Imported lazily: most policies never need a worker.
   const { Worker } = await import("node:worker_threads");
   const worker = new Worker(new URL(file, import.meta.url), {
     workerData: request,
@@ -86,7 +87,10 @@ export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): 
   }
 }
 
-/** Lets the thread go on, or else returns the evaluation's result: with a file that may or may not exist, a policy has no meaning. */
+/**
+ * Probes a path and lets the worker continue. If the path cannot be inspected, returns a failed load instead, because
+ * the policy's result would be undefined.
+ */
 async function answerProbe({ path, responds }: ProbeRequest): Promise<BesidesAnswer | undefined> {
   const status = await statPath(path);
   if (status.is !== "unknown") {
@@ -103,7 +107,7 @@ async function answerProbe({ path, responds }: ProbeRequest): Promise<BesidesAns
   return { load, inputs: { stamps: new Map([[path, unknownStamp]]), kernelPaths: [], isRepeatable: false } };
 }
 
-/** The answer of a thread that had to be ended. It counts until the policy changes. */
+/** Returns the failed load for a worker that had to be terminated. The result stays cached until the policy changes. */
 async function stopped({ files, config }: PolicyLoadInit, why: string): Promise<BesidesAnswer> {
   const file = files[0] ?? config.policyPath;
   const load = failedLoad({

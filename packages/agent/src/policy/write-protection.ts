@@ -1,11 +1,15 @@
-/** What stops a failed host's writes to a guest's disks, with the means that this host's configuration has. */
+/** The settings that determine what stops a failed host's writes to a guest's disks. */
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { type FenceCoverage, type FencedDisk, isOnScsiUnits } from "@berth/storage";
 
 export type ProtectionSettings = Pick<AgentConfig, "watchdog" | "diskFence" | "fencing"> &
   Partial<Pick<AgentConfig, "scsiReservations">>;
 
-/** Berth cannot know what `disk_fence` does, and takes it to cover all storage. @param disk undefined if it is not known */
+/**
+ * Lists the mechanisms that stop late writes to a disk. `disk_fence` is opaque to Berth and is assumed to cover all
+ * storage.
+ * @param disk undefined if the disk is unknown
+ */
 export function lateWriteStoppers(
   disk: FencedDisk | undefined,
   { watchdog, diskFence, scsiReservations }: ProtectionSettings,
@@ -25,7 +29,7 @@ export function hasLocks({ backend, location }: FencedDisk): boolean {
   return backend.locksReachPeers && location.file?.mount.localLocks === undefined;
 }
 
-/** One sentence for each kind of shared storage that the guest writes to. */
+/** Describes the protection in one sentence per kind of shared storage that the guest writes to. */
 export function describeProtection(
   disks: readonly FencedDisk[],
   settings: ProtectionSettings,

@@ -1,4 +1,7 @@
-/** Which definition a guest would start from on this host, and what that needs. Pure; it mirrors `converge/start-preparer.ts`. */
+/**
+ * Determines which definition a guest would start from on this host, and what that definition requires. Pure; mirrors
+ * `converge/start-preparer.ts`.
+ */
 import type { HostFit, Requirement } from "@berth/drivers/host-fit";
 import type { GuestPromise } from "@berth/model";
 import type { StateRecord } from "@berth/p2p/state-record";
@@ -7,13 +10,13 @@ import { canBeBuilt, defaultPlannerSettings, statedText } from "@berth/planner";
 export interface StartBasis {
   readonly promise: GuestPromise;
   readonly record: StateRecord | undefined;
-  /** This hypervisor's definition, unless a record would replace it. */
+  /** The definition on this host's hypervisor, unless a state record would replace it. */
   readonly ownXml: string | undefined;
-  /** The guest may start on other data than it last wrote. */
+  /** Whether the guest may start from data other than what it last wrote. */
   readonly isWaived: boolean;
-  /** It was claimed before, so Berth would not create its disk. */
+  /** Whether the guest was claimed before, in which case Berth would not create its disk. */
   readonly mayHaveRun: boolean;
-  /** The disk of `env_disk` and `env_baseline`. */
+  /** Path of the disk that `env_disk` and `env_baseline` describe. */
   readonly volumePath: string | undefined;
 }
 
@@ -22,14 +25,15 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   const { spec } = promise.resources;
   const kept = ownXml ?? record?.xml;
   const describes = spec !== undefined || canBeBuilt(promise);
-  // Changed policy may remove the very thing that the recorded definition lacks.
+  // A changed policy takes precedence, since it may remove the very requirement that the recorded definition fails.
   const isUnchanged = record?.policy?.stated === statedText(promise) && !isWaived;
   if (kept !== undefined && (!describes || isUnchanged))
     return [...fit.requirementsOf(kept), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
   const promised = spec === undefined ? builtRequirements(basis) : fit.requirementsOf(spec.xml);
   const recorded = record?.disks[0]?.source;
   if (recorded === undefined) return promised;
-  // The guest stays on its recorded disks. Those of policy count only with a waiver, where the recorded ones are missing.
+  // The guest stays on its recorded disks. The policy's disks matter only with a waiver, if the recorded ones are
+  // missing.
   return promised.flatMap((each) => {
     if (!("disk" in each)) return each;
     const isFallback = isWaived && each.kind === "path" && recorded.place.startsWith("/");
@@ -37,7 +41,9 @@ export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "require
   });
 }
 
-/** An inactive definition need not list the chain that the running guest had. */
+/**
+ * Returns the recorded backing images as requirements, since an inactive definition may omit the running guest's chain.
+ */
 function recordedBacking({ disks }: StateRecord): Requirement[] {
   return disks
     .filter(({ source }) => source.type !== "network")

@@ -21,13 +21,16 @@ export interface CheckDependencies extends Pick<HostContext, "config" | "policy"
   readonly policyService: { refreshPools(): Promise<void> };
 }
 
-/** Undefined for a guest that could start here. A guest that is left out could not be checked: the hypervisor did not answer. */
+/**
+ * The obstacle per guest; undefined for a guest that could start on this host. A guest is absent if it could not be
+ * checked because the hypervisor did not respond.
+ */
 export type Verdicts = ReadonlyMap<GuestId, StartObstacle | undefined>;
 
 interface Subject {
   readonly basis: StartBasis;
   readonly requirements: readonly Requirement[];
-  /** The network file systems that its check may wait for, and whether it needs the storage pools. */
+  /** Grouping key: the network mounts that the guest's check may wait for, and whether it needs the storage pools. */
   readonly waitsFor: string;
 }
 
@@ -36,20 +39,22 @@ const pools = "\0pools";
 /** Checks whether this host could start guests. */
 export class ReadinessCheck {
   readonly #deps: CheckDependencies;
-  /** A definition is parsed again only when its basis has changed. */
+  /** Cache per promise, so that a definition is parsed again only when its basis has changed. */
   readonly #subjects = new WeakMap<GuestPromise, Subject>();
 
   constructor(dependencies: CheckDependencies) {
     this.#deps = dependencies;
   }
 
-  /** False where the driver has no such check: the guest is then always ready. */
+  /** Whether the guest's driver has a readiness check. Without one the guest is always ready. */
   applies({ type }: GuestPromise): boolean {
     const { fit } = driverOf(type, this.#deps.config);
     return fit?.applies(uriOf(type, this.#deps.config) ?? "") === true;
   }
 
-  /** Reports in groups, so that a mount that hangs delays only the guests on it. Never rejects. */
+  /**
+   * Checks guests and reports the results in groups, so that a hung mount delays only the guests on it. Never rejects.
+   */
   async run(guests: readonly GuestId[], report: (guests: readonly GuestId[], verdicts: Verdicts) => void) {
     const { policy, domains } = this.#deps;
     const runsHere = (guest: GuestId) => isActive(domains.byName.get(guest)?.state ?? "shutoff");

@@ -13,16 +13,18 @@ interface Dependencies extends Pick<HostContext, "home" | "clock" | "network" | 
   readonly protocol: Pick<ProtocolLoop, "handle">;
 }
 
-/** Between two checks of guests whose obstacle is new or keeps them off. */
+/** Check interval for guests whose obstacle is new or keeps them off. */
 const urgentMs = 5_000;
 const newForMs = 60_000;
-/** Between two checks of the others. Each check costs child processes, so larger sets are checked less often. */
+/** Check interval for all other guests. Each check costs child processes, so larger sets are checked less often. */
 const routineMs = (guests: number) => Math.max(30_000, 400 * guests);
-/** Records arrive by the hundred, and each check costs a child process. */
+/** Delay for batching requests: state records arrive by the hundred, and each check costs a child process. */
 const batchMs = 100;
 const refreshMs = 2_000;
 
-/** Keeps checking the guests that this host may receive, and gives its own and its peers' results to the protocol. */
+/**
+ * Periodically checks the guests that this host may receive, and passes its own and its peers' results to the protocol.
+ */
 export class Readiness implements Service {
   readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
@@ -30,7 +32,7 @@ export class Readiness implements Service {
   readonly #replicated: ReplicatedValue<"readiness">;
   readonly #requested = new Set<GuestId>();
   readonly #checking = new Set<GuestId>();
-  /** The hypervisor did not answer, so their last result stands. */
+  /** Guests that could not be checked because the hypervisor did not respond. Their last result stays valid. */
   readonly #unanswered = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
   #storeObstacles: ReadonlyMap<GuestId, StartObstacle> = new Map();
@@ -56,7 +58,7 @@ export class Readiness implements Service {
     };
   }
 
-  /** By host, this one included. Hosts of older releases are missing. */
+  /** Returns the obstacles by host, including this one. Hosts on older releases are absent. */
   reports(): ReadonlyMap<HostId, { readonly obstacles: readonly StartObstacle[] }> {
     return this.#replicated.values();
   }
@@ -66,19 +68,22 @@ export class Readiness implements Service {
     return this.#peers.get(host)?.find((each) => each.guest === guest);
   }
 
-  /** False for a host of an older release. */
+  /** Whether the host has sent a readiness report. Older releases never do. */
   hasReported(host: HostId): boolean {
     return this.#peers.has(host);
   }
 
-  /** Checks a guest now and publishes the result. Gives up waiting if its storage hangs. */
+  /** Checks a guest now and publishes the result. Stops waiting if the guest's storage hangs. */
   async refresh(guest: GuestId): Promise<void> {
     if (!this.#guests.has(guest)) return;
     const checked = this.#check.run([guest], (_, verdicts) => this.#take(verdicts));
     await settledWithin(refreshMs, checked);
   }
 
-  /** Must run before the protocol learns of the guests, so that none is claimed before its first check. */
+  /**
+   * Updates the set of guests to check. Must run before the protocol learns of new guests, so that none is claimed
+   * before its first check.
+   */
   onGuestsChanged(): void {
     const { policy, home, clock } = this.#deps;
     const candidates = [...policy.guests.values()].filter(({ guest, classMatch, wanted }) => {
@@ -101,7 +106,7 @@ export class Readiness implements Service {
     this.request(added, 0);
   }
 
-  /** @param guests @default all */
+  /** Schedules a check of the given guests, by default all. */
   request(guests: Iterable<GuestId> = this.#guests, delayMs = batchMs): void {
     for (const guest of guests) if (this.#guests.has(guest)) this.#requested.add(guest);
     if (this.#requested.size === 0 || this.#isStopped) return;
@@ -109,7 +114,10 @@ export class Readiness implements Service {
     if (delayMs === 0 || this.#timer === undefined) this.#timer = setTimeout(() => this.checkRequested(), delayMs);
   }
 
-  /** The probes notice a lost store sooner than the checks, and see stores that the checks cannot. */
+  /**
+   * Merges obstacles from the storage probes, which notice lost storage sooner than the checks and cover storage that
+   * the checks cannot see.
+   */
   onStoreObstacles(obstacles: readonly StartObstacle[]): void {
     const before = this.#storeObstacles;
     this.#storeObstacles = new Map(obstacles.map((each) => [each.guest, each]));
@@ -117,7 +125,7 @@ export class Readiness implements Service {
     if (!this.#isStopped) this.#publish();
   }
 
-  /** Its guests may fail over in a few seconds, which should not rest on old results. */
+  /** Rechecks the peer's guests, which may fail over within seconds and should not be placed on old results. */
   onPeerDown(host: HostId): void {
     const { ownership } = this.#deps;
     this.request([...this.#guests].filter((guest) => ownership.guest(guest)?.claim?.owner === host));
@@ -145,7 +153,10 @@ export class Readiness implements Service {
     clearTimeout(this.#timer);
   }
 
-  /** The peer may have been downgraded. One that still reports keeps its last result in the protocol until its next arrives. */
+  /**
+   * Clears a peer's obstacles if it was downgraded to a release that does not report them. Otherwise its last result
+   * stays until the next one arrives.
+   */
   onPeerUp(host: HostId): void {
     this.#replicated.onPeerUp(host);
     const peer = this.#deps.network.members().find(({ member }) => member.hostId === host);
@@ -160,7 +171,10 @@ export class Readiness implements Service {
     }
   }
 
-  /** A guest that runs here has no obstacle, so its result changes with its state. */
+  /**
+   * Returns the guests that started or stopped since the last call. They need a new check, since a running guest has no
+   * obstacle.
+   */
   #startedOrStopped(): GuestId[] {
     const { byName } = this.#deps.domains;
     const isUp = (guest: GuestId) => isActive(byName.get(guest)?.state ?? "shutoff");
@@ -174,7 +188,7 @@ export class Readiness implements Service {
     return changed;
   }
 
-  /** Guests whose obstacle is new, or that may be off because of it. */
+  /** Returns the guests whose obstacle is new or may be keeping them off. */
   #urgent(nowMs: number): GuestId[] {
     const { network, ownership } = this.#deps;
     if (this.#obstacles.size === 0) return [];
@@ -188,7 +202,7 @@ export class Readiness implements Service {
   checkRequested(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    // A guest whose check is under way stays requested: that check may have begun before the change.
+    // A guest whose check is in progress stays requested, because that check may have begun before the change.
     const guests = without(this.#requested, this.#checking);
     for (const guest of guests) {
       this.#requested.delete(guest);

@@ -7,14 +7,14 @@ import type { DataObstacle } from "../storage/records/start-check.ts";
 export interface Findings {
   readonly guest: GuestId;
   readonly record: StateRecord | undefined;
-  /** From the start check. */
+  /** The start check's objection to the guest's data, if any. */
   readonly data: DataObstacle | undefined;
   readonly shortfalls: readonly (readonly [Requirement, Shortfall])[];
 }
 
 const lineMax = 600;
 
-/** Everything that keeps a guest from starting here, in one line. */
+/** Combines everything that keeps a guest from starting on this host into one obstacle with a one-line reason. */
 export function obstacleOf({ guest, record, data, shortfalls }: Findings): StartObstacle | undefined {
   if (data === undefined && shortfalls.length === 0) return undefined;
   const isNamed = (each: Requirement) => data?.why.includes(`${placeOf(each)} `) === true;

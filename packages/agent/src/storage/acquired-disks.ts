@@ -6,17 +6,20 @@ import type { DiskLocation } from "@berth/storage";
 import { z } from "zod";
 
 export interface AcquiredDisk {
-  /** As the definition names it. */
+  /** The disk's source as the definition names it. Entries are stored, so the field name is fixed. */
   readonly place: string;
   readonly backend: string;
-  /** The last one seen: a released device may have no node from which to read it. */
+  /** The disk's last known location. A released device may have no node from which to determine it. */
   readonly location: DiskLocation;
 }
 
 const location = z.custom<DiskLocation>((value) => typeof value === "object" && value !== null);
 const schema = z.array(z.tuple([z.string(), z.array(z.object({ place: z.string(), backend: z.string(), location }))]));
 
-/** What this host has to release, by guest and in the order of acquisition. In tmpfs, because a reboot releases everything. */
+/**
+ * The disks that this host must release, by guest and in the order of acquisition. Stored in tmpfs, because a reboot
+ * releases everything.
+ */
 export class AcquiredDisks {
   readonly #path: string;
   readonly #byGuest: Map<GuestId, readonly AcquiredDisk[]>;
@@ -55,11 +58,13 @@ export class AcquiredDisks {
       writeFileSync(`${this.#path}.new`, JSON.stringify([...this.#byGuest]), { mode: 0o600 });
       renameSync(`${this.#path}.new`, this.#path);
     } catch {
-      // Only the next run of the agent reads it, so this must not keep a guest off.
+      // Only the next agent run reads the file, so a failed write must not keep a guest off.
     }
   }
 
-  /** Without the file, the disks of guests that are still active are found again. */
+  /**
+   * A missing or invalid file counts as empty. The disks of guests that are still active are rediscovered by polling.
+   */
   #read(): z.infer<typeof schema> {
     try {
       return schema.parse(JSON.parse(readUtf8(this.#path, "state")));

@@ -1,6 +1,7 @@
 /**
- * Calls the back ends' `acquire` before a guest's process starts here, and `release` once it has gone. Release is level-triggered:
- * it follows from each poll of the hypervisor, so it does not matter how the guest left, or whether the agent ran at the time.
+ * Calls the storage back ends' `acquire` before a guest's process starts on this host, and `release` after it has
+ * exited. Release is level-triggered by each hypervisor poll, so it does not matter how the guest left or whether the
+ * agent was running at the time.
  */
 
 import type { GuestId } from "@berth/claims";
@@ -46,10 +47,13 @@ export interface BackendTable {
   readonly classify: (disk: DiskSource) => ClassifiedDisk;
 }
 
-/** Acquires those disks of a definition that this use has not acquired yet. @throws DiskAccessError */
+/** Acquires those disks of a definition that the current `use` call has not acquired yet. @throws DiskAccessError */
 export type AcquireDisks = (xml: string) => Promise<void>;
 
-/** How long the protocol is kept from learning that a guest is off, and so from giving up its claim. All guests' polls wait meanwhile. */
+/**
+ * How long a poll waits for a stopping guest's disks to be released before the protocol sees the guest as off and gives
+ * up its claim. The wait delays the poll for all guests.
+ */
 const releaseWaitMs = 1_000;
 const releaseRetryMs = 10_000;
 const reviewMs = 300_000;
@@ -59,9 +63,9 @@ export class DiskAccess {
   readonly #table: BackendTable;
   readonly #acquired: AcquiredDisks;
   readonly #queues = new Map<GuestId, Promise<unknown>>();
-  /** Starts and arrivals in progress. */
+  /** Number of starts and incoming migrations in progress, per guest. */
   readonly #uses = new Map<GuestId, number>();
-  /** Only a poll that began after this may cause a release. */
+  /** Per guest: only a poll that began after this time may trigger a release. */
   readonly #keptUntilMs = new Map<GuestId, number>();
   readonly #warnings = new Map<GuestId, string>();
   readonly #reviews = new Map<GuestId, { readonly dueMs: number; readonly hadIoError: boolean }>();
@@ -75,7 +79,10 @@ export class DiskAccess {
     this.#table = table ?? { backends: storageBackends, classify };
   }
 
-  /** What went wrong without keeping the guest off, until it is corrected or the disks are released. */
+  /**
+   * Disk problems that did not keep a guest off. A warning stays until its cause is corrected or the disks are
+   * released.
+   */
   get warnings(): ReadonlyMap<GuestId, string> {
     return this.#warnings;
   }
@@ -85,12 +92,15 @@ export class DiskAccess {
     return this.#uses.has(guest) || this.#queues.has(guest) || this.#acquired.of(guest).length > 0;
   }
 
-  /** Does nothing if the guest's disks are held. An acquisition waits for `work`. */
+  /** Runs `work` unless the guest's disks are held. Acquisitions wait until `work` has finished. */
   async whileIdle(guest: GuestId, work: () => Promise<void>): Promise<void> {
     if (!this.holds(guest)) await this.#enqueue(guest, work);
   }
 
-  /** Nothing of the guest is released during `work`, which must end with its process started or failed. */
+  /**
+   * Runs `work`, during which none of the guest's disks is released. When `work` ends, the guest's process must have
+   * started or failed.
+   */
   async use<Result>(
     guest: GuestId,
     purpose: Acquisition["purpose"],
@@ -109,7 +119,7 @@ export class DiskAccess {
         if (done.size === 0) this.#warnings.delete(guest);
         const acquisition = this.#acquisition(guest, purpose, isClaimed);
         await findInactiveVolumes(fresh, diskHost(this.#deps.policy.resolveVolume));
-        // All must have ended before a release can begin.
+        // Wait for every acquisition, even after a failure: a release must not overlap one.
         const results = await Promise.allSettled(fresh.map((disk) => this.#acquire(disk, acquisition)));
         for (const result of results) if (result.status === "rejected") throw result.reason;
         for (const { place } of fresh) done.add(place);
@@ -128,7 +138,11 @@ export class DiskAccess {
     }
   }
 
-  /** To be awaited before the protocol sees the poll. Never rejects. @param beganMs `performance.now()` when the poll began */
+  /**
+   * Releases the disks of guests that are no longer active. Must be awaited before the protocol sees the poll. Never
+   * rejects.
+   * @param beganMs `performance.now()` when the poll began
+   */
   async onPolled({ domains }: Pick<Observation, "domains">, beganMs: number): Promise<void> {
     const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
     for (const guest of active) this.#adopt(guest);
@@ -144,7 +158,10 @@ export class DiskAccess {
     if (awaited.length > 0) await settledWithin(releaseWaitMs, ...awaited);
   }
 
-  /** A disk can turn out to be of another kind once it is there, such as a logical volume on a SAN. */
+  /**
+   * Acquires a disk layer by layer. Once available, a disk may turn out to need another back end, as with a logical
+   * volume on a SAN.
+   */
   async #acquire(disk: GuestDisk, acquisition: Acquisition): Promise<void> {
     const called = new Set<StorageBackend>();
     for (;;) {
@@ -159,7 +176,7 @@ export class DiskAccess {
     }
   }
 
-  /** Comes before `acquire`, which may fail half-way. */
+  /** Classifies a disk and records it for release. Called before `acquire`, which may fail halfway. */
   #list(guest: GuestId, disk: GuestDisk): ClassifiedDisk {
     const classified = this.#table.classify(disk);
     const { backend, location } = classified;
@@ -168,7 +185,10 @@ export class DiskAccess {
     return classified;
   }
 
-  /** Disks that were made available by hand, for a guest that Berth adopted or while it ran, are released like the others. */
+  /**
+   * Records the disks of a running guest for release even if they were activated manually, before adoption or while the
+   * guest ran.
+   */
   #adopt(guest: GuestId): void {
     const { policy, records, ownership } = this.#deps;
     const [promise, record] = [policy.promises.get(guest), records.get(guest)];
@@ -178,7 +198,10 @@ export class DiskAccess {
     for (const disk of disks) this.#list(guest, disk);
   }
 
-  /** The back ends' advice may explain an I/O error, and its absence shows that the cause of a warning was corrected. */
+  /**
+   * Consults the back ends about a guest with an I/O error or a warning. Their advice may explain the error, and no
+   * advice means that the warning's cause was corrected.
+   */
   #review(guest: GuestId, hasIoError: boolean, nowMs: number): void {
     if (!hasIoError && !this.#warnings.has(guest)) return;
     const review = this.#reviews.get(guest);
@@ -253,7 +276,7 @@ export class DiskAccess {
     this.#deps.eventLog.write({ level: "warning", code: "DISK_ACCESS", guest, text: `${guest}: ${text}` });
   }
 
-  /** Only one guest may write to a disk, so this serializes the calls for each disk too. */
+  /** Serializes work per guest. Only one guest may write to a disk, so this also serializes the calls per disk. */
   #enqueue(guest: GuestId, work: () => Promise<void>): Promise<void> {
     const result = (this.#queues.get(guest) ?? Promise.resolve()).then(work);
     const tail: Promise<unknown> = result

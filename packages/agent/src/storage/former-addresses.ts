@@ -4,8 +4,10 @@ import type { Member } from "@berth/p2p/peer-network";
 import type { StateRecord } from "@berth/p2p/state-record";
 
 /**
- * The member list has only the addresses of the peer network; the guest's record has those of the storage network too.
- * @param own this host's addresses. One that both have, such as that of libvirt's default bridge, identifies neither
+ * Returns the IP addresses of a guest's former owners. The member list has only their peer network addresses; the state
+ * record adds those of the storage network.
+ * @param own this host's addresses, which are excluded: a shared one, such as that of libvirt's default bridge,
+ * identifies neither host
  */
 export function formerAddresses(
   formerOwners: readonly HostId[],

@@ -1,6 +1,7 @@
 /**
- * Keeps the record of which replica is current, and admits starts and unreplicated writes by it (protocol, step 20). Every change goes
- * through the recorder's queue. Nothing in that queue waits for `acquire` or for the voters, because DRBD calls its handler inside a promotion.
+ * Records which replica is current, and uses that record to admit starts and unreplicated writes (protocol, step 20).
+ * Every change goes through the recorder's queue. Nothing in that queue may wait for `acquire` or for the voters,
+ * because DRBD calls its handler during a promotion.
  */
 
 import { setTimeout as delay } from "node:timers/promises";
@@ -26,7 +27,10 @@ interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "d
   readonly replicaReader: ReplicaReader;
 }
 
-/** For DRBD's `fence-peer` handler. Only `recorded` lets writes continue; after `pending` it asks again. */
+/**
+ * The response to DRBD's `fence-peer` handler. Only `recorded` lets writes continue; after `pending` the handler
+ * retries.
+ */
 export type PeerFenceAnswer =
   | { readonly kind: "recorded" }
   | { readonly kind: "pending" | "refused"; readonly why: string };
@@ -43,10 +47,10 @@ export class ReplicaController implements Service {
   /** Bounds how long a failed disk goes unrecorded. */
   readonly tickMs = 2_000;
   readonly #deps: Dependencies;
-  /** Guests whose record names a replicated disk, or may have to. */
+  /** Guests with a replicated disk, whether or not their state record lists its replicas yet. */
   readonly #watched = new Set<GuestId>();
   readonly #observing = new Set<GuestId>();
-  /** The resources that a start is promoting, and whether it may use other data. */
+  /** Per starting guest: the resources being promoted, and whether a waiver lets the guest start from other data. */
   readonly #promoting = new Map<GuestId, { readonly resources: readonly string[]; readonly isWaived: boolean }>();
   readonly #problems = new Map<string, string>();
 
@@ -71,7 +75,7 @@ export class ReplicaController implements Service {
     return [...new Set([...recorded, ...promoting])];
   }
 
-  /** Pool volumes can be resolved only once policy is loaded. */
+  /** Re-examines all records, because pool volumes can be resolved only after the policy has loaded. */
   onPolicyChanged(): void {
     for (const guest of this.#deps.records.guests) this.#watch(guest);
   }
@@ -85,7 +89,10 @@ export class ReplicaController implements Service {
     for (const guest of this.#watched) void this.#poll(guest);
   }
 
-  /** For readiness. Runs a tool only where the record does not count this host's replica as current. Never rejects. */
+  /**
+   * Returns replica obstacles for the readiness check. Runs a storage tool only if the record does not show this host's
+   * replica as current. Never rejects.
+   */
   async obstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, string | undefined>> {
     const replicated = guests.filter((guest) => this.#watched.has(guest));
     return new Map(await Promise.all(replicated.map(async (guest) => [guest, await this.#obstacle(guest)] as const)));
@@ -103,7 +110,7 @@ export class ReplicaController implements Service {
     return this.#startObstacle(guest, [...resources, ...(pairs?.keys() ?? [])], pairs);
   }
 
-  /** The `acquire` of one start, which also throws AgentError REFUSED unless this host's replicas are current. */
+  /** Wraps the `acquire` of one start so that it throws AgentError REFUSED unless this host's replicas are current. */
   guard(guest: GuestId, acquire: AcquireDisks): AcquireDisks {
     let admitted: string | undefined;
     return async (xml) => {
@@ -119,7 +126,7 @@ export class ReplicaController implements Service {
     const recorded = this.#replicas(guest).recorded.map(({ resource }) => resource);
     if (disks.length + recorded.length === 0) return acquire();
     const pairs = await replicaReader.read(disks);
-    // A resource that is down has no device.
+    // Include the recorded resources: a resource that is down has no device and is missing from `pairs`.
     const resources = [...new Set([...pairs.keys(), ...recorded])];
     const obstacle = this.#startObstacle(guest, resources, pairs);
     startCheck.enforce(guest, { obstacle });
@@ -133,7 +140,10 @@ export class ReplicaController implements Service {
     }
   }
 
-  /** DRBD has lost the peer of a resource, and holds back its writes or its promotion. Answers within a few seconds. */
+  /**
+   * Handles DRBD's `fence-peer` call: DRBD has lost a resource's peer and is holding back writes or a promotion.
+   * Responds within a few seconds.
+   */
   async fencePeer(resource: string): Promise<PeerFenceAnswer> {
     const beganMs = performance.now();
     for (;;) {
@@ -164,7 +174,8 @@ export class ReplicaController implements Service {
     if (waiting === undefined) return { kind: "recorded" };
     const replicas = this.#replicas(waiting);
     const isRefused = replicas.mayRecord && replicas.mark(resource, this.#grounds(waiting)) === undefined;
-    // A guest that has just migrated here, or was just started, shows in the next poll of the hypervisor.
+    // A guest that has just started or migrated here appears only in the next hypervisor poll, so its request stays
+    // pending.
     if (
       isRefused &&
       (this.#promoting.has(waiting) ||
@@ -175,7 +186,9 @@ export class ReplicaController implements Service {
     return { kind: "pending", why: `no quorum has recorded yet that ${waiting} writes on ${home.self} alone` };
   }
 
-  /** Right after the agent's start, and for a guest that is being adopted, nothing says yet which resources it uses. */
+  /**
+   * Whether some guest's resources are still unknown, as just after the agent starts or while a guest is being adopted.
+   */
   #hasUnrecordedGuest(): boolean {
     const { policy, domains, ownership, records } = this.#deps;
     if (policy.inForce.generation === 0 || domains.observation === undefined) return true;
@@ -212,7 +225,10 @@ export class ReplicaController implements Service {
     return obstacles.find((why) => why !== undefined);
   }
 
-  /** DRBD calls no handler if it knows the peer as outdated already, or if fencing is not configured. */
+  /**
+   * Waits until a quorum has recorded any unreplicated writing. DRBD calls no handler if it already knows the peer as
+   * outdated, or if fencing is not configured.
+   */
   async #confirmStart(guest: GuestId, disks: readonly ClassifiedDisk[], isWaived: boolean): Promise<void> {
     const pairs = await this.#observe(guest, disks, (replicas, pair) => ({
       isRunning: false,
@@ -250,7 +266,10 @@ export class ReplicaController implements Service {
     }
   }
 
-  /** Reads the state inside the queue: an observation from before a mark must not clear it. */
+  /**
+   * Reads the replicas' state and updates the record. The read happens inside the recorder's queue, so that an older
+   * observation cannot undo a later `#recordAlone`.
+   */
   async #observe(
     guest: GuestId,
     disks: readonly ClassifiedDisk[],
@@ -263,7 +282,7 @@ export class ReplicaController implements Service {
       const replicas = this.#replicas(guest);
       return [...pairs].flatMap(([name, pair]) => replicas.observe(name, pair, groundsOf(replicas, pair)) ?? []);
     };
-    // The devices of a running guest exist, so a resource that is not among them is no longer its own.
+    // A running guest's devices all exist, so the guest no longer uses a resource that is not among them.
     const isRetained = (resource: string) => pairs.has(resource) || !this.#grounds(guest).isRunning;
     await recorder.amendReplicas(guest, decide, isRetained);
     return pairs;

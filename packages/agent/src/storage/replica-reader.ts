@@ -11,18 +11,21 @@ import {
 } from "@berth/storage";
 import { disksOf } from "./records/start-check.ts";
 
-/** All of a guest's disks on one resource. */
+/** The combined state of a guest's disks on one replicated resource. */
 export interface ReplicaPair extends ObservedReplicas {
   readonly disk: ClassifiedDisk;
   readonly state: ReplicationState;
-  /** An operator or a hook promotes it. Its state is recorded, but keeps no guest from starting. */
+  /**
+   * Whether an operator or a hook promotes the resource. Its state is then recorded but never keeps a guest from
+   * starting.
+   */
   readonly isUnmanaged: boolean;
 }
 
-/** By resource. */
+/** Replica pairs by resource name. */
 export type ReplicaPairs = ReadonlyMap<string, ReplicaPair>;
 
-/** Asks the back ends for the state of replicated disks. */
+/** Queries the storage back ends for the state of replicated disks. */
 export class ReplicaReader {
   readonly #host: StorageHost;
   readonly #classify: (source: DiskSource) => ClassifiedDisk;
@@ -40,17 +43,22 @@ export class ReplicaReader {
     return new ReplicaReader(host, (source) => classifyDisk(source, diskHost(policy.resolveVolume)));
   }
 
-  /** Runs no tool. */
+  /** Returns a definition's replicated disks without running a storage tool. */
   disksOfDefinition(xml: string): readonly ClassifiedDisk[] {
     return this.#replicated(sourcesOf(xml));
   }
 
-  /** Parses nothing, so it suits every record of a large fleet. */
+  /**
+   * Whether the guest has a replicated disk. Parses no XML, so it is cheap enough for every record of a large fleet.
+   */
   isReplicated({ replicas, disks }: StateRecord): boolean {
     return replicas !== undefined || this.#replicated(disks.map(({ source }) => source)).length > 0;
   }
 
-  /** Runs no tool. Includes disks that are attached to the running guest only. */
+  /**
+   * Returns a record's replicated disks without running a storage tool. Includes disks attached only to the running
+   * guest.
+   */
   disksOfRecord(record: StateRecord): readonly ClassifiedDisk[] {
     const sources = this.#sources.get(record) ?? [
       ...sourcesOf(record.xml),
@@ -60,12 +68,14 @@ export class ReplicaReader {
     return this.#replicated(sources);
   }
 
-  /** @throws what the storage's tool reports */
+  /** Reads the current state. @throws the storage tool's error */
   read(disks: readonly ClassifiedDisk[]): Promise<ReplicaPairs> {
     return this.recent(disks, 0);
   }
 
-  /** Like {@link read}, but an earlier reading may stand in. Not for decisions about data. */
+  /**
+   * Like {@link read}, but may return a cached reading up to `maxAgeMs` old. Do not use it for decisions about data.
+   */
   async recent(disks: readonly ClassifiedDisk[], maxAgeMs: number): Promise<ReplicaPairs> {
     const pairs = new Map<string, ReplicaPair>();
     for (const disk of disks) {

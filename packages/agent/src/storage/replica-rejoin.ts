@@ -17,7 +17,10 @@ interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "d
   readonly replicas: Pick<ReplicaController, "guests" | "usersOf">;
 }
 
-/** Reconnects replicas. Only one that no guest uses on this host may be told to discard its data, and only by the record. */
+/**
+ * Reconnects replicas to their peers. A replica discards its data only if no guest uses it on this host and the state
+ * record shows it as stale.
+ */
 export class ReplicaRejoin implements Service {
   readonly tickMs = 2_000;
   readonly #deps: Dependencies;
@@ -59,7 +62,8 @@ export class ReplicaRejoin implements Service {
       const rejoin = async (isStale: boolean) => backend.rejoin?.(location, storageHost, isStale);
       const isStale = [...users].every((user) => replicasOf(this.#deps, user).mayDiscard(resource));
       if (![...users].some((user) => this.#isInUse(user))) await diskAccess.whileIdle(guest, () => rejoin(isStale));
-      // The owner's side has to reconnect too, and a killed guest cannot end while its I/O is suspended.
+      // Reconnect without discarding data. The owner's side must reconnect too, and a killed guest cannot exit while
+      // its I/O is suspended.
       else await rejoin(false);
     }
   }

@@ -15,9 +15,12 @@ interface Dependencies extends Pick<HostContext, "clock" | "network"> {
   readonly replicaReader: Pick<ReplicaReader, "disksOfRecord" | "recent">;
 }
 
-/** A little more than the period at which the replicas are read anyway, so that status costs no tool of its own. */
+/**
+ * Maximum age of a reading. Slightly above the replica controller's poll interval, so that status needs no extra tool
+ * runs.
+ */
 const maxAgeMs = 3_000;
-/** These keep a notice within its limits. */
+/** Limits that keep a notice within its maximum size. */
 const limits = { reports: 400, chars: 500 };
 
 /** Publishes the state of this host's replicas. A host that never had any sends nothing. */
@@ -34,7 +37,7 @@ export class ReplicationMonitor implements Service {
     this.handlers = this.#replicated.handlers;
   }
 
-  /** By host, this one included. */
+  /** Returns the replica reports by host, including this one. */
   reports(): ReadonlyMap<HostId, { readonly replicas: readonly ReplicaReport[] }> {
     return this.#replicated.values();
   }

@@ -1,4 +1,7 @@
-/** With `scsi_reservations`: keeps this host registered with the units of its guests, and preempts their former owners. */
+/**
+ * Implements `scsi_reservations`: keeps this host registered with its guests' SCSI units, and preempts the guests'
+ * former owners.
+ */
 
 import type { GuestId } from "@berth/claims";
 import { isActive } from "@berth/model";
@@ -50,7 +53,7 @@ export class ScsiFence implements Service {
     });
   }
 
-  /** The units with which this host cannot register, and why. */
+  /** Messages about the units with which this host cannot register. */
   get problems(): readonly string[] {
     return this.#problems;
   }
@@ -63,7 +66,10 @@ export class ScsiFence implements Service {
     });
   }
 
-  /** For one start or arrival of the guest. Undefined without `scsi_reservations`. */
+  /**
+   * Returns the function that reserves devices for one start or incoming migration. Undefined without
+   * `scsi_reservations`.
+   */
   reserver(guest: GuestId, { formerOwners, requireClaim }: Acquisition): Acquisition["reserve"] {
     if (!this.#deps.agent.scsiReservations) return undefined;
     const incarnations = this.#deps.ownership.guest(guest)?.formerIncarnations ?? [];
@@ -98,7 +104,10 @@ export class ScsiFence implements Service {
     });
   }
 
-  /** Without a lease, guests that this host takes for its own may run elsewhere. */
+  /**
+   * Returns why registrations must not be changed now. Without a lease, guests that this host considers its own may be
+   * running elsewhere.
+   */
   #blocker(): string | undefined {
     const { ownership, domains } = this.#deps;
     if (ownership.standing().leaseRemainingMs <= 0) return "this host has no lease";
@@ -130,7 +139,10 @@ export class ScsiFence implements Service {
     return isActive(this.#deps.domains.byName.get(guest)?.state ?? "shutoff");
   }
 
-  /** The state record also has disks that were attached by hand. */
+  /**
+   * Returns the guest's devices on SCSI units, from its promise and from its state record, which includes manually
+   * attached disks.
+   */
   #devicesOf(guest: GuestId, host: DiskHost): readonly BlockDevice[] {
     const { policy, records } = this.#deps;
     const promise = policy.promises.get(guest);

@@ -1,4 +1,7 @@
-/** Which stores a guest's disks are on, as this host sees them. */
+/**
+ * Determines which stores a guest's disks are on, as seen from this host. A store is a unit of shared storage that can
+ * be probed.
+ */
 import { dirname } from "node:path";
 import type { HostId, LateWrites } from "@berth/claims";
 import { type GuestDisk, guestDisks, parseXml } from "@berth/domain-xml";
@@ -22,7 +25,7 @@ import { hasLocks, lateWriteStoppers, type ProtectionSettings } from "../policy/
 export interface Store {
   readonly name: string;
   readonly probe: (host: StorageHost, deadlineMs: number) => Promise<StoreState>;
-  /** Stands for a share or pool that is missing here. The readiness check reports those itself. */
+  /** Marks a placeholder for a share or pool that is missing on this host. The readiness check reports those itself. */
   readonly isAbsent?: true;
 }
 
@@ -30,9 +33,9 @@ export interface StoredDisk {
   readonly place: string;
   readonly store: Store | undefined;
   readonly lateWrites: LateWrites;
-  /** There are none if this host can destroy QEMU's connections. */
+  /** Set if this host can rule out late writes by destroying QEMU's connections. */
   readonly isSeverable?: true;
-  /** A device can appear or vanish without a change to the mount table. */
+  /** Whether the disk is a device, which can appear or vanish without a change to the mount table. */
   readonly isDevice: boolean;
 }
 
@@ -45,11 +48,14 @@ export interface StoreBasis {
   readonly promise: GuestPromise;
   readonly record: StateRecord | undefined;
   readonly runsHere: boolean;
-  /** It may start on other data than it last wrote. */
+  /** Whether the guest may start from data other than what it last wrote. */
   readonly isWaived: boolean;
 }
 
-/** @param before a running guest goes on using a share that was unmounted, or a device that has vanished */
+/**
+ * @param before the previous result, since a running guest keeps using a share that was unmounted or a device that has
+ * vanished
+ */
 export function storedDisks(basis: StoreBasis, host: FencedHost, before: readonly StoredDisk[]): readonly StoredDisk[] {
   const { record, runsHere, isWaived } = basis;
   return disksOf(basis).map((disk) => {
@@ -82,20 +88,24 @@ function lateWritesOf(
   const isSeverable = location.network !== undefined && backend.acquire === undefined;
   if (!backend.writesOutliveQemu && !isSeverable) return { lateWrites: "none" };
   if (isExclusive && hasLocks(disk)) return { lateWrites: "locked" };
-  // The watchdog device is fed for as long as the host has its lease, and a shareable disk is not acquired.
+  // Ignore the watchdog device, which is fed while the host has its lease. Ignore reservations for a shareable disk,
+  // which is not acquired.
   const settings = { ...host.settings, watchdog: "", ...(!isExclusive && { scsiReservations: false }) };
   const stoppers = lateWriteStoppers(disk, settings, new FenceCoverage(fencingOf(host), host.self, host));
   return { lateWrites: stoppers.length > 0 ? "fenced" : "possible", ...(isSeverable && { isSeverable }) };
 }
 
-/** Only the devices that can fence this host. */
+/** Returns the fencing configuration reduced to the devices that can fence this host. */
 function fencingOf({ settings: { fencing }, self }: FencedHost): ProtectionSettings["fencing"] {
   return fencing && { ...fencing, devices: fencing.devices.filter(({ hosts }) => Object.hasOwn(hosts, self)) };
 }
 
 const parsed = new WeakMap<StateRecord, readonly GuestDisk[]>();
 
-/** Changed policy may have removed the very disk whose store is lost, and the next start follows policy. */
+/**
+ * Returns the disks to monitor. For a stopped guest a changed policy takes precedence over the record: the next start
+ * follows the policy, which may have removed the disk whose store is lost.
+ */
 function disksOf({ promise, record, runsHere }: StoreBasis): readonly GuestDisk[] {
   const promised = promisedDefinition(promise);
   if (record === undefined || (!runsHere && promised.isStated && record.policy?.stated !== statedText(promise)))
@@ -106,7 +116,9 @@ function disksOf({ promise, record, runsHere }: StoreBasis): readonly GuestDisk[
   return disks;
 }
 
-/** The recorded sources lack the user and the secret. */
+/**
+ * Returns the recorded disks as the definition declares them, since the recorded sources lack the user and the secret.
+ */
 function writtenDisksOf({ xml, disks }: StateRecord): readonly GuestDisk[] {
   const parse = parseXml(xml);
   const defined = parse.ok ? guestDisks(parse.root) : [];
@@ -120,7 +132,10 @@ function absentPool(volume: string): Store {
   return { name: `pool ${volume.split("/")[0]}`, probe: async () => ({ is: "lacks", why }), isAbsent: true };
 }
 
-/** On the share's own server the disk is a local file. */
+/**
+ * Returns a placeholder store for an unmounted share. Its probe succeeds on the share's own server, where the disk is a
+ * local file.
+ */
 function absentShare(disk: RecordedDisk): Store {
   const directory = dirname(disk.source.place);
   const probe = async ({ self }: StorageHost): Promise<StoreState> => {

@@ -37,14 +37,20 @@ interface Probed {
   isBusy: boolean;
 }
 
-/** A store on which no guest runs here is probed less often, until some host has trouble with it. */
+/**
+ * A store without running guests on this host is probed this many times less often, unless some host reports it as
+ * failing.
+ */
 const standbyFactor = 3;
 const devicesMs = 60_000;
-/** As many as fit into a notice. */
+/** Limit on the stores and guests listed in one notice. */
 const listedMax = 200;
 const textMax = 600;
 
-/** Probes the stores of the guests that this host runs or may receive, and gives its own and its peers' results to the protocol. */
+/**
+ * Probes the stores of the guests that this host runs or may receive, and passes its own and its peers' results to the
+ * protocol.
+ */
 export class StoreProber implements Service {
   readonly handlers: NoticeHandlers;
   readonly #deps: Dependencies;
@@ -53,7 +59,7 @@ export class StoreProber implements Service {
   readonly #replicated: ReplicatedValue<"stores">;
   #guests = new Map<GuestId, { readonly basis: StoreBasis; readonly disks: readonly StoredDisk[] }>();
   #stores = new Map<string, Probed>();
-  /** By peer: the stores that it has lost. */
+  /** The stores that each peer has lost. */
   readonly #lostBy = new Map<HostId, ReadonlySet<string>>();
   #isStale = true;
   #surveyed = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
@@ -65,7 +71,7 @@ export class StoreProber implements Service {
   #severs: boolean | "asked" | undefined;
   #isStopped = false;
 
-  /** @param applies whether the guest's driver has its disks on this host */
+  /** @param applies whether the guest's driver accesses its disks through this host */
   constructor(dependencies: Dependencies, applies: (promise: GuestPromise) => boolean) {
     this.#deps = dependencies;
     this.#applies = applies;
@@ -84,12 +90,12 @@ export class StoreProber implements Service {
     };
   }
 
-  /** By host, this one included. Hosts without stores and of older releases are missing. */
+  /** Returns the reports by host, including this one. Hosts without stores or on older releases are absent. */
   reports(): ReadonlyMap<HostId, Omit<NoticeOf<"stores">, "kind">> {
     return this.#replicated.values();
   }
 
-  /** Policy, a state record or the set of active guests may have changed. */
+  /** Signals that the policy, a state record or the set of active guests may have changed. */
   request(): void {
     this.#isStale = true;
   }
@@ -127,7 +133,9 @@ export class StoreProber implements Service {
     return isActive(this.#deps.domains.byName.get(guest)?.state ?? "shutoff");
   }
 
-  /** Locates a guest's disks again only if something that they depend on has changed. */
+  /**
+   * Rebuilds the list of guests and stores. A guest's disks are located again only if one of their inputs has changed.
+   */
   #survey(nowMs: number): void {
     const { policy, startCheck, home, agent } = this.#deps;
     const bases = [...policy.guests.values()].flatMap(({ guest, classMatch, wanted }): StoreBasis[] => {
@@ -225,7 +233,7 @@ export class StoreProber implements Service {
     return { kind: "stores", stores: failingFirst.slice(0, listedMax), guests: this.#lostGuests };
   }
 
-  /** @param isAwaited a peer decides by how long the result has lasted, so it is sent even if it is the same */
+  /** @param isAwaited sends even an unchanged result, because a peer decides based on how long the result has lasted */
   #report(isAwaited = false): void {
     const { protocol, home, ownership, events } = this.#deps;
     const failing = this.#failing();
@@ -259,7 +267,10 @@ export class StoreProber implements Service {
     })),
   });
 
-  /** Found out when it first matters, which is seconds before any guest is due to move. */
+  /**
+   * Whether this host can destroy QEMU's connections. Probed on first use, which is seconds before any guest is due to
+   * move.
+   */
   #canSever(): boolean {
     if (this.#severs === undefined)
       void probeConnectionDestroy().then((problem) => {

@@ -1,6 +1,6 @@
 /**
- * Takes what leaves the journal: into level, and while the disk is full into the spare files. So a full disk stops no commit, and with it no
- * claim, no vote and no lease.
+ * Checkpoints changes from the write-ahead log into LevelDB, or into the spare files while the disk is full. A full
+ * disk therefore blocks no commit, and so no claim, vote or lease.
  */
 import { rm, statfs } from "node:fs/promises";
 import { isNoSpace } from "@berth/runtime/state/no-space";
@@ -9,17 +9,19 @@ import type { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, encodeHead, headKey, type StoreContents } from "./store-contents.ts";
 
 /**
- * What level itself may keep in memory, bytes. Everything in the store is held by us already, so nothing is read twice.
- * @default a block's worth of cache and 1 MiB of newest writes, instead of 8 and 4 MiB: some thousand changes of claims
+ * LevelDB's memory limits, in bytes. The store keeps all records in memory itself, so LevelDB needs almost no cache.
+ * @default a minimal cache and a 1 MiB write buffer (a few thousand claim changes), instead of 8 and 4 MiB
  */
 export const levelMemory = { cacheSize: 64 * 1024, writeBufferSize: 1024 * 1024 };
 
-/** Bytes that must be free before level is made anew, beside four times what it is to hold. @default 4 MiB: its own log and tables */
+/**
+ * Free space needed to rebuild LevelDB, in addition to four times the data size. @default 4 MiB, for its log and tables
+ */
 const roomLeast = 4_194_304;
 
 export interface LevelKeeperDependencies {
   readonly folder: string;
-  /** Absent where the disk has no room to open it. */
+  /** Undefined if the disk is too full to open LevelDB. */
   readonly level: Pick<Level<string, string>, "batch" | "close"> | undefined;
   readonly spare: Pick<SpareFiles, "save" | "clear" | "keepRoom" | "close">;
 }
@@ -28,7 +30,7 @@ export class Checkpointer {
   readonly #directory: string;
   readonly #spare: LevelKeeperDependencies["spare"];
   #level: LevelKeeperDependencies["level"];
-  /** The spare files hold the truth. */
+  /** Whether the spare files hold the authoritative state. */
   #isSaved = false;
 
   constructor({ folder, level, spare }: LevelKeeperDependencies) {
@@ -37,7 +39,10 @@ export class Checkpointer {
     this.#spare = spare;
   }
 
-  /** Takes these changes; on return they are on the disk. Throws what level or the file system throw, unless the disk is full. */
+  /**
+   * Writes the changes durably. LevelDB and file system errors propagate, except that a full disk falls back to the
+   * spare files.
+   */
   async take(changes: readonly EntryChange[], contents: StoreContents): Promise<void> {
     if (this.#level === undefined) {
       if (!(await this.#makesLevelAnew(contents))) await this.#save(contents);
@@ -47,7 +52,7 @@ export class Checkpointer {
       await this.#level.batch([...changes, headOf(contents)], { sync: true });
     } catch (error) {
       if (!isNoSpace(error)) throw error;
-      // What a failed write left in level's log is not known: it is not written to again.
+      // The state of LevelDB's log after a failed write is unknown, so this instance is never written again.
       const level = this.#level;
       this.#level = undefined;
       await this.#save(contents);
@@ -57,7 +62,7 @@ export class Checkpointer {
     await this.keepRoom(contents);
   }
 
-  /** Sees to room for all of it, as long as the disk has some. */
+  /** Grows the spare files to hold all records, as far as the disk has space. */
   async keepRoom({ bytes }: StoreContents): Promise<void> {
     await this.#spare.keepRoom(bytes);
   }
@@ -72,7 +77,7 @@ export class Checkpointer {
     this.#isSaved = true;
   }
 
-  /** False where there is no room for it yet. */
+  /** Rebuilds LevelDB from the current contents. Returns false if there is not enough free space yet. */
   async #makesLevelAnew(contents: StoreContents): Promise<boolean> {
     const { bavail, bsize } = await statfs(this.#directory).catch(() => statfs(`${this.#directory}/..`));
     if (bavail * bsize < roomLeast + 4 * contents.bytes) return false;

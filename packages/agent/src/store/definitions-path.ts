@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-/** Holds the state records. Releases without them keep definitions here, and read these files as such. */
+/** Directory of the state records. Older releases keep definitions there, and read the records as definitions. */
 export function definitionsPath(stateDir: string): string {
   return join(stateDir, "definitions");
 }

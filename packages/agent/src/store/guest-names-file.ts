@@ -1,5 +1,6 @@
 /**
- * A small file with the names of guests, for processes that cannot ask the agent: one line with its checksum, replaced as a whole.
+ * A small file of guest names for processes that cannot query the agent. It has one checksummed line and is replaced
+ * atomically.
  */
 import type { GuestId } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -7,13 +8,13 @@ import { writeFileAtomically } from "@berth/runtime/state/atomic-file";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
-/** What is found where the names should be. `absent` before they were ever written. */
+/** The result of reading the file. `absent` means that it was never written. */
 export type GuestNamesReading =
   | { readonly kind: "known"; readonly guests: readonly GuestId[] }
   | { readonly kind: "absent" }
   | { readonly kind: "damaged"; readonly why: string };
 
-/** Reads the names. Never throws: the reader goes on without them. */
+/** Reads the names. Never throws, so that the caller can continue without them. */
 export function readGuestNames(path: string): GuestNamesReading {
   let line: string;
   try {
@@ -27,7 +28,7 @@ export function readGuestNames(path: string): GuestNamesReading {
   return { kind: "known", guests: JSON.parse(text) as readonly GuestId[] };
 }
 
-/** Replaces the names. Throws what the file system throws. */
+/** Replaces the names. File system errors propagate. */
 export function writeGuestNames(path: string, guests: readonly GuestId[]): void {
   writeFileAtomically(path, `${checksummedLine(JSON.stringify(guests))}\n`);
 }

@@ -1,20 +1,22 @@
 /**
- * One commit as it stands in the journal: a checked line that begins at a page of the file. The rest of its last page keeps
- * whatever was there; a line tells its own end, and its sum whether it is one.
+ * The format of a commit in the write-ahead log: one checksummed line that starts at a page boundary. The rest of its
+ * last page keeps old data; the newline marks the end, and the checksum shows whether the line is valid.
  */
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import type { EntryChange } from "./store-contents.ts";
 
-/** What one write may tear. Every entry begins at a multiple of it, so that no write touches an entry that was acknowledged. */
+/**
+ * The unit that a write can tear. Every entry starts at a multiple of it, so no write touches an acknowledged entry.
+ */
 export const pageBytes = 4096;
 
 export interface JournalEntry {
   readonly commit: number;
-  /** Absent for a commit that was too big for the journal and is in level. */
+  /** Absent if the commit was too big for the write-ahead log and went directly to LevelDB. */
   readonly changes?: readonly EntryChange[];
 }
 
-/** The entry's bytes. `diskId` is covered by the sum: entries of another store are none here. */
+/** Encodes an entry. The checksum covers `diskId`, so entries from another store are invalid. */
 export function encodeEntry(entry: JournalEntry, diskId: string): Buffer {
   return Buffer.from(`${checksummedLine(JSON.stringify(entry), diskId)}\n`);
 }
@@ -23,7 +25,7 @@ export function pagesOf(bytes: number): number {
   return Math.ceil(bytes / pageBytes);
 }
 
-/** Every whole entry in a file's bytes, with the page at which it begins. */
+/** Returns every valid entry in a file, with the page at which it starts. */
 export function readEntries(
   file: Buffer,
   diskId: string,

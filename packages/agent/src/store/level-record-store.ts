@@ -22,9 +22,9 @@ export interface StoreDependencies {
 }
 
 /**
- * Records on level, with a journal before it. A commit is one synced write of the journal, then the answer; level gets what
- * filled a half of the journal in one synced batch, with the new head in it, while the other half is being filled. Batches
- * that arrive while one is written wait and become one commit together: the disk is waited for once.
+ * A record store on LevelDB with a write-ahead log. A commit is acknowledged after one synced write to the log. When
+ * one half of the log is full, its changes and the new head go to LevelDB in one synced batch while the other half
+ * fills. Batches that arrive during a write are grouped into one commit, with one sync.
  */
 export class LevelRecordStore implements RecordStore {
   readonly diskId: string;
@@ -32,7 +32,7 @@ export class LevelRecordStore implements RecordStore {
   readonly #deps: StoreDependencies;
   #waiting: Waiting[] = [];
   #writing: Promise<void> | undefined;
-  /** Changes that the journal has and level has not, the latest of each key. */
+  /** The latest change per key that is in the write-ahead log but not yet in LevelDB. */
   #unsettled = new Map<string, EntryChange>();
   #settling: Promise<void> = Promise.resolve();
   #refusal: AgentError | undefined;
@@ -72,7 +72,8 @@ export class LevelRecordStore implements RecordStore {
       () => true,
       () => false,
     );
-    // What level does not take now the journal gives it at the next opening. It must get all or nothing: a head without what it counts is damage.
+    // Changes that are not checkpointed now are replayed at the next open. Skip this checkpoint if the previous one
+    // failed: a head without the records that it counts is corruption.
     if (isSound && isTaken && this.#unsettled.size > 0) await this.#settle().catch(() => {});
     await this.#deps.journal.close();
     await this.#deps.level.close();
@@ -104,7 +105,7 @@ export class LevelRecordStore implements RecordStore {
       return;
     }
     if (!journal.hasRoom(entry.length)) {
-      // Level has by then what stands in the other half.
+      // The other half may be overwritten only after its checkpoint has completed.
       await this.#settling;
       journal.turn();
       this.#settling = this.#settle();
@@ -113,7 +114,9 @@ export class LevelRecordStore implements RecordStore {
     await journal.append(entry);
   }
 
-  /** Too big for the journal: level first, and then the journal says that it was. */
+  /**
+   * Commits a batch that is too big for the write-ahead log: it goes to LevelDB first, and then its number is logged.
+   */
   async #commitToLevel(): Promise<void> {
     const { journal, contents } = this.#deps;
     await this.#settling;
@@ -124,8 +127,8 @@ export class LevelRecordStore implements RecordStore {
   }
 
   /**
-   * Gives level everything that it has not. A commit may come to level before it is in the journal, by one at most: it is
-   * not acknowledged then, and whole if it is found.
+   * Writes all pending changes to LevelDB. LevelDB may get at most one commit ahead of the log. That commit is
+   * unacknowledged, and complete if found after a crash.
    */
   async #settle(): Promise<void> {
     const { level, contents } = this.#deps;

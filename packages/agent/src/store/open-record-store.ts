@@ -14,19 +14,20 @@ import { readMarker, type StoreMarker } from "./store-marker.ts";
 import { levelContents, savedContents } from "./stored-contents.ts";
 import { type JournalReading, WriteAheadLog } from "./write-ahead-log.ts";
 
-/** How long a second opener waits for the first to end. @default 2 s: a restart overlaps a little, a mistake lasts */
+/** How long to wait for another process to close the store. @default 2 s: enough for an overlapping restart */
 const lockWaitMs = 2_000;
 
 export interface StoreOpening {
-  /** Patience with another process that has it open. */
+  /** How long to wait for another process that has the store open. */
   readonly waitMs?: number;
-  /** A folder in memory, for a look at level while the disk is full. @default /dev/shm */
+  /** A tmpfs directory in which to read a copy of LevelDB while the disk is full. @default /dev/shm */
   readonly scratch?: string;
 }
 
 /**
- * Opens the store in the folder `path`, or founds one where that folder does not exist. What comes back was checked
- * whole: every record against its own sum, all of them against the head, the head against the journal outside level, which gives what level has not yet.
+ * Opens the store in the directory `path`, or creates one if the directory does not exist. The whole store is verified:
+ * each record against its checksum, all records against the head, and the head against the write-ahead log, which also
+ * supplies the commits that LevelDB lacks.
  *
  * @throws AgentError STORE_CORRUPT, STORE_SCHEMA, STORE_LOCKED, STORE_UNAVAILABLE
  */
@@ -51,7 +52,7 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
     opened.splice(1, 1, keeper);
     const replay = replayOf(contents, await journal.read());
     if (replay.kind === "damaged") throw corrupt(path, replay.why);
-    // Before anything is appended: the half that comes next may hold what level had not.
+    // Checkpoint before any append: the half of the log that is written next may hold changes that LevelDB lacks.
     if (replay.changes.size > 0 || level === undefined) await keeper.take([...replay.changes.values()], contents);
     await keeper.keepRoom(contents);
     return new LevelRecordStore({ path, level: keeper, journal, contents, lock, founded });
@@ -96,13 +97,13 @@ type Replay =
   | { readonly kind: "replayed"; readonly changes: ReadonlyMap<string, EntryChange> }
   | { readonly kind: "damaged"; readonly why: string };
 
-/** Brings what level had up to the journal's last commit, and returns what level has not. */
+/** Replays the write-ahead log onto the contents, and returns the changes that LevelDB lacks. */
 function replayOf(contents: StoreContents, reading: JournalReading): Replay {
   if (reading.kind === "damaged") return reading;
   const { entries, last } = reading;
   const changes = new Map<string, EntryChange>();
   const from = contents.commit;
-  // By one a crash leaves level ahead: of a commit that was not acknowledged.
+  // A crash can leave LevelDB ahead of the log by one unacknowledged commit.
   if (from > last + 1)
     return { kind: "damaged", why: `the store is at commit ${from}, but its write-ahead log only at ${last}` };
   for (let commit = from + 1; commit <= last; commit += 1) {

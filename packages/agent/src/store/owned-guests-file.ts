@@ -1,7 +1,7 @@
 /**
- * The names of the guests that this host owns, in a small file that the dead-man can read while the agent has the store
- * open. It matters after a reboot: the dead-man's feed is gone with the tmpfs, and a guest that something started before
- * the agent must be stopped all the same.
+ * Path of a small file that lists the guests that this host owns. The dead-man can read it while the agent has the
+ * store open. It matters after a reboot: the dead-man's feed is lost with the tmpfs, but a guest that something started
+ * before the agent must still be stopped.
  */
 import { join } from "node:path";
 import type { DurableRecord, GuestId } from "@berth/claims";
@@ -13,15 +13,16 @@ export function ownedGuestsPath(stateDir: string): string {
   return join(stateDir, "owned-guests");
 }
 
-/** Reads the list. Never throws: the dead-man goes on without it. */
+/** Reads the list. Never throws, so that the dead-man can continue without it. */
 export function readOwnedGuests(path: string): GuestNamesReading {
   return readGuestNames(path);
 }
 
 /**
- * The same store, with the list kept up to date: on disk before a `put` that adds an owned guest returns, so before that
- * guest is started.
- * @throws AgentError STORE_UNAVAILABLE when the list cannot be written; `put` then throws STORE_WRITE_FAILED
+ * Wraps a store to keep the list up to date. The list is on disk before a `put` that adds an owned guest returns, and
+ * so before that guest starts.
+ * @throws AgentError STORE_UNAVAILABLE if the list cannot be written; later failures make `put` throw
+ * STORE_WRITE_FAILED
  */
 export function withOwnedGuestsFile(store: RecordStore, path: string): RecordStore {
   const owned = new Set(store.load().flatMap(ownedGuest));

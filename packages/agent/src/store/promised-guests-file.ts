@@ -1,6 +1,7 @@
 /**
- * Names of the guests that policy in force promises here, on the disk: for libvirt's hook while the agent does not answer. A
- * host refuses more than what it owns, also after a reboot at which its agent does not come up.
+ * Path of the file that lists the guests promised by the active policy. libvirt's hook reads it while the agent is
+ * unavailable, so that it refuses to start any promised guest, not only owned ones, even after a reboot at which the
+ * agent does not start.
  */
 import { join } from "node:path";
 import type { GuestId } from "@berth/claims";
@@ -10,12 +11,12 @@ export function promisedGuestsPath(stateDir: string): string {
   return join(stateDir, "promised-guests");
 }
 
-/** Replaces the names. Throws what the file system throws. */
+/** File system errors propagate. */
 export function writePromisedGuests(stateDir: string, guests: readonly GuestId[]): void {
   writeGuestNames(promisedGuestsPath(stateDir), guests);
 }
 
-/** The names that were written last. Never throws. */
+/** Reads the names that were last written. Never throws. */
 export function readPromisedGuests(stateDir: string): GuestNamesReading {
   return readGuestNames(promisedGuestsPath(stateDir));
 }

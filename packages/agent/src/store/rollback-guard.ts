@@ -1,6 +1,7 @@
 /**
- * A store that was put back has forgotten what its voter promised since, and could let two hosts have one guest. Its own sums cannot tell, so three
- * things outside of them do: when its files were born, how far it had come in this boot, and how far other hosts have seen it come.
+ * Detects a store that was rolled back. Its voter would have forgotten later votes and could grant one guest to two
+ * hosts. The store's checksums cannot reveal a rollback, so three external signals are used: the creation time of its
+ * files, the last commit reached in this boot, and the last commit that other hosts have seen.
  */
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,9 +15,9 @@ const birthFile = "born";
 const verdictFile = "set-back";
 
 /**
- * The same store, unless it is an old copy.
+ * Returns a wrapper that tracks the store's commits, or throws if the store was rolled back.
  *
- * @param runDir in memory, so no backup has what is kept there
+ * @param runDir a tmpfs directory, so that no backup includes the commit number kept there
  * @throws AgentError STORE_SET_BACK
  */
 export function refuseRollback(store: RecordStore, path: string, runDir: string): RecordStore {
@@ -36,7 +37,7 @@ export function refuseRollback(store: RecordStore, path: string, runDir: string)
     },
     load: () => store.load(),
     close: () => {
-      // A store at rest may be moved to another disk.
+      // Drop the recorded creation time: a cleanly closed store may be moved to another disk.
       ifPossible(() => rmSync(join(path, birthFile), { force: true }));
       return store.close();
     },
@@ -44,13 +45,19 @@ export function refuseRollback(store: RecordStore, path: string, runDir: string)
   };
 }
 
-/** Keeps every later agent from this store. @returns STORE_SET_BACK, for the one that has it now */
+/**
+ * Marks the store as rolled back, so that no later agent opens it.
+ * @returns the STORE_SET_BACK error for the current agent
+ */
 export function condemnStore(path: string, why: string): AgentError {
   ifPossible(() => writeFileAtomically(join(path, verdictFile), why));
   return setBack(path, why);
 }
 
-/** What was copied under a running agent is not its last state. The journal is only ever written in place. */
+/**
+ * Refuses a copy made while an agent was running, which may lack later commits. The write-ahead log is only written in
+ * place, so its creation time changes only in a copy.
+ */
 function refuseNewFiles(path: string): void {
   const born = birthOf(storePaths(path).journals[0] ?? "");
   if (born === undefined) return;
@@ -68,7 +75,10 @@ function refuseNewFiles(path: string): void {
   }
 }
 
-/** Undefined where the file system keeps none, or statx(2) is refused: Node then gives the last change, even for /proc, which has no birth. */
+/**
+ * Returns a file's creation time, or undefined if the file system has none or statx(2) is refused. In the latter case
+ * Node substitutes the change time, which shows as a creation time for /proc.
+ */
 function birthOf(file: string): string | undefined {
   const { birthtimeNs } = statSync(file, { bigint: true });
   return birthtimeNs > 0n && statSync("/proc").birthtimeMs === 0 ? String(birthtimeNs) : undefined;
@@ -84,11 +94,11 @@ function beginAnew(path: string): string {
   return `move ${path} away; this host then starts with an empty store, and the fleet gives it a new vote`;
 }
 
-/** A full disk costs one of three signs, and must not cost the agent. */
+/** Ignores write errors: a full disk may disable one of the three signals, but must not stop the agent. */
 function ifPossible(write: () => void): void {
   try {
     write();
   } catch {
-    // Tried again at the next start.
+    // The write is retried at the next start.
   }
 }

@@ -1,8 +1,8 @@
 /**
- * All records at once, in files that have had their room since the store was made. While the disk is full level cannot take what leaves the
- * journal; these can. One that can be read is the truth, and level is not believed beside it: it is made anew from here when there is room.
+ * Preallocated files that hold a snapshot of all records. They take checkpoints while the disk is too full for LevelDB.
+ * A valid snapshot is authoritative: LevelDB is ignored, and rebuilt from the snapshot once there is space.
  *
- * Two files take turns, so that a write that is cut off leaves the one before.
+ * Two files alternate, so that an interrupted write leaves the previous snapshot.
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
@@ -11,18 +11,18 @@ import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/check
 import { isNoSpace } from "@berth/runtime/state/no-space";
 import { writeAll } from "./write-ahead-log.ts";
 
-/** Bytes of one file at least. @default 512 KiB: some thousand records */
+/** Minimum size of a file. @default 512 KiB: a few thousand records */
 const bytesLeast = 524_288;
-/** The line that holds the records begins here and is taken away here. */
+/** Size of the first page. The snapshot starts in it, so zeroing it invalidates the snapshot. */
 const firstPage = 4_096;
 
-/** Records as level has them, and the commit that they stand for. */
+/** A snapshot: the records in LevelDB's encoding, and their commit number. */
 export interface SavedRecords {
   readonly commit: number;
   readonly entries: readonly (readonly [key: string, value: string])[];
 }
 
-/** The open files. One call at a time. */
+/** The open spare files. Calls must not overlap. */
 export class SpareFiles {
   readonly #files: readonly FileHandle[];
   readonly #diskId: string;
@@ -33,7 +33,7 @@ export class SpareFiles {
     this.#diskId = diskId;
   }
 
-  /** Opens the files, and makes them where they are missing. Throws what the file system throws. */
+  /** Opens the files, creating any that are missing. File system errors propagate. */
   static async open(paths: readonly string[], diskId: string): Promise<SpareFiles> {
     const files: FileHandle[] = [];
     try {
@@ -45,7 +45,7 @@ export class SpareFiles {
     return new SpareFiles(files, diskId);
   }
 
-  /** The newest records that were saved and not taken away since. */
+  /** Returns the newest snapshot that has not been cleared. */
   async read(): Promise<SavedRecords | undefined> {
     let newest: SavedRecords | undefined;
     for (const [turn, file] of this.#files.entries()) {
@@ -57,9 +57,11 @@ export class SpareFiles {
     return newest;
   }
 
-  /** Sees to room for records of so many bytes, as far as the disk has it: what is missing shows when they are saved. */
+  /**
+   * Preallocates space for records of the given total size, as far as the disk allows. A shortfall surfaces in `save`.
+   */
   async keepRoom(bytes: number): Promise<void> {
-    // Quotes are written twice as long within a text.
+    // Double the size, because quotes are escaped inside JSON strings.
     const wanted = Math.max(bytesLeast, Math.ceil((bytes * 2) / bytesLeast) * bytesLeast);
     for (const file of this.#files) {
       const { size } = await file.stat();
@@ -74,7 +76,7 @@ export class SpareFiles {
     }
   }
 
-  /** On return it is on the disk. @throws AgentError STORE_WRITE_FAILED; what the file system throws */
+  /** Writes a snapshot durably. File system errors propagate. @throws AgentError STORE_WRITE_FAILED */
   async save(saved: SavedRecords): Promise<void> {
     const file = this.#files[this.#turn];
     const bytes = Buffer.from(`${checksummedLine(JSON.stringify(saved), this.#diskId)}\n`);
@@ -84,7 +86,10 @@ export class SpareFiles {
     this.#turn = 1 - this.#turn;
   }
 
-  /** Takes away what was saved: level has all of it. The newest last, so that an end in between leaves no older state. */
+  /**
+   * Invalidates the snapshots once LevelDB has all records. The newest goes last, so that a crash cannot expose an
+   * older one.
+   */
   async clear(): Promise<void> {
     const oldestFirst = this.#turn === 0 ? this.#files : this.#files.toReversed();
     for (const file of oldestFirst) {

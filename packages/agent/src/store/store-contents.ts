@@ -1,20 +1,23 @@
 /**
- * What the store holds, and how one sees that all of it is still there.
+ * The store's contents and their integrity check.
  *
- * Each record is a checked line under its key, with the number of the commit that wrote it. One more entry, the head, is
- * part of every batch that level gets and says how many records there are and what they add up to: the exclusive or of a hash of each.
- * A damaged record fails its own sum; a record that vanished, or came back from an earlier commit, leaves a head that
- * does not add up; a tail of commits that vanished together with its heads is found, and brought back where it still can
- * be, by the journal, which is outside (`journal.ts`).
+ * Each record is a checksummed line under its key, with the number of the commit that wrote it. Every LevelDB batch
+ * also writes the head, which holds the record count and the XOR of the records' hashes. A damaged record fails its
+ * checksum. A record that vanished or reverted to an earlier commit no longer matches the head. If the latest commits
+ * vanished together with their heads, the separate write-ahead log (`write-ahead-log.ts`) detects that and restores
+ * them where it can.
  */
 import { createHash } from "node:crypto";
 import { type DurableRecord, recordKey } from "@berth/claims";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
-/** Number of the layout of store, head and journal. A release that changes it reads the older one, or refuses. */
+/**
+ * Format version of the store, head and write-ahead log. A release that changes it must read the older format or refuse
+ * it.
+ */
 export const storeSchema = 2;
 
-/** Key of the head in level. Keys of records begin with `r/`. */
+/** Key of the head in LevelDB. Keys of records begin with `r/`. */
 export const headKey = "head";
 
 export interface StoreHead {
@@ -22,7 +25,7 @@ export interface StoreHead {
   readonly diskId: string;
   readonly commit: number;
   readonly records: number;
-  /** Exclusive or of the records' hashes, 32 hexadecimal digits. */
+  /** XOR of the records' hashes, as 32 hexadecimal digits. */
   readonly digest: string;
 }
 
@@ -33,12 +36,12 @@ export type EntryChange =
 interface Held {
   readonly record: DurableRecord;
   readonly hash: bigint;
-  /** The commit that wrote it. */
+  /** Number of the commit that wrote the record. */
   readonly commit: number;
   readonly bytes: number;
 }
 
-/** The records of an open store and their sum. Ahead of the disk by the commit under way. */
+/** The records of an open store and their digest. Ahead of the disk by the commit in progress. */
 export class StoreContents {
   readonly diskId: string;
   #held = new Map<string, Held>();
@@ -72,7 +75,7 @@ export class StoreContents {
     return { schema: storeSchema, diskId: this.diskId, commit: this.#commit, records: this.#held.size, digest };
   }
 
-  /** Takes the next commit and returns its changes. The last record of a key counts. */
+  /** Applies the next commit and returns its changes. If a key occurs twice, its last record wins. */
   apply(batch: readonly DurableRecord[]): readonly EntryChange[] {
     this.#commit += 1;
     const latest = new Map(batch.map((record) => [`r/${recordKey(record)}`, record]));
@@ -90,7 +93,7 @@ export class StoreContents {
     return changes;
   }
 
-  /** Takes a commit from the journal. Returns what is wrong with it, or undefined. */
+  /** Applies a commit from the write-ahead log. Returns a description of any damage. */
   replay(commit: number, changes: readonly EntryChange[]): string | undefined {
     this.#commit = commit;
     for (const change of changes) {
@@ -101,7 +104,7 @@ export class StoreContents {
     return undefined;
   }
 
-  /** Takes an entry that was read from the disk. Returns what is wrong with it, or undefined. */
+  /** Loads an entry that was read from disk. Returns a description of any damage. */
   restore(key: string, value: string): string | undefined {
     const text = readChecksummedLine(value, key);
     if (text === undefined) return `the record ${JSON.stringify(key)} is damaged: its checksum does not match`;
@@ -137,7 +140,7 @@ export function encodeHead(head: StoreHead): string {
   return checksummedLine(JSON.stringify(head), headKey);
 }
 
-/** A head as it was read, or undefined when it is damaged. */
+/** Decodes a head. Returns undefined if it is damaged. */
 export function decodeHead(value: string): StoreHead | undefined {
   const text = readChecksummedLine(value, headKey);
   return text === undefined ? undefined : (JSON.parse(text) as StoreHead);

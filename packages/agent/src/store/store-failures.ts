@@ -1,6 +1,8 @@
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
-/** The kernel's words (strerror(3)) for a disk that cannot be used now; whatever else level says is about its files. */
+/**
+ * Matches the strerror(3) messages for a disk that is unusable for now. Any other LevelDB error counts as corruption.
+ */
 const unusableWords =
   /no space left|quota exceeded|permission denied|read-only file system|too many open files|cannot allocate memory|input\/output error/i;
 

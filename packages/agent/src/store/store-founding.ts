@@ -8,10 +8,10 @@ import { WriteAheadLog } from "./write-ahead-log.ts";
 
 export function storePaths(path: string): {
   readonly marker: string;
-  /** Two files that say the same. */
+  /** The two identical copies of the write-ahead log. */
   readonly journals: readonly string[];
   readonly level: string;
-  /** For all records while the disk is full. */
+  /** The spare files, which hold all records while the disk is full. */
   readonly spares: readonly string[];
 } {
   return {
@@ -23,8 +23,8 @@ export function storePaths(path: string): {
 }
 
 /**
- * Makes an empty store with a new disk id. It is built beside its place and renamed into it, so that a crash half-way
- * leaves no store and not half of one. The caller holds the store's lock. Throws what level or the file system throw.
+ * Creates an empty store with a new disk ID. The store is built in a temporary directory and renamed, so that a crash
+ * leaves no partial store. The caller holds the store's lock. LevelDB and file system errors propagate.
  */
 export async function foundStore(path: string): Promise<void> {
   const draft = `${path}.founding`;

@@ -1,6 +1,6 @@
 /**
- * The file that says "there is a store here", beside level and not in it. Where level's folder is gone or empty although
- * this file exists, records were lost; where neither exists, this disk never had a store.
+ * The file outside LevelDB that marks a directory as a store. If it exists but LevelDB's directory is missing or empty,
+ * records were lost. If neither exists, this disk never had a store.
  */
 import { writeFile } from "node:fs/promises";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
@@ -13,12 +13,12 @@ export interface StoreMarker {
 
 export type MarkerReading = { readonly kind: "marker"; readonly marker: StoreMarker } | { readonly kind: "damaged" };
 
-/** Writes the marker of a store that is being founded. The caller syncs. Throws what the file system throws. */
+/** Writes the marker of a new store. The caller syncs the directory. File system errors propagate. */
 export async function writeMarker(path: string, marker: StoreMarker): Promise<void> {
   await writeFile(path, `${checksummedLine(JSON.stringify(marker))}\n`, { mode: 0o600, flag: "wx", flush: true });
 }
 
-/** Reads the marker. Throws what the file system throws, ENOENT included. */
+/** Reads the marker. File system errors propagate, including ENOENT. */
 export async function readMarker(path: string): Promise<MarkerReading> {
   const text = readChecksummedLine((await readBytesAsync(path, "state")).toString("latin1").replace(/\n$/, ""));
   return text === undefined ? { kind: "damaged" } : { kind: "marker", marker: JSON.parse(text) as StoreMarker };

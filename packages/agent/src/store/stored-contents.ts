@@ -1,4 +1,7 @@
-/** What an existing store holds but for its journal: read from level, or from the spare files where the disk was full. Checked whole. */
+/**
+ * Reads and verifies an existing store's records, before the write-ahead log is replayed. They come from LevelDB, or
+ * from the spare files if the disk was full.
+ */
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { isNoSpace } from "@berth/runtime/state/no-space";
@@ -10,13 +13,13 @@ import { corrupt, levelFailure } from "./store-failures.ts";
 import { storePaths } from "./store-founding.ts";
 import type { StoreMarker } from "./store-marker.ts";
 
-/** The records, and level where it can be written to. */
+/** The records, and the LevelDB instance if it is writable. */
 export interface StoredContents {
   readonly contents: StoreContents;
   readonly level: Level<string, string> | undefined;
 }
 
-/** What the spare files hold. @throws AgentError STORE_CORRUPT */
+/** Loads the snapshot from the spare files. @throws AgentError STORE_CORRUPT */
 export function savedContents(path: string, saved: SavedRecords, { diskId }: StoreMarker): StoredContents {
   const contents = new StoreContents({ diskId, commit: saved.commit });
   for (const [key, value] of saved.entries) {
@@ -27,9 +30,9 @@ export function savedContents(path: string, saved: SavedRecords, { diskId }: Sto
 }
 
 /**
- * What level holds. To open itself it writes, so on a full disk a copy of it is read, in memory.
+ * Loads the records from LevelDB. Opening LevelDB writes to disk, so on a full disk a temporary copy is read instead.
  *
- * @param scratch a folder on another disk than the store, best in memory
+ * @param scratch a directory on a different file system from the store, preferably a tmpfs
  * @throws AgentError STORE_CORRUPT, STORE_LOCKED, STORE_UNAVAILABLE
  */
 export async function levelContents(path: string, marker: StoreMarker, scratch: string): Promise<StoredContents> {
@@ -65,7 +68,7 @@ async function copiedContents(path: string, marker: StoreMarker, scratch: string
 }
 
 async function openLevel(path: string, directory: string): Promise<Level<string, string>> {
-  // Level would make a new, empty database where the folder is gone, if it were allowed to.
+  // By default LevelDB would create an empty database if its directory is missing.
   const level = new Level<string, string>(directory, { createIfMissing: false, compression: false, ...levelMemory });
   try {
     await level.open();

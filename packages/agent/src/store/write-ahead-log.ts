@@ -1,32 +1,34 @@
 /**
- * The last commits, in two files of fixed size, each of which has all of them.
+ * The write-ahead log: the latest commits, mirrored in two files of fixed size.
  *
- * A write into space that a file has had since it was made is the cheapest durable write there is: the file system has
- * nothing to note of it, so no other program's files are waited for. Level's log grows with every write and waits for the whole
- * disk's. So a commit is durable when it stands in both files here; level takes many together, later (`level-record-store.ts`).
+ * Overwriting preallocated space is the cheapest durable write: it changes no file system metadata, so it does not wait
+ * for other programs' files. LevelDB's log grows with every write and waits for the whole disk. A commit is therefore
+ * durable once it is in both files, and LevelDB receives commits later in batches (`level-record-store.ts`).
  *
- * A file has two halves. Commits are appended to one of them; when it is full and level has what stands in the other, the
- * other's turn begins. So the latest commit is never overwritten, and each is there until level has it. Where one file is
- * damaged the other one is believed; a commit that neither has was never acknowledged.
+ * Each file has two halves. Commits are appended to one half. When it is full and the other half has been checkpointed,
+ * writing switches to the other half. The latest commit is thus never overwritten, and every commit stays until LevelDB
+ * has it. If one file is damaged, the other is used. A commit that is in neither was never acknowledged.
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { encodeEntry, type JournalEntry, pageBytes, pagesOf, readEntries } from "./journal-entry.ts";
 
-/** Pages of one half. @default 64: level is waited for once in 64 commits or more, and a file is half a MiB */
+/** Pages per half. @default 64: a checkpoint is awaited about once per 64 small commits, and a file takes half a MiB */
 export const halfPages = 64;
 const fileBytes = 2 * halfPages * pageBytes;
 
-/** What both files say together: entries by commit, the latest one last; or why they cannot be used. */
+/**
+ * The merged entries of both files by commit number, with the latest number in `last`; or why the files are unusable.
+ */
 export type JournalReading =
   | { readonly kind: "entries"; readonly entries: ReadonlyMap<number, JournalEntry>; readonly last: number }
   | { readonly kind: "damaged"; readonly why: string };
 
-/** The open journal. One append at a time. */
+/** The open write-ahead log. Appends must not overlap. */
 export class WriteAheadLog {
   readonly #files: readonly FileHandle[];
   readonly #diskId: string;
-  /** Where the next entry goes: the half, and how many of its pages are taken. */
+  /** Position of the next entry: the current half, and the number of pages used in it. */
   #half = 0;
   #taken = 0;
 
@@ -35,12 +37,13 @@ export class WriteAheadLog {
     this.#diskId = components.diskId;
   }
 
-  /** Makes the files of a new store. Throws what the file system throws. */
+  /** Creates the files of a new store. File system errors propagate. */
   static async found(paths: readonly string[]): Promise<void> {
     for (const path of paths) {
       const file = await open(path, "wx", 0o600);
       try {
-        // Written and not merely reserved: the first write to reserved space has to be noted by the file system.
+        // Write zeros instead of only reserving space: the first write to reserved space still changes file system
+        // metadata.
         await file.write(Buffer.alloc(fileBytes), 0, fileBytes, 0);
         await file.sync();
       } finally {
@@ -49,11 +52,11 @@ export class WriteAheadLog {
     }
   }
 
-  /** Opens the files of an existing store. Throws what the file system throws. */
+  /** Opens the files of an existing store. File system errors propagate. */
   static async open(paths: readonly string[], diskId: string): Promise<WriteAheadLog> {
     const files: FileHandle[] = [];
     try {
-      // A write through such a handle is on the disk when it ends.
+      // With O_DSYNC, a write is durable when it returns.
       for (const path of paths) files.push(await open(path, constants.O_RDWR | constants.O_DSYNC));
     } catch (error) {
       for (const file of files) await file.close();
@@ -62,7 +65,7 @@ export class WriteAheadLog {
     return new WriteAheadLog({ files, diskId });
   }
 
-  /** Reads both files. The next entry will not overwrite the latest one. */
+  /** Reads both files, and positions the log so that the next entry does not overwrite the latest one. */
   async read(): Promise<JournalReading> {
     const entries = new Map<number, JournalEntry>();
     let last = 0;
@@ -88,13 +91,13 @@ export class WriteAheadLog {
     return this.#taken + pagesOf(bytes) <= halfPages;
   }
 
-  /** Goes on in the other half: level must have what stands there. */
+  /** Switches to the other half, whose entries must already be in LevelDB. */
   turn(): void {
     this.#half = 1 - this.#half;
     this.#taken = 0;
   }
 
-  /** Appends to both files; on return it is on the disk. There must be room. */
+  /** Appends an entry durably to both files. The entry must fit into the current half. */
   async append(bytes: Buffer): Promise<void> {
     const at = (this.#half * halfPages + this.#taken) * pageBytes;
     await Promise.all(this.#files.map((file) => writeAll(file, bytes, at)));

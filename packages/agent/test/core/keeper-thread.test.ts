@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { LeaseWorker } from "../../src/core/lease/lease-worker.ts";
 import { LeaseChannelMonitor } from "../../src/status/health/lease-channel-monitor.ts";
 
-test("a lease thread that crashes is reported, and the protocol loop can go on calling it", async () => {
+test("reports a crash of the lease thread, after which the protocol loop can still call the worker", async () => {
   const signer = generateKeyPairSync("ed25519").privateKey;
   const keeper = new LeaseWorker({ fleet: "lab", self: "h1", signer }, "/nonexistent/lease");
   const logged: unknown[] = [];
@@ -13,7 +13,7 @@ test("a lease thread that crashes is reported, and the protocol loop can go on c
     eventLog: { write: (note: unknown) => logged.push(note) },
   } as unknown as ConstructorParameters<typeof LeaseChannelMonitor>[0]);
   const failed = once(keeper, "failed");
-  // Without addresses the thread throws.
+  // Settings without addresses make the thread throw.
   keeper.configure({} as Parameters<LeaseWorker["configure"]>[0]);
   await failed;
   expect(logged).toMatchObject([{ code: "LEASE_THREAD_ENDED" }]);

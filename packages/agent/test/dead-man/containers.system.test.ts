@@ -1,4 +1,4 @@
-/** What the dead-man does to containers while libvirtd is gone, and what the hypervisor then says of them. */
+/** Tests how the dead-man fences containers while libvirtd is down, and what the hypervisor reports afterward. */
 import { existsSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FenceDriver } from "@berth/drivers/fence-driver";
@@ -39,16 +39,16 @@ async function stateOf(hypervisor: ContainerHypervisor, name: string): Promise<s
 }
 
 async function seen(guest: string): Promise<string | undefined> {
-  // The driver keeps what it found for one turn of the event loop.
+  // The driver caches its scan for one turn of the event loop.
   await nextTurn();
   return (await driver.poll([named(guest)]))[0]?.state;
 }
 
-it("a container whose end libvirt has missed is off, and libvirt is put right before the next start", async () => {
+it("reports a container as off if libvirt missed its exit, and corrects libvirt before the next start", async () => {
   await (await started("brief")).close();
   const libvirt = await openLibvirtHypervisor(libvirtd.uri("lxc:///system"));
   const hypervisor = new ContainerHypervisor({ libvirt, ...containerPaths(libvirtd) });
-  // libvirt seldom misses one, and cannot be made to.
+  // libvirt rarely misses an exit and cannot be forced to, so its result is mocked.
   const before = await libvirt.observe();
   vi.spyOn(libvirt, "observe").mockResolvedValue(before);
   const performed = vi.spyOn(libvirt, "perform");
@@ -63,7 +63,7 @@ it("a container whose end libvirt has missed is off, and libvirt is put right be
   await hypervisor.close();
 });
 
-it("a container that libvirt cannot ask to shut down yet is asked again before any force", async () => {
+it("retries a shutdown request that a starting container cannot take yet, before using force", async () => {
   await (await started("young")).close();
   const libvirt = await openLibvirtHypervisor(libvirtd.uri("lxc:///system"));
   const hypervisor = new ContainerHypervisor({ libvirt, ...containerPaths(libvirtd) });
@@ -75,7 +75,7 @@ it("a container that libvirt cannot ask to shut down yet is asked again before a
 });
 
 describe("the fencing driver for containers", () => {
-  it("stops one without libvirtd, and the agent sees that and lets it go on", async () => {
+  it("pauses a container without libvirtd, and the agent then sees and resumes it", async () => {
     await (await started("web1")).close();
     await libvirtd.stopDaemon("SIGKILL");
     expect(driver.has?.(named("web1"))).toBe(true);
@@ -92,7 +92,7 @@ describe("the fencing driver for containers", () => {
     await hypervisor.close();
   });
 
-  it("ends one that is paused, whose processes would else wait for ever", async () => {
+  it("kills a paused container, whose frozen processes would otherwise never exit", async () => {
     const hypervisor = await started("web2");
     await driver.suspend(named("web2"));
     expect(driver.kill(named("web2"), undefined)).toBe("done");
@@ -101,7 +101,7 @@ describe("the fencing driver for containers", () => {
     await hypervisor.close();
   });
 
-  it("finds one whose helper has died, which libvirt takes for off, and so does the agent", async () => {
+  it("finds a container that libvirt reports as off because its helper died, as does the agent", async () => {
     await (await started("web3")).close();
     await libvirtd.stopDaemon("SIGKILL");
     await libvirtd.run("sh", "-c", "kill -9 $(cat /run/libvirt/lxc/web3.pid)");
@@ -117,9 +117,9 @@ describe("the fencing driver for containers", () => {
   });
 });
 
-describe("a container is identified by what it cannot change", () => {
+describe("identifies a container by attributes that it cannot change", () => {
   const ready = (name: string) => `/run/${name}.ready`;
-  /** Its init runs `script`, with $G as its own group of the freezer. */
+  /** Builds a container whose init runs `script`, with $G set to its own freezer cgroup. */
   const xmlWith = (name: string, script: string) =>
     containerXml(name, { deaf: true }).replace(
       "<initarg>while",
@@ -136,8 +136,8 @@ describe("a container is identified by what it cannot change", () => {
 
   it.each([
     ["disguised", "changes its environment, command line and hostname", disguise],
-    ["nested", "moves into sub-groups and freezes one", subgroups],
-    ["by_stander", "has a name that libvirt reduces to that of another", (name: string) => `touch ${ready(name)}`],
+    ["nested", "moves into child cgroups and freezes one", subgroups],
+    ["by_stander", "has a name that libvirt normalizes to another container's", (name: string) => `touch ${ready(name)}`],
     [`-ü.-${"long".repeat(14)}end`, "has a name that libvirt shortens", (name: string) => `touch ${ready(name)}`],
   ])("%s, which %s", async (name, _what, script) => {
     const hypervisor = await started(name, xmlWith(name, script(name)));
@@ -154,7 +154,7 @@ describe("a container is identified by what it cannot change", () => {
     await hypervisor.close();
   });
 
-  it("one that libvirt has lost and that may be either of two guests leaves both unknown, and is still fenced", async () => {
+  it("reports both guests as unknown if a container that libvirt lost matches either, and still fences it", async () => {
     const before = await started("db_1");
     await before.perform(stepOf({ kind: "define-domain", domain: "db1", xml: containerXml("db1") }));
     expect(await stateOf(before, "db1")).toBe("shutoff");

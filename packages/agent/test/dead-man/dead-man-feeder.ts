@@ -1,6 +1,6 @@
 /**
- * Stands in for an agent: moves the deadline forward ten times a second, for as long as it lives.
- * Arguments: run directory, length of a lease in milliseconds, guests as JSON.
+ * A fake agent that extends the dead-man's deadline ten times a second until it is killed.
+ * Arguments: run directory, lease duration in milliseconds, guests as JSON.
  */
 import { argv } from "node:process";
 import { after } from "@berth/claims";

@@ -39,8 +39,8 @@ function beat(more: Partial<DeadManHeartbeat>): DeadManHeartbeat {
   return { ...base, watchdog: "absent", degraded: [], ...more };
 }
 
-describe("the feed", () => {
-  it("is read as it was written, in the boot in which it was written", () => {
+describe("the dead-man's feed", () => {
+  it("is read back unchanged, but only within the same boot", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
     expect(link.readFeed()).toBeUndefined();
@@ -49,7 +49,7 @@ describe("the feed", () => {
     expect(openDeadManLink(runDir, "boot2").readFeed()).toBeUndefined();
   });
 
-  it("is nothing, not something else, where one byte of it is changed or the rest is missing", () => {
+  it("reads as absent if a byte is corrupted or the file is truncated", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
     link.writeFeed(feed);
@@ -65,7 +65,7 @@ describe("the feed", () => {
     }
   });
 
-  it("says where and what to do when it cannot be written", () => {
+  it("fails with DEAD_MAN_FEED_FAILED and its path if it cannot be written", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
     rmSync(runDir, { recursive: true });
@@ -74,15 +74,15 @@ describe("the feed", () => {
   });
 });
 
-describe("the dead-man's sign of life", () => {
+describe("the dead-man's liveness", () => {
   it.each<[string, DeadManHeartbeat, Now, string]>([
-    ["alive at a recent poll", beat({}), at(1_090), "alive"],
-    ["silent when its last poll is old", beat({}), at(3_100), "silent"],
-    ["absent when it is of another boot", beat({ bootId: "boot0" }), at(1_090), "absent"],
-    ["alive after both have slept through a suspend", beat({ at: at(1_000, 60_000) }), at(1_090, 60_000), "alive"],
-    ["silent when the machine slept since", beat({}), at(1_090, 60_000), "silent"],
-    ["of other clocks when its reading is in our future", beat({ at: at(9_000) }), at(1_090), "other-clocks"],
-    ["of other clocks when it counts a sleep that we do not", beat({ at: at(900, 150) }), at(1_090), "other-clocks"],
+    ["alive after a recent poll", beat({}), at(1_090), "alive"],
+    ["silent if the last poll is old", beat({}), at(3_100), "silent"],
+    ["absent if the heartbeat is from another boot", beat({ bootId: "boot0" }), at(1_090), "absent"],
+    ["alive if both clocks count the same system suspend", beat({ at: at(1_000, 60_000) }), at(1_090, 60_000), "alive"],
+    ["silent if the machine was suspended after the last poll", beat({}), at(1_090, 60_000), "silent"],
+    ["a clock mismatch if the heartbeat's time is in the future", beat({ at: at(9_000) }), at(1_090), "other-clocks"],
+    ["a clock mismatch if only the heartbeat's clock counts a suspend", beat({ at: at(900, 150) }), at(1_090), "other-clocks"],
   ])("is %s", (_case, heartbeat, now, kind) => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
@@ -91,7 +91,7 @@ describe("the dead-man's sign of life", () => {
     expect(link.sign(() => now).kind).toBe(kind);
   });
 
-  it("counts once for each poll, and again when the dead-man was restarted", () => {
+  it("is reported alive once per poll, and again after a restart of the dead-man", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
     const kinds = [beat({}), beat({}), beat({ poll: 2 }), beat({ pid: 8, poll: 1 })].map((heartbeat) => {
@@ -102,8 +102,8 @@ describe("the dead-man's sign of life", () => {
   });
 });
 
-describe("a process", () => {
-  it("is the same only with the same start time", () => {
+describe("process identification", () => {
+  it("distinguishes a reused pid by its start time", () => {
     const own = processAt(process.pid);
     if (own === undefined) throw new Error("this process is not found");
     expect(isAlive(own)).toBe(true);
@@ -112,7 +112,7 @@ describe("a process", () => {
     expect(killProcess(recycled)).toBe("gone");
   });
 
-  it("is not a guest's because a pid file that was left behind says so", () => {
+  it("ignores a stale pid file", () => {
     const pidDirectory = newRun();
     openDeadManLink(pidDirectory, "boot1");
     writeFileSync(join(pidDirectory, "web1.pid"), `${process.pid}\n`);
@@ -120,7 +120,7 @@ describe("a process", () => {
     expect(pollGuests([{ guest: "web1", uuid: "" }], [], { pidDirectory })).toEqual([{ guest: "web1", state: "off" }]);
   });
 
-  it("is looked for on the whole machine when libvirt does not answer, and only then is a guest without one off", () => {
+  it("scans all processes if libvirt does not respond, and reports a guest without a process as off", () => {
     const own = processAt(process.pid);
     if (own === undefined) throw new Error("this process is not found");
     const guests = [
@@ -132,15 +132,15 @@ describe("a process", () => {
     expect(missing).toEqual({ guest: "no-such-guest", state: "off" });
   });
 
-  it("that libvirt calls paused is paused, by UUID where it is known", () => {
+  it("reports a domain that libvirt lists as paused, matching by UUID if one is known", () => {
     const domains = [{ name: "web1", uuid: "u1", state: "paused" }] as const;
     const look = (uuid: string) => pollGuests([{ guest: "web1", uuid }], domains)[0]?.state;
     expect([look(""), look("u1"), look("u2")]).toEqual(["paused", "paused", "off"]);
   });
 });
 
-describe("the log of the dead-man", () => {
-  it("keeps what a slow reader has not read up to a limit, and says afterwards how much it left out", () => {
+describe("the dead-man's log", () => {
+  it("buffers up to a limit for a slow reader, and then reports how many lines it dropped", () => {
     const taken: string[] = [];
     let proceed = () => {};
     const slow = new Writable({
@@ -162,7 +162,7 @@ describe("the log of the dead-man", () => {
 });
 
 describe("the watchdog device", () => {
-  it("is written to at each feed, no more once it starves, and gets its letter when it is disarmed", () => {
+  it("is written on each feed, not written when starved, and sent a V when disarmed", () => {
     const path = join(directory, "watchdog");
     writeFileSync(path, "");
     const device = new WatchdogDevice({ path });
@@ -178,7 +178,7 @@ describe("the watchdog device", () => {
     expect(readFileSync(path, "utf8")).toBe("111V");
   });
 
-  it("says why it cannot be fed, and is tried again a second later", () => {
+  it("reports why it cannot be fed, and is retried a second later", () => {
     const path = join(directory, "late-watchdog");
     const device = new WatchdogDevice({ path });
     device.feed(0);
@@ -191,7 +191,7 @@ describe("the watchdog device", () => {
     device.disarm();
   });
 
-  it("is absent where none is configured, and never made", () => {
+  it("is absent and does nothing if no path is configured", () => {
     const device = new WatchdogDevice({ path: undefined });
     device.feed(0);
     device.starve();
@@ -199,7 +199,7 @@ describe("the watchdog device", () => {
     expect([device.state, device.reason]).toEqual(["absent", ""]);
   });
 
-  it("tells the time that the kernel has set for it", () => {
+  it("has its timeout read from sysfs", () => {
     const sysfs = newRun();
     openDeadManLink(join(sysfs, "watchdog0"), "boot1");
     writeFileSync(join(sysfs, "watchdog0", "timeout"), "5\n");

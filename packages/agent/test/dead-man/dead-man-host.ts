@@ -1,4 +1,4 @@
-/** A private host with real QEMU guests, and dead-men that run in it as processes of their own. */
+/** A private host with real QEMU guests, in which dead-man processes run. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,17 +16,17 @@ import { readTmpfsFile } from "../../src/dead-man/tmpfs-file.ts";
 const main = fileURLToPath(new URL("../../src/dead-man/main.ts", import.meta.url));
 const feeder = fileURLToPath(new URL("./dead-man-feeder.ts", import.meta.url));
 
-/** Kept between runs, as a unit would: it halves the time that a dead-man takes to start. */
+/** Kept between runs, as in the systemd unit. The cache halves the dead-man's startup time. */
 const compileCache = join(tmpdir(), "berth-compile-cache");
 
-/** One event of a guest's life, by the clock of the machine. */
+/** A guest's lifecycle event and the time at which it was received. */
 export interface SeenEvent {
   readonly guest: string;
   readonly event: string;
   readonly at: Now;
 }
 
-/** Times of a feed that leave a loaded machine room: nothing is killed that could have been paused. */
+/** Feed timeouts that are long enough for a loaded machine, so that no guest is killed that could have been paused. */
 export const patient = { killMs: 5_000, stopMs: 10_000, pollMs: 50 };
 
 /** The private host of one test file. */
@@ -54,7 +54,6 @@ export class DeadManHost {
     return host;
   }
 
-  /** Starts tiny guests. */
   async guests(...names: readonly string[]): Promise<void> {
     await Promise.all(names.map((name) => this.connection.domains.createXml(tinyGuestXml({ name }))));
   }
@@ -65,7 +64,7 @@ export class DeadManHost {
     return found?.state?.state ?? "off";
   }
 
-  /** Pid and start time of a guest's QEMU, as seen in the private host. */
+  /** Returns the pid and start time of a guest's QEMU process, as seen inside the private host. */
   processOf(name: string): ProcessIdentity {
     return this.identity(Number(readFileSync(this.libvirtd.outsidePath(`/run/libvirt/qemu/${name}.pid`), "utf8")));
   }
@@ -86,7 +85,7 @@ export class DeadManHost {
     }
   }
 
-  /** A run directory in the private host's tmpfs. Not the dead-man yet. */
+  /** Creates a run directory in the private host's tmpfs, without starting a dead-man. */
   newRun(): DeadManRun {
     this.#runs += 1;
     return new DeadManRun(this, `/run/berth-${this.#runs}`);
@@ -98,7 +97,7 @@ export class DeadManHost {
   }
 }
 
-/** One run directory with whatever runs on it. */
+/** One run directory and the processes that use it. */
 export class DeadManRun {
   readonly link: DeadManLink;
   readonly #host: DeadManHost;
@@ -115,12 +114,12 @@ export class DeadManRun {
     return this.#host.libvirtd.outsidePath(this.#inside);
   }
 
-  /** What the dead-men of this run said. */
+  /** The combined standard error of the dead-man processes in this run directory. */
   get log(): string {
     return this.#log;
   }
 
-  /** Puts the list of owned guests where the dead-man looks after a reboot. */
+  /** Writes the list of owned guests that the dead-man reads after a reboot. */
   ownedGuests(file: string): void {
     mkdirSync(this.outside, { recursive: true });
     writeFileSync(`${this.outside}/owned-guests`, file);
@@ -132,12 +131,12 @@ export class DeadManRun {
     return deadline;
   }
 
-  /** Starts a dead-man in the private host; ends with it at the latest. */
+  /** Starts a dead-man in the private host. It ends with that host at the latest. */
   startDeadMan(...options: readonly string[]): ChildProcess {
     return this.#spawn(process.execPath, main, ...this.#common(), ...options);
   }
 
-  /** The same, with its standard error on a pipe that is full, to a `reader` that reads nothing. */
+  /** Starts a dead-man whose standard error is a full pipe to the shell command `reader`. */
   startDeadManLoggingTo(reader: string): ChildProcess {
     const pipeBytes = 65_536;
     const script = `{ head -c ${pipeBytes} /dev/zero >&2; exec "$0" "$@"; } 2>&1 >/dev/null | ${reader}`;
@@ -172,14 +171,14 @@ export class DeadManRun {
     return readTmpfsFile(deadManPaths(this.outside).heartbeat) as DeadManHeartbeat | undefined;
   }
 
-  /** Sends a signal to the dead-man, by the pid that it tells. */
+  /** Sends a signal to the pid in the dead-man's heartbeat. */
   async signal(name: "KILL" | "TERM" | "STOP" | "CONT"): Promise<void> {
     const pid = this.heartbeat()?.pid;
     if (pid !== undefined) await this.#host.libvirtd.run("sh", "-c", `kill -${name} ${pid}`).catch(() => {});
   }
 }
 
-/** A guest as the feed lists it. */
+/** Builds a guest's entry for the feed. */
 export function listed(guest: string, more: Partial<FeedGuest> = {}): FeedGuest {
   return { guest, uuid: "", resumeInFlight: false, onIsolated: { kind: "pause" }, ...more };
 }

@@ -1,4 +1,7 @@
-/** The dead-man as a real process beside a real libvirtd with real guests, and everything else stopped or gone. */
+/**
+ * Tests the dead-man as a real process with a real libvirtd and real guests, while the other components are stopped or
+ * absent.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { findGuestProcesses, isAlive, killProcess, processAt } from "@berth/drivers/libvirt/guest-process";
@@ -44,7 +47,7 @@ async function expectState(guest: string, state: string): Promise<void> {
   await vi.waitFor(async () => expect(await host.stateOf(guest), `${guest}; ${run.log}`).toBe(state), generous);
 }
 
-/** Milliseconds from a deadline to the moment at which libvirt told that the last of the guests was suspended. */
+/** Returns the milliseconds from a deadline until libvirt reported the last of the guests as suspended. */
 async function suspendedAfter(deadlineMs: number, guests: readonly string[]): Promise<number> {
   const times = await vi.waitFor(() => {
     const found = guests.map(
@@ -57,7 +60,7 @@ async function suspendedAfter(deadlineMs: number, guests: readonly string[]): Pr
 }
 
 describe("the dead-man", () => {
-  it("suspends every protected guest when the deadline passes, and no other", async () => {
+  it("suspends every protected guest, and no other, when the deadline passes", async () => {
     run = host.newRun();
     await host.guests("a1", "a2", "a3");
     run.feed(60_000, [listed("a1"), listed("a2"), listed("a3")]);
@@ -79,7 +82,7 @@ describe("the dead-man", () => {
     await vi.waitFor(() => expect(run.hasFeed).toBe(true), generous);
     await startDeadMan();
     const began = run.heartbeat()?.at.bootMs ?? 0;
-    // Longer than the lease: a deadline that the agent did not move would have passed.
+    // Wait longer than the lease, so that a deadline that the agent did not extend would have passed.
     await vi.waitFor(() => expect((run.heartbeat()?.at.bootMs ?? 0) - began).toBeGreaterThan(4_500), generous);
     expect(host.seen.filter(({ guest, event }) => guest.startsWith("b") && event === "suspended")).toEqual([]);
     agent.kill("SIGSTOP");
@@ -94,7 +97,7 @@ describe("the dead-man", () => {
     await vi.waitFor(() => expect(run.log).toContain("DEADLINE_AHEAD"), generous);
   });
 
-  it("suspends again what is resumed by hand while there is no lease", async () => {
+  it("suspends a guest again that is resumed manually while there is no lease", async () => {
     run = host.newRun();
     await host.guests("c1");
     run.feed(0, [listed("c1")]);
@@ -105,11 +108,11 @@ describe("the dead-man", () => {
     await suspendedAfter(before, ["c1"]);
   });
 
-  it("kills by pid within its time while libvirtd is stopped", async () => {
+  it("kills guests by pid within the time limit while libvirtd is stopped", async () => {
     run = host.newRun();
     await host.guests("d1", "d2", "d3");
     const processes = [host.processOf("d1"), host.processOf("d2"), host.processOf("d3")] as const;
-    // One recorded by the agent, one that the dead-man has to find by libvirt's pid file, one that not even that tells of.
+    // d1's process is recorded by the agent, d2's must be found from libvirt's pid file, and d3 has no pid file.
     const guests = [listed("d1", { process: processes[0] }), listed("d2"), listed("d3")];
     await host.libvirtd.run("rm", "/run/libvirt/qemu/d3.pid");
     run.feed(60_000, guests);
@@ -130,7 +133,7 @@ describe("the dead-man", () => {
       expect(lateMs).toBeGreaterThanOrEqual(480);
       await vi.waitFor(() => expect(run.log).toContain("KILLED d1: not confirmed stopped in time"), generous);
       await vi.waitFor(() => expect(run.heartbeat()).toMatchObject({ libvirtUp: false }), generous);
-      // The dead-man's own judgement: nothing was left alive at K.
+      // By the dead-man's own check, no guest was alive at the stop deadline K.
       expect(run.log).not.toContain("WATCHDOG_STOPPED");
     } finally {
       await host.libvirtd.stopDaemon("SIGCONT");
@@ -139,7 +142,7 @@ describe("the dead-man", () => {
     await expectState("bystander", "running");
   });
 
-  it("never kills a process that only has the recorded pid, and kills the guest's present one", async () => {
+  it("kills the guest's current process, and not another process that reuses the recorded pid", async () => {
     run = host.newRun();
     await host.guests("e1");
     const { stdout } = await host.libvirtd.run("sh", "-c", "sleep 300 >&- 2>&- & echo $!");
@@ -154,7 +157,7 @@ describe("the dead-man", () => {
     await host.libvirtd.run("sh", "-c", `kill ${stranger.pid}`);
   });
 
-  it("restarts: with a deadline ahead it touches nothing, with one that passed meanwhile it suspends", async () => {
+  it("after a restart, suspends guests only if the deadline has passed", async () => {
     run = host.newRun();
     await host.guests("f1");
     run.feed(600_000, [listed("f1")]);
@@ -169,7 +172,7 @@ describe("the dead-man", () => {
     await expectState("f1", "paused");
   });
 
-  it("takes the deadline as passed where there is no feed, as after a boot, for the guests that the store owns", async () => {
+  it("suspends the owned guests if there is no feed, as after a boot", async () => {
     run = host.newRun();
     await host.guests("g1");
     run.ownedGuests(`${checksummedLine(JSON.stringify(["g1", "g2"]))}\n`);
@@ -179,11 +182,11 @@ describe("the dead-man", () => {
   });
 });
 
-describe("the log", () => {
+describe("the dead-man's log", () => {
   it.each([
-    ["hangs with its pipe full", "sleep 300"],
-    ["is gone", "true"],
-  ])("does not hold up or end the dead-man when its reader %s", async (_case, reader) => {
+    ["hangs with a full pipe", "sleep 300"],
+    ["has exited", "true"],
+  ])("does not block or end the dead-man when its reader %s", async (_case, reader) => {
     run = host.newRun();
     await host.guests(`l-${reader[0]}`);
     run.feed(60_000, [listed(`l-${reader[0]}`)]);
@@ -197,8 +200,8 @@ describe("the log", () => {
 });
 
 describe("the watchdog device", () => {
-  it("is fed until a guest that nothing can stop outlives K, and not a single time after", async ({ skip }) => {
-    // A process in a frozen group of cgroup v1 does not take a SIGKILL until it is thawed: like one stuck in the kernel.
+  it("is fed until an unkillable guest outlives the stop deadline, and never afterward", async ({ skip }) => {
+    // A process in a frozen cgroup v1 ignores SIGKILL until it is thawed, like a process stuck in the kernel.
     using hierarchy = cgroupHierarchy("freezer");
     if (hierarchy === undefined) return skip("this kernel mounts no freezer, so nothing here is unkillable");
     run = host.newRun();
@@ -232,7 +235,7 @@ describe("the watchdog device", () => {
     await vi.waitFor(() => rmdirSync(freezer), generous);
   });
 
-  it("is disarmed by an orderly end only where no protected guest lives", async () => {
+  it("is disarmed on a clean exit only if no protected guest is running", async () => {
     run = host.newRun();
     await host.guests("armed");
     const device = `${run.outside}/watchdog`;
@@ -244,7 +247,7 @@ describe("the watchdog device", () => {
     await vi.waitFor(() => expect(run.log).toContain("WATCHDOG_ARMED"), generous);
     expect(readFileSync(device, "latin1")).toMatch(/^1+$/);
 
-    // As at the end of a host's shutdown: the list is still full, and no guest lives.
+    // As at the end of a host's shutdown, the feed still lists a guest but none is running.
     run.feed(60_000, [listed("nobody")]);
     await startDeadMan("--watchdog", inside);
     await run.signal("TERM");
@@ -252,8 +255,8 @@ describe("the watchdog device", () => {
   });
 });
 
-describe("the kill", () => {
-  it("takes everything in the cgroup that libvirt made for the guest, and nothing in one that is not the guest's", async ({
+describe("killing a guest", () => {
+  it("kills all processes in the guest's libvirt cgroup, but no others in an unrelated cgroup", async ({
     skip,
   }) => {
     using hierarchy = cgroupHierarchy("unified");

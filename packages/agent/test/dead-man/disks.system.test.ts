@@ -1,4 +1,4 @@
-/** What becomes of the disks of real guests when their host's lease is over. */
+/** Tests what happens to the disks of real guests when their host's lease expires. */
 import { spawn } from "node:child_process";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
@@ -44,7 +44,7 @@ async function image(file: string, ...options: readonly string[]): Promise<void>
   );
 }
 
-/** Whether another QEMU could write to an image now. It asks for the locks that another host would ask for. */
+/** Whether another QEMU could write to an image now. It requests the same locks as another host would. */
 function isFree(file: string): Promise<boolean> {
   const format = file.endsWith("raw") ? "raw" : "qcow2";
   const write = host.libvirtd.run("qemu-io", "-f", format, "-c", "write 0 512", `${directory}/${file}`);
@@ -63,7 +63,7 @@ async function startDeadMan(): Promise<void> {
   }, generous);
 }
 
-/** Lets the lease end, and waits until the dead-man has said of each guest that its disks are free. */
+/** Lets the lease expire, and waits until the dead-man has logged the release of each guest's disks. */
 async function isolate(...guests: readonly string[]): Promise<void> {
   run.feed(
     100,
@@ -76,7 +76,7 @@ async function isolate(...guests: readonly string[]): Promise<void> {
 }
 
 describe("a guest whose host has no lease", () => {
-  it("stays in memory and leaves its disks to others: plain ones, with a backing file, an iothread, or a copy under way", async () => {
+  it("stays in memory and releases its disks, including those with a backing file, an iothread or a copy in progress", async () => {
     run = host.newRun();
     await image("plain.raw");
     await image("base.qcow2");
@@ -117,7 +117,7 @@ describe("a guest whose host has no lease", () => {
     for (const name of names) expect(await host.stateOf(name)).toBe("paused");
     for (const file of files) expect(await isFree(file), file).toBe(true);
 
-    // The lease is back: a resume takes the disks again.
+    // With a lease again, a resume reacquires the disks.
     run.feed(
       60_000,
       names.map((name) => listed(name)),
@@ -127,7 +127,7 @@ describe("a guest whose host has no lease", () => {
     for (const file of files) expect(await isFree(file), file).toBe(false);
   });
 
-  it("lets go also when an operator had paused it, and only once: a second dead-man finds the disks free and the guest whole", async () => {
+  it("releases its disks even if an operator had paused it, and survives a second release after a dead-man restart", async () => {
     run = host.newRun();
     await image("twice.qcow2");
     await start("twice", disk("twice.qcow2", "qcow2"));
@@ -145,7 +145,7 @@ describe("a guest whose host has no lease", () => {
     expect(host.isRunning(process)).toBe(true);
   });
 
-  it("refuses to be saved, dumped or migrated, which would end it, and can be saved once it has its disks again", async () => {
+  it("refuses saves and dumps, which would kill it, until it has reacquired its disks", async () => {
     run = host.newRun();
     const names = ["resumed", "kept"];
     for (const name of names) {
@@ -163,7 +163,7 @@ describe("a guest whose host has no lease", () => {
     }
     for (const process of processes) expect(host.isRunning(process)).toBe(true);
 
-    // A dead-man that was started anew in between knows what the one before it had done.
+    // A restarted dead-man knows which disks its predecessor released.
     await run.signal("KILL");
     run.feed(60_000, guests);
     await startDeadMan();
@@ -177,7 +177,7 @@ describe("a guest whose host has no lease", () => {
     expect(await Promise.all(names.map((name) => host.stateOf(name)))).toEqual(["running", "paused"]);
   });
 
-  it("is not woken while another host has its disk", async () => {
+  it("cannot be resumed while another process has locked its disk", async () => {
     run = host.newRun();
     await image("taken.raw");
     await start("taken", disk("taken.raw", "raw"));
@@ -192,8 +192,8 @@ describe("a guest whose host has no lease", () => {
   });
 });
 
-describe("a guest whose network storage hangs when the lease ends", () => {
-  it("loses its connections and keeps its memory: nothing that was under way is left to be sent", async () => {
+describe("a guest whose network storage hangs when the lease expires", () => {
+  it("keeps its memory but loses its connections, so that no pending write can be sent later", async () => {
     run = host.newRun();
     await image("served.raw");
     const options = ["-t", "-e", "8", "-f", "raw", "-x", "disk", "-b", "127.0.0.1", `${directory}/served.raw`];
@@ -209,7 +209,7 @@ describe("a guest whose network storage hangs when the lease ends", () => {
     run.feed(60_000, [listed("served")]);
     await startDeadMan();
     await host.libvirtd.run("kill", "-STOP", pid.trim());
-    // A request that the storage never answers, as a guest's own would be.
+    // Issue a write that the storage never answers, like one from the guest itself.
     await host.libvirtd.virsh(
       "qemu-monitor-command",
       "served",
@@ -218,11 +218,11 @@ describe("a guest whose network storage hangs when the lease ends", () => {
     );
     await isolate("served");
     expect(await host.stateOf("served")).toBe("paused");
-    // QEMU may have connected anew, but has nothing to say.
+    // QEMU may have reconnected, but its socket queues must be empty.
     const left = (await host.libvirtd.run("ss", "-tnH", "dport", "=", ":10809")).stdout;
     for (const line of left.split("\n").filter((text) => text !== "")) expect(line).toMatch(/^\S+\s+0\s+0\s/);
     await host.libvirtd.run("kill", "-CONT", pid.trim());
-    // What started it stops with it, and is not woken by it.
+    // The wrapper process stopped together with qemu-nbd and must be continued separately.
     server.kill("SIGCONT");
   });
 });

@@ -1,12 +1,9 @@
-/**
- * Policies for tests: text made from a table of guests and networks, so that a test says what it promises in one line
- * for each.
- */
+/** Generates test policies from a table with one line per guest or network. */
 export interface GuestLine {
   readonly name: string;
   readonly type: string;
   readonly state: string;
-  /** @default "any": the class holds everywhere */
+  /** The `environment_host` class. @default "any" */
   readonly host?: string;
   /** Body attributes such as `env_cpus => "2"`; quotes inside XML must be `'`. @default none */
   readonly resources?: Readonly<Record<string, string>>;
@@ -17,7 +14,7 @@ export interface GuestLine {
   readonly extra?: Readonly<Record<string, string>>;
 }
 
-/** A policy of one bundle that promises these lines. */
+/** Returns a policy with one bundle that has a promise for each line. */
 export function fleetPolicy(lines: readonly GuestLine[]): string {
   const bodies: string[] = [];
   const body = (kind: string, name: string, attributes: Readonly<Record<string, string>>) => {
@@ -55,7 +52,7 @@ ${promises.join("\n")}}
 ${bodies.join("\n")}`;
 }
 
-/** Lists, calls and names of bodies stand as they are; everything else in double quotes. */
+/** Wraps a value in double quotes, unless it is a list or an `@` reference. */
 function quoted(value: string): string {
   return /^(\{.*\}|@.*)$/s.test(value) ? value : `"${value.replaceAll('"', '\\"')}"`;
 }

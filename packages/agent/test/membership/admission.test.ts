@@ -1,4 +1,4 @@
-/** What a host may bring onto the signed list, and what becomes of an address that is there although it cannot be dialled. */
+/** Tests which addresses a joining host may add to the member list, and how invalid listed addresses are corrected. */
 
 import { createHostKey } from "@berth/p2p/identity/host-key";
 import type { FleetMember, MemberDocumentBody } from "@berth/p2p/member-document";
@@ -25,7 +25,7 @@ const knock = (addresses: string[], host = "h2") =>
     1,
   );
 
-test("a host that says where it is reached comes onto the list, and one that no host could dial is told why and keeps its token", () => {
+test("admits a host with valid addresses, and refuses one with an invalid address without using up its token", () => {
   expect(knock([good]).change.kind).toBe("changed");
   const refused = knock([good, "/evil"]);
   expect(refused.change).toEqual({
@@ -35,7 +35,7 @@ test("a host that says where it is reached comes onto the list, and one that no 
   expect(refused.tokens).toEqual([token]);
 });
 
-test("a host whose entry holds an address that is none asks for an entry without it", () => {
+test("requests a corrected member entry if the host's own entry has an invalid address", () => {
   const members = [{ ...founder, addresses: ["/evil", good] }];
   const document = { ...body, members, signature: "" };
   const truth = { disk: "d1", addresses: undefined };
@@ -43,7 +43,7 @@ test("a host whose entry holds an address that is none asks for an entry without
   expect(selfReport({ ...body, signature: "" }, "peer-1", truth)).toBeUndefined();
 });
 
-test("a token that leads nowhere says so when it is read, and not after a minute of dialling", async () => {
+test("rejects a token without a usable address when parsing it, before any dialing", async () => {
   const { peerId } = await createHostKey();
   const said = { fleet: "blue", fleetKeyHash: "ab".repeat(32), inviter: peerId, secret, expiresMs: 1 };
   expect(() => parseToken(formatToken({ ...said, addresses: ["/evil"] }))).toThrow(/has no usable address: "\/evil"/);

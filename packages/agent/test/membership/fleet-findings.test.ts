@@ -6,12 +6,12 @@ const fix = { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } as con
 const down = { notOwnedState: "down" } as const;
 const suspended = { notOwnedState: "suspended" } as const;
 
-describe("what a fleet does not do", () => {
-  it("is nothing for an ordinary policy", () => {
+describe("warnings about features that a fleet does not support", () => {
+  it("reports nothing for an ordinary policy", () => {
     expect(fleetFindings([guestPromise("web1", { action: fix })], down)).toEqual([]);
   });
 
-  it("names each promise whose outcome defines classes, and the classes once", () => {
+  it("reports each promise whose outcome defines classes, listing each class once", () => {
     const classes = { promise_repaired: ["web1_up", "any_up"], promise_kept: ["any_up"] };
     const [finding, ...more] = fleetFindings([guestPromise("web1", { classes }), guestPromise("web2")], down);
     expect(more).toEqual([]);
@@ -19,17 +19,17 @@ describe("what a fleet does not do", () => {
     expect(finding?.message).toMatch(/^guest web1 defines classes web1_up, any_up by its outcome/);
   });
 
-  it.each(["create", "running"] as const)("names a suspended state of others once, for %s", (state) => {
+  it.each(["create", "running"] as const)("reports not_owned_state: suspended once for guests promised %s", (state) => {
     const promises = ["web1", "web2"].map((name) => guestPromise(name, { state, action: fix }));
     expect(fleetFindings(promises, suspended)).toMatchObject([{ code: "FLEET_NOT_OWNED_STATE", severity: "warning" }]);
     expect(fleetFindings(promises, down)).toEqual([]);
   });
 
-  it.each(["suspended", "down", "delete"] as const)("leaves %s alone, which is the same on every host", (state) => {
+  it.each(["suspended", "down", "delete"] as const)("ignores guests promised %s, whose state is the same on every host", (state) => {
     expect(fleetFindings([guestPromise("web1", { state, action: fix })], suspended)).toEqual([]);
   });
 
-  it("names each guest that depends on one that is not to run, and none that depends on a network or a running guest", () => {
+  it("reports a dependency on a guest that is not promised to run, but not on a network or a running guest", () => {
     const lan = { ...guestPromise("lan", { handle: "net" }), kind: "network", type: "kvm_net" } as const;
     const db = guestPromise("db", { handle: "db_up", state: "down" });
     const web = guestPromise("web", { handle: "web", dependsOn: ["net", "db_up"] });
@@ -38,21 +38,21 @@ describe("what a fleet does not do", () => {
     expect(found[0]?.message).toMatch(/^web depends on db, which is promised down/);
   });
 
-  it("names a guest that two hypervisors are promised under one name", () => {
+  it("reports one guest name promised on two hypervisors", () => {
     const [found, ...more] = fleetFindings([guestPromise("a"), guestPromise("a", { type: "xen" })], down);
     expect(more).toEqual([]);
     expect(found).toMatchObject({ severity: "warning", code: "FLEET_NAME_TWICE" });
     expect(fleetFindings([guestPromise("a"), guestPromise("a")], down)).toEqual([]);
   });
 
-  it("names the first class beyond those that hosts tell each other", () => {
+  it("reports the first host class beyond the number that hosts advertise", () => {
     const guests = Array.from({ length: 1_025 }, (_, index) => guestPromise(`g${index}`, { hostClass: `c${index}` }));
     expect(fleetFindings(guests.slice(1), down)).toEqual([]);
     const found = fleetFindings(guests, down);
     expect(found).toMatchObject([{ code: "FLEET_CLASSES_MANY", position: guests[1_024]?.position }]);
   });
 
-  it("has a code for each of its findings", () => {
+  it("lists the code of every finding in fleetFindingCodes", () => {
     const promises = [
       ...Array.from({ length: 1_025 }, (_, index) => guestPromise(`g${index}`, { hostClass: `c${index}` })),
       guestPromise("web1", { action: fix, classes: { promise_kept: ["x"] }, handle: "w", state: "down" }),

@@ -28,8 +28,8 @@ async function recordsOf(stateDir: string) {
   return found;
 }
 
-describe("founding a fleet", () => {
-  it("makes a host that has the fleet key, the only vote, and its own name on the signed list", async () => {
+describe("creating a fleet", () => {
+  it("makes the host the only member and voter, and gives it the fleet key", async () => {
     const home = await foundFleet(directory, { fleet: "blue", host: "h1", listen, profile: profiles.fast });
     const { diskId, records } = await recordsOf(directory);
     const { peerId } = await loadHostKey(directory);
@@ -53,7 +53,7 @@ describe("founding a fleet", () => {
     expect(statSync(join(directory, "fleet.key")).mode & 0o777).toBe(0o600);
   });
 
-  it("is refused a second time", async () => {
+  it("is refused if the host is already in a fleet", async () => {
     await foundFleet(directory, { host: "h1", listen });
     const refused = { code: "FLEET_EXISTS", remedy: expect.stringContaining("leave") };
     await expect(foundFleet(directory, { host: "h1", listen })).rejects.toMatchObject(refused);
@@ -64,14 +64,14 @@ describe("founding a fleet", () => {
     [{ host: "h1", fleet: "x/y" }, /not a valid fleet name/],
     [{ host: "h1", listen: ["127.0.0.1:7946"] }, /not an address/],
     [{ host: "h1", listen: ["/ip4/127.0.0.1"] }, /TCP port/],
-  ])("is refused for %j, and leaves nothing behind that would make it a member", async (init, message) => {
+  ])("is refused for %j, and does not make the host a member", async (init, message) => {
     await expect(foundFleet(directory, { listen, ...init })).rejects.toThrow(message);
     expect(() => openFleetHome(directory)).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
   });
 });
 
-describe("a member list on the disk", () => {
-  it("is refused when its text was changed by hand, and so is a damaged fleet file", async () => {
+describe("the stored member list", () => {
+  it("is refused after a manual edit, as is a damaged fleet.json", async () => {
     await foundFleet(directory, { host: "h1", listen });
     const path = join(directory, "members.json");
     const text = readFileSync(path, "utf8");
@@ -82,7 +82,7 @@ describe("a member list on the disk", () => {
     expect(() => openFleetHome(directory)).toThrow(expect.objectContaining({ code: "FLEET_INVALID" }));
   });
 
-  it("gives way to a newer one only", async () => {
+  it("is replaced only by a newer list", async () => {
     const { members } = await foundFleet(directory, { host: "h1", listen });
     const key = loadFleetKey(directory);
     if (key === undefined) throw new RangeError("the founder has the fleet key");
@@ -95,8 +95,8 @@ describe("a member list on the disk", () => {
   });
 });
 
-describe("a fleet made at once", () => {
-  it("has the recommended voters, active on their disks, and one list that all hold", async () => {
+describe("makeFleet", () => {
+  it("activates the recommended voters and gives every host the same member list", async () => {
     const hosts = [1, 2, 3, 4].map((n) => ({ stateDir: join(directory, `h${n}`), host: `h${n}`, listen }));
     const homes = await makeFleet(hosts, { profile: profiles.fast });
     expect(homes.map(({ self }) => self)).toEqual(["h1", "h2", "h3", "h4"]);
@@ -113,7 +113,7 @@ describe("a fleet made at once", () => {
 });
 
 describe("leaving a fleet", () => {
-  it("takes along what only held there: the names that the hook refuses, and definitions with epochs of that fleet", async () => {
+  it("moves the hook's list of promised guests and the state records out of the state directory", async () => {
     await foundFleet(directory, { host: "h1", listen });
     writePromisedGuests(directory, ["web1"]);
     const definition = {

@@ -1,4 +1,7 @@
-/** Who belongs to the fleet, as running agents keep it: news spread, forgeries do not, removed hosts are out. */
+/**
+ * Tests membership with running agents: new member lists spread, forged ones are rejected, and removed hosts are
+ * disconnected.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createRawKey, privateKeyOf } from "@berth/p2p/identity/ed25519";
@@ -17,7 +20,7 @@ const change = ({ stateDir }: RunningHost, wish: Parameters<typeof changeMembers
   changeMembers(stateDir, Date.now(), wish);
 
 describe("a newer member list", () => {
-  it("that a command signs is taken by the agent beside it, and then by all members", async () => {
+  it("signed by a command is picked up by the local agent and then by all members", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1] = three(hosts);
@@ -27,7 +30,7 @@ describe("a newer member list", () => {
     expect(h1.network.members().find(({ member }) => member.hostId === "h3")?.member.role).toBe("observer");
   });
 
-  it("reaches a host that was away when it connects again, from any host that has it", async () => {
+  it("reaches a host that was down when it reconnects, from any peer that has the list", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
@@ -39,7 +42,7 @@ describe("a newer member list", () => {
     await expect.poll(() => again.keeper.members.number, soon).toBe(4);
   });
 
-  it("arrives also when the word of it got lost on the way", async () => {
+  it("still arrives if its broadcast is lost", async () => {
     await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     h1.network.broadcastNotice = () => {};
@@ -47,7 +50,7 @@ describe("a newer member list", () => {
     await expect.poll(() => h2.keeper.members.number, soon).toBe(3);
   });
 
-  it("is not believed when another key signed it, whichever host sends it", async () => {
+  it("is rejected if another key signed it, even when a member sends it", async () => {
     await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     const raw = createRawKey();
@@ -62,7 +65,7 @@ describe("a newer member list", () => {
     expect(h2.peerLog.some(({ code, host }) => code === "bad-proof" && host === "h1")).toBe(true);
   });
 
-  it("that is an old one again is counted and not taken", async () => {
+  it("is not replaced by a replayed older list, which is counted", async () => {
     await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     const old = h1.keeper.members;
@@ -74,8 +77,8 @@ describe("a newer member list", () => {
   });
 });
 
-describe("a host that is removed", () => {
-  it("says so, is cut by all others, and cannot come back with the token it came with", async () => {
+describe("a removed host", () => {
+  it("logs its removal, is disconnected by all peers, and stays removed after a restart", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
@@ -90,7 +93,7 @@ describe("a host that is removed", () => {
     expect(again.keeper.isRemoved).toBe(true);
   });
 
-  it("while it was away is refused when it comes", async () => {
+  it("is refused when it reconnects, if it was removed while down", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
@@ -98,14 +101,14 @@ describe("a host that is removed", () => {
     await change(h1, (body) => withoutMember(body, "h3"));
     await expect.poll(() => h2.keeper.members.number, soon).toBe(4);
     const again = await ground.start(h3.stateDir);
-    // Which of two hosts dials depends on their keys, so this one is made to.
+    // The keys determine which of two hosts dials, so dial explicitly.
     const address = multiaddr(`${h2.network.addresses[0]}/p2p/${h2.network.peerId}`);
     await again.network.node?.dial(address).catch(() => {});
     await expect.poll(() => h2.network.counters()["unknown-peer"], soon).toBeGreaterThan(0);
     await expect.poll(() => [upOf(h1), upOf(h2), upOf(again)], soon).toEqual([1, 1, 0]);
   });
 
-  it("while it was away is told by the signer, once it is back, and by no host when it never was removed", async () => {
+  it("is notified by the signing host alone when it returns, if it was removed while down", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
@@ -113,7 +116,7 @@ describe("a host that is removed", () => {
     await expect.poll(() => upOf(h1), soon).toBe(1);
     await change(h1, (body) => withoutMember(body, "h3"));
     await expect.poll(() => h2.keeper.members.number, soon).toBe(4);
-    // For a moment after the signing h1 lets it in, to tell it over the ordinary link.
+    // For a short time after signing, h1 still accepts h3, in order to notify it over the normal connection.
     const known = () => h1.network.members().map(({ member }) => member.hostId);
     await expect.poll(known, soon).not.toContain("h3");
     const again = await ground.start(h3.stateDir);
@@ -127,7 +130,7 @@ describe("a host that is removed", () => {
 });
 
 describe("the fleet key", () => {
-  it("is rotated by one host and followed by all, and the old one signs nothing any more", async () => {
+  it("is rotated on one host and adopted by all, after which the old key is rejected", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, , h3] = three(hosts);
@@ -137,14 +140,14 @@ describe("the fleet key", () => {
     const { fleetKey } = await rotateFleetKey(h1.stateDir, Date.now());
     await rotateFleetKey(h1.stateDir, Date.now());
     expect(fleetKeyHash(fleetKey)).not.toBe(fleetKeyHash(oldKey?.publicKey ?? ""));
-    // h3 was away for two rotations, and follows both.
+    // h3 was down during two rotations and must follow both.
     const again = await ground.start(h3.stateDir);
     await expect.poll(() => again.keeper.members.rotations.length, soon).toBe(2);
     expect(openFleetHome(h3.stateDir).members.fleetKey).toBe(loadFleetKey(h1.stateDir)?.publicKey);
     if (oldKey === undefined) throw new RangeError("the founder has the fleet key");
     const { signature: _, rotations, ...body } = again.keeper.members;
     const document = signMembers({ ...body, rotations: [], fleetKey: oldKey.publicKey, number: 99 }, oldKey);
-    // Told again until it is heard: the link that h1 counts may still be the one of before.
+    // Resend until the notice arrives: h1 may still be using the connection from before the restart.
     const isRefused = () => {
       h1.network.sendNotice("h3", { kind: "members", document });
       return (again.network.counters()["bad-proof"] ?? 0) > 0;
@@ -158,7 +161,7 @@ describe("the fleet key", () => {
 });
 
 describe("voters", () => {
-  it("are asked for when a third host is there, on the host with the fleet key only", async () => {
+  it("are changed when a third host joins, at the request of the host with the fleet key only", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
@@ -168,7 +171,7 @@ describe("voters", () => {
     expect([h2.operated, h3.operated]).toEqual([[], []]);
   });
 
-  it("whose disk was wiped are known by their new disk, from the host itself", async () => {
+  it("report their new disk ID after their disk was wiped", async () => {
     await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await h2.stop();
@@ -177,7 +180,7 @@ describe("voters", () => {
     expect(h1.log.some(({ code, text }) => code === "MEMBER_CHANGED" && /^h2 has a new disk/.test(text))).toBe(true);
   });
 
-  it("whose disk was wiped on the host with the fleet key itself are signed anew there", async () => {
+  it("get a new disk ID in the member list even if the wiped host is the one with the fleet key", async () => {
     await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await h1.stop();
@@ -186,8 +189,8 @@ describe("voters", () => {
   });
 });
 
-describe("a host that moves", () => {
-  it("tells its new address, and all others dial it there", async () => {
+describe("a host whose address changes", () => {
+  it("reports its new address, and all peers connect to it there", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);
@@ -202,8 +205,8 @@ describe("a host that moves", () => {
   });
 });
 
-describe("an address that no host can dial", () => {
-  it("does not get onto the list by the word of a member, whatever its role", async () => {
+describe("an invalid address", () => {
+  it("is not added to the member list from a self-report, even an observer's", async () => {
     await using ground = new MembershipFixture();
     const [h1, h2] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await change(h1, (body) => withRole(body, "h2", "observer"));
@@ -215,7 +218,7 @@ describe("an address that no host can dial", () => {
     expect(h1.keeper.members).toMatchObject({ number: 4, members: [{}, { addresses: h2.home.listen }] });
   });
 
-  it("that is on the signed list keeps no agent from starting, and its host has it taken off", async () => {
+  it("on the signed list does not keep agents from starting, and its host has it removed", async () => {
     await using ground = new MembershipFixture();
     const hosts = await ground.grow(3);
     const [h1, h2, h3] = three(hosts);

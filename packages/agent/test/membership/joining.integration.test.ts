@@ -1,4 +1,4 @@
-/** Coming into a fleet by a token: the way in, every host that is refused, and what strangers do to the join listener. */
+/** Tests joining a fleet with a token: success, each kind of refusal, and invalid clients of the join listener. */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ import { MembershipFixture, type RunningHost, soon, upOf } from "./membership-fi
 
 const refused = (why: RegExp) => ({ code: "TOKEN_REFUSED", message: expect.stringMatching(why) });
 
-/** A founder that runs. */
+/** Creates a fleet and starts its first host. */
 async function startFounder(ground: MembershipFixture, fleet?: string): Promise<RunningHost> {
   const { stateDir } = await ground.found("h1", fleet);
   return await ground.start(stateDir);
@@ -25,7 +25,7 @@ async function startFounder(ground: MembershipFixture, fleet?: string): Promise<
 
 describe("joining", () => {
   it.each(["member", "observer"] as const)(
-    "takes the role of a token for one %s, unless it needs more",
+    "takes the role that a token for a %s grants, and is refused if it needs a higher one",
     async (role) => {
       await using ground = new MembershipFixture();
       const first = await startFounder(ground);
@@ -38,7 +38,7 @@ describe("joining", () => {
     },
   );
 
-  it("brings a host and a witness into a fleet, and all three hear each other", async () => {
+  it("adds a host and a witness to a fleet, after which all three are connected", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const tokens = [await ground.token(first.stateDir), await ground.token(first.stateDir)];
@@ -57,7 +57,7 @@ describe("joining", () => {
     expect(first.network.counters().joined).toBe(2);
   });
 
-  it("leaves a host with a disk that may vote, the list on it, and no fleet key", async () => {
+  it("gives the new host a voter ID and the member list, but not the fleet key", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const { stateDir, members } = await ground.join(await ground.token(first.stateDir), "h2");
@@ -69,7 +69,7 @@ describe("joining", () => {
     expect(openFleetHome(stateDir).members).toEqual(first.keeper.members);
   });
 
-  it("lets two hosts in that join at the same moment, each with its own token", async () => {
+  it("admits two hosts that join concurrently with separate tokens", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const tokens = [await ground.token(first.stateDir), await ground.token(first.stateDir)];
@@ -89,7 +89,7 @@ describe("joining", () => {
     expect((await joining).self).toBe("h2");
   });
 
-  it("can be done again by a host that lost the answer, with the same token, and by no other host", async () => {
+  it("can be retried with the same token by a host that lost the response, but not by another host", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
@@ -101,7 +101,7 @@ describe("joining", () => {
     expect(again.members.members.map(({ hostId }) => hostId)).toEqual(["h1", "h2"]);
   });
 
-  it("lets a host that lost everything take its old place again, with a token made for it", async () => {
+  it("lets a wiped host replace its member entry with a token created for it", async () => {
     await using ground = new MembershipFixture();
     const [first] = await ground.grow(2);
     if (first === undefined) throw new RangeError("two hosts were started");
@@ -121,7 +121,7 @@ describe("joining", () => {
 });
 
 describe("a host's own key", () => {
-  it("is rotated with a token made for it: its name and disk stay, and the old key opens nothing any more", async () => {
+  it("is rotated with a token created for the host, keeping its name and disk and invalidating the old key", async () => {
     await using ground = new MembershipFixture();
     const [first, second] = (await ground.grow(2)) as [RunningHost, RunningHost];
     const before = first.keeper.members.members[1];
@@ -138,14 +138,14 @@ describe("a host's own key", () => {
     await again.stop();
     writeFileSync(keyFile, oldKey);
     const thief = await ground.start(second.stateDir);
-    // Which of the two dials depends on their keys, so the thief is made to.
+    // The keys determine which of two hosts dials, so dial explicitly with the old key.
     const address = multiaddr(`${first.network.addresses[0]}/p2p/${first.network.peerId}`);
     await thief.network.node?.dial(address).catch(() => {});
     await expect.poll(() => first.network.counters()["unknown-peer"], soon).toBeGreaterThan(0);
     await expect.poll(() => upOf(first), soon).toBe(0);
   });
 
-  it("is not rotated with a token that was made for any host", async () => {
+  it("is not rotated with a token that is valid for any host", async () => {
     await using ground = new MembershipFixture();
     const [first, second] = (await ground.grow(2)) as [RunningHost, RunningHost];
     await second.stop();
@@ -168,7 +168,7 @@ describe("a host's own key", () => {
 });
 
 describe("a token", () => {
-  it("works once: of two hosts that use it at the same moment one comes in", async () => {
+  it("admits only one of two hosts that use it concurrently", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);
@@ -203,27 +203,27 @@ describe("a token", () => {
       /was revoked/,
     ],
     [
-      "with another secret",
+      "with a wrong secret",
       async (g, { stateDir }) => formatToken({ ...parseToken(await g.token(stateDir)), secret: "x".repeat(43) }),
       /does not know this token/,
     ],
     [
-      "of another fleet at this fleet's join listener",
+      "for another fleet",
       async (g, { stateDir }) => formatToken({ ...parseToken(await g.token(stateDir)), fleet: "red" }),
       /does not accept joins to fleet red/,
     ],
     [
-      "whose fleet key is another",
+      "with a wrong fleet key hash",
       async (g, { stateDir }) => formatToken({ ...parseToken(await g.token(stateDir)), fleetKeyHash: "ab".repeat(32) }),
       /does not match the token: the secret was not sent/,
     ],
     [
-      "whose inviter is another",
+      "with a wrong inviter key",
       async (g, { stateDir }) =>
         formatToken({ ...parseToken(await g.token(stateDir)), inviter: (await createHostKey()).peerId }),
       /not the one that created the token/,
     ],
-  ])("%s is refused with its reason, and nothing is spent", async (_title, make, why) => {
+  ])("%s is refused with a reason, and no token is used up", async (_title, make, why) => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     await expect(make(ground, first).then((token) => ground.join(token, "h2"))).rejects.toMatchObject(refused(why));
@@ -231,7 +231,7 @@ describe("a token", () => {
     expect(readTokens(first.stateDir).filter(({ used }) => used !== undefined)).toEqual([]);
   });
 
-  it("is not even tried by a host that belongs to a fleet already", async () => {
+  it("is not sent by a host that is already in a fleet", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const other = await ground.found("h1", "red");
@@ -241,7 +241,7 @@ describe("a token", () => {
 });
 
 describe("the join listener", () => {
-  it("is open only while tokens are", async () => {
+  it("listens only while a token is open", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     expect(first.keeper.joinAddresses).toEqual([]);
@@ -251,7 +251,7 @@ describe("the join listener", () => {
     await expect.poll(() => first.keeper.joinAddresses, soon).toEqual([]);
   });
 
-  /** A stranger with an exchange open at the join listener. */
+  /** Opens a stream to the join listener from an unknown peer. */
   async function openExchange(ground: MembershipFixture) {
     const first = await startFounder(ground);
     const token = parseToken(await ground.token(first.stateDir));
@@ -264,10 +264,10 @@ describe("the join listener", () => {
   }
 
   it.each<[string, Uint8Array, "oversize" | "malformed"]>([
-    ["more bytes than a request may have", new Uint8Array(9_000).fill(32), "oversize"],
-    ["what is no JSON", Buffer.from("hello"), "malformed"],
-    ["a request with a key too many", Buffer.from('{"t":"knock","evil":1}'), "malformed"],
-  ])("counts a stranger who sends %s, and goes on", async (_title, bytes, counter) => {
+    ["an oversized request", new Uint8Array(9_000).fill(32), "oversize"],
+    ["invalid JSON", Buffer.from("hello"), "malformed"],
+    ["a request with an unknown field", Buffer.from('{"t":"knock","evil":1}'), "malformed"],
+  ])("counts a client that sends %s, and keeps serving", async (_title, bytes, counter) => {
     await using ground = new MembershipFixture();
     const { first, stranger, frames } = await openExchange(ground);
     await frames.write(bytes);
@@ -279,7 +279,7 @@ describe("the join listener", () => {
     expect((await ground.join(await ground.token(first.stateDir), "h2")).self).toBe("h2");
   });
 
-  it("waits no longer than it must for a stranger who says nothing", async () => {
+  it("disconnects a silent client after the timeout", async () => {
     await using ground = new MembershipFixture();
     const { stateDir, fleet, members, founding } = await ground.found("h1");
     const told: string[] = [];
@@ -298,7 +298,7 @@ describe("the join listener", () => {
     await listener.stop();
   });
 
-  it("survives a crowd that connects and says nothing, and lets a host in after it", async () => {
+  it("survives a flood of idle connections, and admits a host afterward", async () => {
     await using ground = new MembershipFixture();
     const first = await startFounder(ground);
     const token = await ground.token(first.stateDir);

@@ -12,9 +12,9 @@ const member = (addresses: readonly string[]): Member => ({
   ...{ hostId: "h2", peerId: other.peerId, addresses, role: "voter" },
 });
 
-describe("a member list that holds an address that is none", () => {
+describe("a member list with an invalid address", () => {
   it.each(["/evil", "/ip4/999.0.0.1/tcp/7946", "/ip4/192.0.2.7/tcp/99999", "/unix/%2Frun%2Fother.sock"])(
-    "%s is a list without that address",
+    "drops the address %s and keeps the valid one",
     (address) => {
       const list = new MemberList(self, [member([address, good])]);
       expect(list.host("h2")?.addresses).toEqual([good]);
@@ -22,7 +22,7 @@ describe("a member list that holds an address that is none", () => {
     },
   );
 
-  it("lets an agent start, which says so once and not with each newer list", () => {
+  it("lets the agent start, and is logged once per invalid address", () => {
     const log: PeerLogLine[] = [];
     const network = createPeerNetwork({
       ...{ fleet: "test", self: "h1", key, listen: [], fenceMs: 4_000, log: (line) => log.push(line) },
@@ -36,16 +36,16 @@ describe("a member list that holds an address that is none", () => {
   });
 });
 
-describe("addresses of peers in this host's own configuration", () => {
+describe("peer_addresses in the host's configuration", () => {
   const members = [{ ...member([good]), disk: "d2", hypervisor: true }];
 
-  it("take the place of what the list says", () => {
+  it("override the addresses in the member list", () => {
     expect(peersOf(members, { h2: ["/dns/h2.example.org/tcp/7946"] })).toEqual([
       member(["/dns/h2.example.org/tcp/7946"]),
     ]);
   });
 
-  it("with a slip in them are refused by the key's name, also for a host that is no member yet", () => {
+  it("are refused with the setting's name if invalid, even for a host that is not yet a member", () => {
     const refused = expect.objectContaining({
       code: "CONFIG_INVALID",
       message: expect.stringMatching(/^peer_addresses of h3: .*999/),

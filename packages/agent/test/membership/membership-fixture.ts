@@ -14,7 +14,7 @@ import { type JoinInit, joinFleet } from "../../src/membership/join-fleet.ts";
 import { MembershipManager } from "../../src/membership/membership-manager.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 
-/** One host of a fleet on loopback: real files, a real peer network, a keeper, and no protocol. */
+/** One host of a fleet on loopback, with real files, peer network and membership manager, but no ownership protocol. */
 export interface RunningHost {
   readonly stateDir: string;
   readonly home: FleetHome;
@@ -26,19 +26,19 @@ export interface RunningHost {
   stop(): Promise<void>;
 }
 
-/** Folders and hosts of one test; all end with it. */
+/** The state directories and hosts of one test. Disposing of the fixture stops and removes them all. */
 export class MembershipFixture implements AsyncDisposable {
   readonly #root = mkdtempSync(join(tmpdir(), "berth-ground-"));
   readonly #running = new Set<RunningHost>();
   #count = 0;
 
-  /** A state directory that no agent used yet. */
+  /** Returns the path of an unused state directory. */
   folder(): string {
     this.#count += 1;
     return join(this.#root, `h${this.#count}`);
   }
 
-  /** Founds a fleet whose join listener has a real port. */
+  /** Creates a fleet whose join listener has a real port. */
   async found(host: string, fleet = "blue"): Promise<FleetHome> {
     const [listen, joinListen] = [freeAddress(), freeAddress()];
     return await foundFleet(this.folder(), { fleet, host, listen, joinListen });
@@ -74,18 +74,18 @@ export class MembershipFixture implements AsyncDisposable {
     return host;
   }
 
-  /** A token of this host's, as text. */
+  /** Creates a join token on the given host and returns its string. */
   async token(stateDir: string, change: Partial<Parameters<typeof invite>[1]> = {}): Promise<string> {
     return (await invite(stateDir, { nowMs: Date.now(), ...change })).text;
   }
 
-  /** Joins under this name, without starting anything. */
+  /** Joins the fleet under the given name, without starting the host. */
   async join(token: string, host: string, change: Partial<JoinInit> = {}): Promise<FleetHome> {
     const init = { token, host, release: "0.1.0", waitMs: 20_000, listen: freeAddress() };
     return await joinFleet(this.folder(), { ...init, ...change });
   }
 
-  /** A fleet of this many that runs and is connected; the first has the fleet key. */
+  /** Starts a connected fleet of `count` hosts. The first has the fleet key. */
   async grow(count: number): Promise<RunningHost[]> {
     const first = await this.found("h1");
     const hosts = [await this.start(first.stateDir)];
@@ -103,15 +103,15 @@ export class MembershipFixture implements AsyncDisposable {
   }
 }
 
-/** How many peers a host hears. */
+/** Returns the number of peers that a host is connected to. */
 export function upOf({ network }: RunningHost): number {
   return network.members().filter(({ state }) => state === "up").length;
 }
 
-/** For conditions that come true by themselves. */
+/** Polling options for conditions that eventually become true. */
 export const soon = { timeout: 30_000, interval: 20 };
 
-/** An address that nothing listens on. */
+/** Returns an address that nothing listens on. */
 export function freeAddress(): string[] {
   return [`/ip4/${ownLoopback()}/tcp/7946`];
 }

@@ -27,14 +27,14 @@ const token: JoinToken = {
   expiresMs: 1_000,
 };
 
-describe("a token as text", () => {
-  it("is one word that says the same when it is read, also with blanks around it", () => {
+describe("a token string", () => {
+  it("has no whitespace and parses back to the same token, even with surrounding whitespace", () => {
     const text = formatToken(token);
     expect(text).toMatch(/^berth1-[A-Za-z0-9_-]+$/);
     expect(parseToken(` ${text}\n`)).toEqual(token);
   });
 
-  it("is read as mail programs and chats hand it on", () => {
+  it("is parsed after a mail or chat program has quoted, wrapped or altered it", () => {
     const text = formatToken(token);
     const broken = `${text.slice(0, 60)}\r\n> ${text.slice(60)}`;
     const dashed = text.replaceAll("-", "\u2013");
@@ -51,13 +51,13 @@ describe("a token as text", () => {
     }
   });
 
-  it("is refused with a clear sentence when any character of it is another, or some are missing", () => {
+  it("is refused with a clear message if a character is changed or the end is missing", () => {
     const text = formatToken(token);
     fc.assert(
       fc.property(fc.nat(text.length - 1), fc.constantFrom(..."AQgw9_"), (at, character) => {
         fc.pre(text[at] !== character);
         const changed = text.slice(0, at) + character + text.slice(at + 1);
-        // The last character of base64 has bits that say nothing.
+        // The last base64 character has unused bits.
         fc.pre(at < text.length - 1);
         expect(() => parseToken(changed)).toThrow(expect.objectContaining({ code: "TOKEN_REFUSED" }));
         expect(() => parseToken(text.slice(0, at))).toThrow(expect.objectContaining({ code: "TOKEN_REFUSED" }));
@@ -68,7 +68,7 @@ describe("a token as text", () => {
   });
 });
 
-describe("the book of tokens", () => {
+describe("the token store", () => {
   let directory: string;
   beforeEach(() => {
     directory = mkdtempSync(join(tmpdir(), "berth-tokens-"));
@@ -79,14 +79,14 @@ describe("the book of tokens", () => {
   const make = (change: Partial<Parameters<typeof createToken>[1]> = {}) =>
     createToken(directory, { ttlMs: 1_000, role: "voter", nowMs: 0, ...change });
 
-  it("keeps hashes and never a secret", async () => {
+  it("stores hashes and never a secret", async () => {
     const { secret, record } = await make();
     const text = readFileSync(join(directory, "tokens.json"), "utf8");
     expect(text).toContain(record.id);
     expect(text).not.toContain(secret);
   });
 
-  it("admits one host once, who may ask again because it did not hear the answer", async () => {
+  it("admits only one host per token, which may retry until the token is revoked", async () => {
     const { secret, record } = await make();
     expect(judgeSecret(readTokens(directory), secret, h2, 10)).toEqual({ kind: "granted", token: record });
     writeTokens(directory, markUsed(readTokens(directory), record.id, h2, 10), 10);
@@ -100,7 +100,7 @@ describe("the book of tokens", () => {
   it.each<[string, Parameters<typeof make>[0], Partial<typeof h2> & { role?: string }, number, RegExp]>([
     ["expired", {}, {}, 1_000, /expired/],
     ["for another host", { forHost: "h9" }, {}, 1, /for h9 only/],
-    ["that allows less", { role: "observer" }, {}, 1, /as observer, not as voter/],
+    ["for a lower role", { role: "observer" }, {}, 1, /as observer, not as voter/],
   ])("refuses a token %s", async (_title, init, _who, nowMs, why) => {
     const { secret } = await make(init);
     expect(judgeSecret(readTokens(directory), secret, h2, nowMs)).toEqual({
@@ -109,14 +109,14 @@ describe("the book of tokens", () => {
     });
   });
 
-  it("does not know a secret that was made elsewhere", async () => {
+  it("refuses a secret that was created elsewhere", async () => {
     await make();
     expect(judgeSecret(readTokens(directory), "x".repeat(43), h2, 1)).toMatchObject({
       why: expect.stringMatching(/not know/),
     });
   });
 
-  it("revokes one by its id, or all that are open, and says what it does not know", async () => {
+  it("revokes one token by ID or all open tokens, and rejects an unknown ID", async () => {
     const [a, b, c] = [await make(), await make(), await make()];
     expect(await revokeTokens(directory, { id: a.record.id, nowMs: 5 })).toEqual([a.record.id]);
     expect(await revokeTokens(directory, { nowMs: 6 })).toHaveLength(2);
@@ -125,7 +125,7 @@ describe("the book of tokens", () => {
     await expect(revokeTokens(directory, { id: "none", nowMs: 7 })).rejects.toMatchObject({ code: "NOT_FOUND" });
   });
 
-  it("needs the join listener while a token is open, and a little after its use", async () => {
+  it("needs the join listener while a token is open, and briefly after its use", async () => {
     const { record } = await make({ ttlMs: 3_600_000 });
     expect(isJoinExpected(readTokens(directory), 10)).toBe(true);
     const used = markUsed(readTokens(directory), record.id, h2, 10);
@@ -134,13 +134,13 @@ describe("the book of tokens", () => {
     expect(isJoinExpected(readTokens(directory), 3_600_000)).toBe(false);
   });
 
-  it("forgets what is long over", async () => {
+  it("drops tokens that expired long ago", async () => {
     await make();
     await make({ nowMs: 30 * 24 * 3_600_000 });
     expect(readTokens(directory)).toHaveLength(1);
   });
 
-  it("loses nothing when tokens are made at the same moment", async () => {
+  it("keeps all tokens that are created concurrently", async () => {
     await Promise.all(Array.from({ length: 8 }, () => make()));
     expect(readTokens(directory)).toHaveLength(8);
   });

@@ -23,51 +23,51 @@ interface Case {
 
 const all = (count: number) => names(count).map((name) => member(name));
 
-describe("who should vote", () => {
+describe("voter selection", () => {
   it.each<[string, Case, readonly string[] | undefined]>([
-    ["the only host of a fleet", { members: all(1), config: config("h1"), up: ["h1"] }, undefined],
-    ["one of two hosts", { members: all(2), config: config("h1"), up: names(2) }, undefined],
-    ["all of three hosts", { members: all(3), config: config("h1"), up: names(3) }, names(3)],
-    ["three of nine", { members: all(9), config: config("h1", "h2", "h3"), up: names(9) }, undefined],
-    ["five of ten", { members: all(10), config: config("h1", "h2", "h3"), up: names(10) }, names(5)],
-    ["as before while the third is not heard", { members: all(3), config: config("h1"), up: names(2) }, undefined],
+    ["keeps the only host as the voter", { members: all(1), config: config("h1"), up: ["h1"] }, undefined],
+    ["keeps one voter for two hosts", { members: all(2), config: config("h1"), up: names(2) }, undefined],
+    ["makes all of three hosts voters", { members: all(3), config: config("h1"), up: names(3) }, names(3)],
+    ["keeps three voters for nine hosts", { members: all(9), config: config("h1", "h2", "h3"), up: names(9) }, undefined],
+    ["selects five voters for ten hosts", { members: all(10), config: config("h1", "h2", "h3"), up: names(10) }, names(5)],
+    ["changes nothing while the third host is unreachable", { members: all(3), config: config("h1"), up: names(2) }, undefined],
     [
-      "as before while no majority of the voters is heard",
+      "changes nothing while a majority of the voters is unreachable",
       { members: [member("h1"), ...all(6).slice(2)], config: config("h1", "h2", "h3"), up: ["h1", "h4", "h5"] },
       undefined,
     ],
     [
-      "another one for a voter that was removed",
+      "replaces a voter that was removed",
       { members: all(4).slice(1), config: config("h1", "h2", "h3"), up: ["h2", "h3", "h4"] },
       ["h2", "h3", "h4"],
     ],
     [
-      "another one for a voter that became a member",
+      "replaces a voter whose role changed to member",
       { members: [member("h1", "member"), ...all(4).slice(1)], config: config("h1", "h2", "h3"), up: names(4) },
       ["h2", "h3", "h4"],
     ],
     [
-      "no host in place of a voter that is only silent",
+      "does not replace a voter that is only unreachable",
       { members: all(4), config: config("h1", "h2", "h3"), up: ["h2", "h3", "h4"] },
       undefined,
     ],
     [
-      "one when two of three are left",
+      "reduces to one voter when two of three hosts are left",
       { members: all(3).slice(1), config: config("h1", "h2", "h3"), up: ["h2", "h3"] },
       ["h2"],
     ],
     [
-      "never an observer or a member",
+      "never selects an observer or a plain member",
       { members: [member("h1"), member("h2", "member"), member("h3", "observer")], config: config("h1"), up: names(3) },
       undefined,
     ],
     [
-      "those that were asked for by name",
+      "selects the explicitly configured voters",
       { members: all(5), voters: ["h3", "h4", "h5"], config: config("h1", "h2", "h3"), up: names(5) },
       ["h3", "h4", "h5"],
     ],
     [
-      "as before while one that was asked for is not heard",
+      "changes nothing while an explicitly configured voter is unreachable",
       { members: all(5), voters: ["h3", "h4", "h5"], config: config("h1", "h2", "h3"), up: names(4) },
       undefined,
     ],
@@ -76,13 +76,13 @@ describe("who should vote", () => {
     expect(chooseVoters({ members: list, config, up: new Set(up) })?.map(({ host }) => host)).toEqual(expected);
   });
 
-  it("a host whose disk was wiped votes again under its new disk's id", () => {
+  it("selects a host whose disk was wiped under its new disk ID", () => {
     const members = { members: [member("h1"), member("h2", "voter", "disk-new"), member("h3")] };
     const chosen = chooseVoters({ members, config: config("h1", "h2", "h3"), up: new Set(names(3)) });
     expect(chosen?.map(({ voter }) => voter).sort()).toEqual(["disk-h1", "disk-h3", "disk-new"]);
   });
 
-  it("is never an even number, never a new host that is not heard, and settles in one step", () => {
+  it("never selects an even number or an unreachable new voter, and converges in one step", () => {
     const situation = fc.record({
       roles: fc.array(fc.constantFrom<FleetMember["role"]>("voter", "member", "observer"), {
         minLength: 1,

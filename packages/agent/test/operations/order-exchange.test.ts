@@ -1,4 +1,4 @@
-/** Orders between two hosts, without a network: who is asked, who is believed, and what is written down first. */
+/** Tests remote commands between hosts without a network: addressing, authorization and the order of auditing. */
 
 import type { AgentNotice, RemoteCommand } from "@berth/p2p/agent-notice";
 import type { MemberRole, MemberStatus, SendOutcome } from "@berth/p2p/peer-network";
@@ -25,7 +25,7 @@ function peer(hostId: string, change: Partial<MemberStatus> = {}): MemberStatus 
   };
 }
 
-/** h1's exchange, with everything that it does. */
+/** Creates h1's `RemoteCommands` and records its side effects. */
 function h1(change: Partial<OrderDependencies> & { readonly sent?: SendOutcome } = {}) {
   const { sent = queued, ...parts } = change;
   const told: Told[] = [];
@@ -56,7 +56,7 @@ function h1(change: Partial<OrderDependencies> & { readonly sent?: SendOutcome }
   return { exchange, told, done, records, notes };
 }
 
-/** The id of the one order that was sent. */
+/** Waits until exactly one command has been sent, and returns its ID. */
 async function idOf(told: readonly Told[]): Promise<string> {
   await expect.poll(() => told.length).toBe(1);
   const notice = told[0]?.notice;
@@ -68,8 +68,8 @@ const order = (command: RemoteCommand, id = "0".repeat(32)): AgentNotice => ({
   operator: "ann",
 });
 
-describe("an order for another host", () => {
-  it("is taken when that host says so, and is in the journal and in the audit trail", async () => {
+describe("a remote command for another host", () => {
+  it("is accepted when that host confirms it, and appears in the event log and the audit trail", async () => {
     const { exchange, told, records, notes } = h1();
     const outcome = exchange.ask("h2", { kind: "release", guest: "web1", to: "h3" }, "ann");
     exchange.take("h2", { kind: "order-answer", id: await idOf(told) });
@@ -85,7 +85,7 @@ describe("an order for another host", () => {
     expect(await outcome).toEqual({ kind: "refused", reason: "it is a witness" });
   });
 
-  it("is not answered by a third host, nor by an answer to another order", async () => {
+  it("ignores responses from a third host or to another command", async () => {
     const { exchange, told } = h1({ answerMs: 20 });
     const outcome = exchange.ask("h2", { kind: "drain" }, "ann");
     exchange.take("h3", { kind: "order-answer", id: await idOf(told) });
@@ -103,19 +103,19 @@ describe("an order for another host", () => {
     ["h2", { sent: dropped("unsupported") }, { kind: "too-old" }],
     ["h2", { sent: dropped("backlog") }, { kind: "not-reached", heardBy: [] }],
     ["h2", { record: () => Promise.reject(new Error("ENOSPC")) }, { kind: "not-recorded", reason: "ENOSPC" }],
-  ])("to %s that cannot be given is told with its reason: case %#", async (host, change, outcome) => {
+  ])("reports why it cannot be sent to %s: case %#", async (host, change, outcome) => {
     expect(await h1(change).exchange.ask(host, { kind: "drain" }, "ann")).toEqual(outcome);
   });
 
-  it("is not sent before it is written down", async () => {
+  it("is not sent if the audit entry cannot be written", async () => {
     const { exchange, told } = h1({ record: () => Promise.reject(new Error("EROFS")) });
     await exchange.ask("h2", { kind: "drain" }, "ann");
     expect(told).toEqual([]);
   });
 });
 
-describe("an order of another host", () => {
-  it("is written down with who asked and from where, carried out, and answered", async () => {
+describe("a remote command from another host", () => {
+  it("is audited with its operator and origin, executed and answered", async () => {
     const { exchange, told, done, records, notes } = h1();
     exchange.take("h2", order({ kind: "drain" }));
     await expect.poll(() => told).toEqual([{ to: "h2", notice: { kind: "order-answer", id: "0".repeat(32) } }]);
@@ -124,7 +124,7 @@ describe("an order of another host", () => {
     expect(notes).toEqual(["ann on h2 asked this host to give its guests up (drain): accepted"]);
   });
 
-  it("that cannot be written down is not carried out", async () => {
+  it("is not executed if the audit entry cannot be written", async () => {
     const { exchange, told, done } = h1({ record: () => Promise.reject(new Error("ENOSPC")) });
     exchange.take("h2", order({ kind: "drain" }));
     await expect
@@ -133,14 +133,14 @@ describe("an order of another host", () => {
     expect(done).toEqual([]);
   });
 
-  it("is not carried out when its sender was removed meanwhile", async () => {
+  it("is not executed if its sender was removed meanwhile", async () => {
     const { exchange, told, done } = h1({ peers: () => [] });
     exchange.take("h2", order({ kind: "drain" }));
     await expect.poll(() => told[0]?.notice).toMatchObject({ refusal: "h2 is not a member" });
     expect(done).toEqual([]);
   });
 
-  it("is refused without a line anywhere when too many come, and others are served all the same", async () => {
+  it("is refused without an audit entry above the sender's rate limit, while other senders are still served", async () => {
     let nowMs = 0;
     const peers = () => [peer("h2"), peer("h3")];
     const { exchange, told, done, records } = h1({ nowMs: () => nowMs, peers });

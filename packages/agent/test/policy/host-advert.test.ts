@@ -4,12 +4,12 @@ import { decodeFrame, encodeFrame, frameBytesMax } from "@berth/p2p/schemas/wire
 import { expect, test } from "vitest";
 import { placementKey } from "../../src/policy/placement-key.ts";
 
-/** A class of its own for each guest: fifty hosts by their full names. */
+/** Builds a distinct class expression per guest, from fifty qualified host names. */
 function classOf(guest: number): string {
   return Array.from({ length: 50 }, (_, index) => `kvm_${index}_dc${guest}_example_com`).join("|");
 }
 
-test("a host that matches thousands of long classes says so in a message that peers take", () => {
+test("a host that matches thousands of long classes advertises them in a message that peers accept", () => {
   const voters = [{ voter: "disk", host: "h1" }];
   const config: Configuration = { number: 1, voters, profile: profiles.lan };
   const host = createHost({ host: "h1", fleet: "test", seed: 1, hypervisor: true });

@@ -15,8 +15,8 @@ function guest(name: string, uuid: string, disk: string, more: Partial<GuestProm
 
 const codes = (...promises: GuestPromise[]) => identityFindings(promises, host).map(({ code }) => code);
 
-describe("what two guests cannot share", () => {
-  test("is an error that names both places", () => {
+describe("a UUID or disk promised to two guests", () => {
+  test("is an error that names both positions", () => {
     const findings = identityFindings([guest("a", uuids[0], "/d"), guest("b", uuids[0].toUpperCase(), "/d")], host);
     expect(findings).toMatchObject([
       {
@@ -35,7 +35,7 @@ describe("what two guests cannot share", () => {
     expect(findings[1]?.message).toContain("/d");
   });
 
-  test("shows at the two promises where both take their definition from one body", () => {
+  test("is reported at the two promises if they share one body", () => {
     const at = (line: number) => ({ position: { file: "p.cf", line, column: 3 } });
     const [first, second] = [guest("a", uuids[0], "/d", at(1)), guest("b", uuids[0], "/e", at(2))];
     const shared = { ...second, resources: first.resources };
@@ -43,13 +43,13 @@ describe("what two guests cannot share", () => {
     expect(finding).toMatchObject({ position: { line: 2 }, related: [{ position: { line: 1 } }] });
   });
 
-  test("is no local path that each of two hosts has for itself, and is any path on a server", () => {
+  test("is allowed for a local path on different hosts, but not for a path on shared storage", () => {
     const away = { hostHolds: false };
     expect(codes(guest("a", uuids[0], "/d"), guest("b", uuids[1], "/d", away))).toEqual([]);
     expect(codes(guest("a", uuids[0], "/nas/d"), guest("b", uuids[1], "/nas/d", away))).toEqual(["GUEST_DISK_TWICE"]);
   });
 
-  test("is free again for a new name once the old one is to be deleted, and a disk once its guest is to be down", () => {
+  test("is allowed if one guest is promised deleted or, for a disk, down", () => {
     expect(codes(guest("old", uuids[0], "/d", { state: "delete" }), guest("new", uuids[0], "/d"))).toEqual([]);
     expect(codes(guest("day", uuids[0], "/d", { state: "down" }), guest("night", uuids[1], "/d"))).toEqual([]);
   });

@@ -8,7 +8,7 @@ const directory = mkdtempSync(join(tmpdir(), "berth-stamps-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 const at = (name: string) => join(directory, name);
 
-it("a probe yields the same stamp as a direct call, or an unchanged policy would be evaluated over and over", async () => {
+it("gives the same stamp from a probe as from a direct stat, so that an unchanged policy is not reevaluated", async () => {
   writeFileSync(at("file"), "text");
   writeFileSync(at("old"), "");
   utimesSync(at("old"), new Date(-1_500), new Date(-1_500));

@@ -1,4 +1,4 @@
-/** The agent's thread keeps leases, so a policy that takes its time is evaluated in another one. */
+/** The agent's main thread renews leases, so a slow policy is evaluated in a worker thread. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ function load(body: string, memo = new PolicyMemo()) {
   return loadPolicy({ files: [file], config, othersWait: true }, memo);
 }
 
-/** Runs something and says how often this thread had a turn meanwhile. */
+/** Awaits a promise and counts how often a 1 ms timer fired on this thread meanwhile. */
 async function turnsDuring(run: Promise<unknown>): Promise<number> {
   let turns = 0;
   const timer = setInterval(() => {
@@ -32,16 +32,16 @@ async function turnsDuring(run: Promise<unknown>): Promise<number> {
   return turns;
 }
 
-test("a command of the policy does not hold the thread up, and its result counts", async () => {
+test("runs a policy's command without blocking the main thread, and uses its result", async () => {
   const loading = load('vars: "x" string => execresult("sleep 0.3; echo done", "useshell"); reports: "$(x)";');
   expect(await turnsDuring(loading)).toBeGreaterThan(10);
   expect((await loading).reports).toEqual(["done"]);
 });
 
-test("a policy that multiplies is evaluated whole, and the thread has its turns", async () => {
+test("evaluates a large list expansion completely without blocking the main thread", async () => {
   const guests = `vars: "a" slist => expandrange("a[1-100]", 1); "b" slist => expandrange("b[1-100]", 1); "x[$(a)$(b)]" string => "$(a)";
     reports: "$(x[a7b9])";`;
-  // A quick machine is done before its time is up: this thread's clock makes it a slow one.
+  // Speed up this thread's clock, so that even a fast machine exceeds the time limit.
   const now = performance.now.bind(performance);
   const clock = vi.spyOn(performance, "now").mockImplementation(() => now() * 100);
   onTestFinished(() => clock.mockRestore());
@@ -50,7 +50,7 @@ test("a policy that multiplies is evaluated whole, and the thread has its turns"
   expect((await loading).reports).toEqual(["a7"]);
 });
 
-test("what was read there is watched here", async () => {
+test("detects changes to files that the worker read", async () => {
   const memo = new PolicyMemo();
   const other = join(directory, "other.txt");
   writeFileSync(other, "one");

@@ -28,7 +28,7 @@ const write = (name: string, text: string) => {
 const load = (file: string, classes: string[] = [], config = defaultConfig) =>
   loadPolicy({ files: [file], config, classes }, memo);
 
-test("an unchanged policy is given back as it was", async () => {
+test("returns the cached load for an unchanged policy", async () => {
   const file = write("p.cf", policy('reports: "hello";'));
   expect(await load(file)).toBe(await load(file));
 });
@@ -37,12 +37,12 @@ test.each([
   ["kvm_host", 'reports: kvm_host:: "here";'],
   ["hypervisor_kvm", 'reports: hypervisor_kvm:: "here";'],
   ["a pattern", 'reports: "here" if => classmatch("hypervisor.*");'],
-])("hypervisors are asked where a class of theirs is named: %s", async (_title, body) => {
+])("probes the hypervisors if the policy uses one of their classes: %s", async (_title, body) => {
   const config = { ...defaultConfig, embedded: true };
   expect((await load(write("p.cf", policy(body)), [], config)).reports).toEqual(["here"]);
 });
 
-test("another text, even one of the same size and time, is read anew", async () => {
+test("reloads a changed file even if its size and modification time are the same", async () => {
   const file = write("p.cf", policy('reports: "one";'));
   const when = new Date(1_700_000_000_000);
   utimesSync(file, when, when);
@@ -52,7 +52,7 @@ test("another text, even one of the same size and time, is read anew", async () 
   expect((await load(file)).reports).toEqual(["two"]);
 });
 
-test("a file that the policy reads, or looked for in vain, counts as part of it", async () => {
+test("reloads when a file that the policy reads or tests for changes or appears", async () => {
   const data = join(directory, "data");
   const file = write(
     "p.cf",
@@ -66,7 +66,7 @@ reports: there:: "$(v)"; !there:: "none";`),
   expect((await load(file)).reports).toEqual(["second"]);
 });
 
-test("other classes or settings are another request", async () => {
+test("evaluates again for different classes or settings", async () => {
   const file = write("p.cf", policy('reports: red:: "red"; blue:: "blue";'));
   expect((await load(file, ["red"])).reports).toEqual(["red"]);
   expect((await load(file, ["blue"])).reports).toEqual(["blue"]);
@@ -82,7 +82,7 @@ test("a policy that runs commands is evaluated every time", async () => {
   expect((await load(file, [], config)).reports).not.toEqual((await load(file, [], config)).reports);
 });
 
-test("a hypervisor that is away for a moment is still this host's: no class falls because its daemon is restarted", async () => {
+test("keeps a hypervisor's classes while its daemon is restarting", async () => {
   await using daemon = await VersionDaemon.start(join(directory, "sock"), 9_000_000);
   const config = { ...defaultConfig, uris: { test: `test:///default?socket=${join(directory, "sock")}` } };
   const file = write("p.cf", policy('reports: test_host.libvirt_9_0_0:: "there"; !test_host:: "not there";'));

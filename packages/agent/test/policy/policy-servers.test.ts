@@ -11,7 +11,7 @@ import { createServerAsker } from "../../src/policy/policy-servers.ts";
 const directory = mkdtempSync(join(tmpdir(), "berth-servers-"));
 const files = [join(directory, "p.cf")] as const;
 const queries: string[] = [];
-/** It lives in this thread, so it answers only if the evaluation leaves the thread free. */
+/** The server runs on this thread, so it can respond only if the evaluation does not block the thread. */
 const server = createServer((socket) => {
   socket.on("error", () => {});
   socket.on("data", (query) => {
@@ -35,18 +35,18 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-test("policy asks no host unless the configuration allows it, and says so", async () => {
+test("makes no network query unless the configuration allows it, and reports a diagnostic", async () => {
   const { diagnostics } = await loadPolicy({ files, config: defaultConfig, othersWait: true });
   expect(diagnostics.map(({ code }) => code)).toEqual(Array(3).fill("POLICY_NETWORK_NOT_ALLOWED"));
   expect(queries).toEqual([]);
 });
 
-test("each question is asked once, while the agent's thread goes on", async () => {
+test("runs each query once without blocking the agent's thread", async () => {
   const { reports } = await loadPolicy({ files, config: { ...defaultConfig, allowNetwork: true }, othersWait: true });
   expect(reports).toEqual(["ready 1 127.0.0.1 0"]);
   expect(queries).toEqual(["a", "b"]);
 }, 30_000);
 
-test("a host that keeps silent has no answer when the time is up", () => {
+test("returns undefined for a host that does not respond before the timeout", () => {
   expect(createServerAsker(300)({ hosts: ["127.0.0.1"], port, query: "", bytes: 9 })).toEqual([undefined]);
 });

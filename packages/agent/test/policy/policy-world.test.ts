@@ -12,13 +12,13 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-test("a file is read as UTF-8, and one of /proc that says size 0 too", () => {
+test("reads files as UTF-8, including /proc files that report size 0", () => {
   writeFileSync(join(directory, "a.cf"), "grüße\n");
   expect(world.readFile(join(directory, "a.cf"))).toEqual({ ok: true, text: "grüße\n" });
   expect(world.readFile("/proc/self/status")).toMatchObject({ ok: true, text: expect.stringContaining("Pid:") });
 });
 
-test("what is no file, is too large, or is not there is an error and never a hang", () => {
+test("returns an error without blocking for a special, oversized or missing file", () => {
   const pipe = join(directory, "pipe");
   spawnSync("mkfifo", [pipe]);
   const large = join(directory, "large");
@@ -34,7 +34,7 @@ test("what is no file, is too large, or is not there is an error and never a han
   expect(world.readFile(join(directory, "absent"))).toEqual({ ok: false, error: "no such file" });
 });
 
-test("the status of a path tells kind, size and whether it can be executed", () => {
+test("reports a path's kind, its size and whether it is executable", () => {
   writeFileSync(join(directory, "b"), "12345", { mode: 0o644 });
   expect(world.fileStatus(join(directory, "b"))).toEqual({ kind: "file", sizeBytes: 5, executable: false });
   expect(world.fileStatus("/bin/sh")).toMatchObject({ kind: "file", executable: true });
@@ -43,7 +43,7 @@ test("the status of a path tells kind, size and whether it can be executed", () 
   expect(world.fileStatus(join(directory, "absent"))).toBeUndefined();
 });
 
-test("commands run with and without a shell, once for all who ask, and tell how they ended", () => {
+test("runs each command once, with or without a shell, and reports its exit code and output", () => {
   expect(world.runCommand?.("/bin/echo one 'two three' \"$HOME\"", "noshell")).toEqual({
     ok: true,
     exitCode: 0,
@@ -58,7 +58,7 @@ test("commands run with and without a shell, once for all who ask, and tell how 
   expect([1, 2].map(() => world.runCommand?.(count, "useshell").output.trim())).toEqual(["1", "1"]);
 });
 
-test("a file tells its kind, its link and its digest; a folder its names", () => {
+test("reports file details, link targets, digests and directory entries", () => {
   writeFileSync(join(directory, "c"), "berth");
   symlinkSync("c", join(directory, "link"));
   expect(world.fileDetails?.(join(directory, "c"))).toMatchObject({ sizeBytes: 5, links: 1 });
@@ -75,14 +75,14 @@ test("a file tells its kind, its link and its digest; a folder its names", () =>
   }
 });
 
-test("the environment and the hosts file answer by name", () => {
+test("looks up environment variables and names in the hosts file", () => {
   expect(world.environmentVariable?.("BERTH_TEST")).toBe("seen");
   expect(world.environmentVariable?.("BERTH_OTHER")).toBeUndefined();
   expect(world.resolveHost?.("localhost")).toMatch(/^(127\.0\.0\.1|::1)$/);
   expect(world.resolveHost?.("no.such.host.invalid")).toBeUndefined();
 });
 
-test("a policy that comes through a pipe is read once, and only where the caller expects one", () => {
+test("reads a policy from a pipe only once, and only if the caller allows that pipe", () => {
   const pipe = join(directory, "policy-pipe");
   spawnSync("mkfifo", [pipe]);
   const patient = createPolicyWorld({}, [pipe]);

@@ -1,4 +1,4 @@
-/** From the text of a policy to what the plan and the start order are told. */
+/** Loads a policy and returns the placement and start order rules of its guests. */
 import { meaningAt, placeAt, suggestionsAt } from "@berth/policy";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, it } from "vitest";
@@ -18,7 +18,7 @@ async function read(promises: string) {
   return { places, warnings: load.diagnostics.filter(({ severity }) => severity !== "info").map(({ code }) => code) };
 }
 
-it("reads every tag, with the classes of the promise's own bundle", async () => {
+it("reads every placement tag, using the classes of the promise's own bundle", async () => {
   const { places, warnings } = await read(
     '"a" meta => { "priority=0", "apart=x", "apart = y", "with=z", "prefer=ssd", "prefer=!ssd", "up=30", "agent_timeout=60", "team=7" };',
   );
@@ -38,19 +38,19 @@ it.each([
   "agent_timeout=9",
   "agent_timeout=2m",
   "agent_timeout=86401",
-])("warns of %s and leaves it out", async (tag) => {
+])("warns of the invalid tag %s and ignores it", async (tag) => {
   expect(await read(`"a" meta => { "${tag}" };`)).toEqual({
     places: { a: { definition: expect.any(String) } },
     warnings: ["GUEST_META_INVALID"],
   });
 });
 
-it("waits for all guests of a handle, also for those that are promised on other hosts only", async () => {
+it("orders a guest after all guests of a handle, including those promised only on other hosts", async () => {
   const { places, warnings } = await read('"web" depends_on => { "db" }; elsewhere:: "$(dbs)" handle => "db";');
   expect([places.web?.after, warnings]).toEqual([["db1", "db2"], []]);
 });
 
-it("waits for no circle, no unknown handle and no guest that is to be down", async () => {
+it("ignores circular dependencies, unknown handles and guests that are promised down", async () => {
   const { places, warnings } =
     await read(`"a" handle => "a", depends_on => { "b" }; "b" handle => "b", depends_on => { "a" };
     "off" handle => "off", environment_state => "down"; "c" depends_on => { "a", "off", "typo" };`);
@@ -58,14 +58,14 @@ it("waits for no circle, no unknown handle and no guest that is to be down", asy
   expect(warnings).toEqual(["POLICY_DEPENDS_IN_CIRCLE", "POLICY_DEPENDS_IN_CIRCLE", "POLICY_UNKNOWN_HANDLE"]);
 });
 
-it("tells another definition from the same one on another line", async () => {
+it("changes the definition digest with the definition, but not with its line number", async () => {
   const digest = async (before: string, cpus: number) =>
     (await read(`${before}"a" environment_resources => cpus("${cpus}");`)).places.a?.definition;
   expect(await digest("\n", 1)).toBe(await digest("", 1));
   expect(await digest("", 2)).not.toBe(await digest("", 1));
 });
 
-it("offers and explains the tags in an editor", () => {
+it("suggests and documents the placement tags in an editor", () => {
   const text = 'bundle agent main { guest_environments: "a" meta => { "up=3", "apart=web" }; }';
   const [place, known] = [placeAt(text, text.indexOf("part")), { names: [], variables: new Map() }];
   expect(suggestionsAt(place, known).map(({ label }) => label)).toContain("priority=");

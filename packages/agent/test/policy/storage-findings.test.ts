@@ -29,8 +29,8 @@ function codes(
   return storageFindings([promise], agent, isMember, host).map(({ severity, code }) => `${severity} ${code}`);
 }
 
-describe("what storage cannot give", () => {
-  test("is said where the kernel goes on sending, unless a watchdog resets the host", () => {
+describe("storage findings", () => {
+  test("warns if the kernel can deliver late writes, unless there is a watchdog device or disk_fence", () => {
     for (const disk of [file("/nfs4/d"), file("/nfs3/d"), file("/gfs/d"), volume, device("/dev/mapper/lun")]) {
       expect(codes(disk)).toEqual(["warning DISK_NO_FENCE"]);
       expect(codes(disk, { watchdog: "/dev/watchdog" })).toEqual([]);
@@ -38,16 +38,16 @@ describe("what storage cannot give", () => {
     }
   });
 
-  test("is made good by a disk_fence, unless this host cannot run it", () => {
+  test("accepts a disk_fence command, unless this host cannot run it", () => {
     expect(codes(file("/nfs3/d"), { diskFence: "/bin/true" })).toEqual([]);
     expect(codes(file("/nfs3/d"), { diskFence: "/no/such/fence" })).toEqual(["error DISK_FENCE_UNUSABLE"]);
   });
 
-  test("is nothing to warn of for a disk of this host, and where writes end with QEMU", () => {
+  test("reports nothing for a local disk, or for storage whose writes end with QEMU", () => {
     for (const disk of [file("/d"), device("/dev/sdb"), rbd]) expect(codes(disk)).toEqual([]);
   });
 
-  test("is an error for a cache that ignores flushes, on a disk that other hosts reach", () => {
+  test("reports an error for cache='unsafe' on a shared disk", () => {
     const unsafe = { cache: "unsafe" };
     expect([codes(file("/nfs4/d"), unsafe), codes(rbd, unsafe)]).toEqual([
       ["error DISK_UNSAFE_CACHE", "warning DISK_NO_FENCE"],
@@ -56,7 +56,7 @@ describe("what storage cannot give", () => {
     expect([codes(file("/d"), unsafe), codes(rbd, { ...unsafe, meta: ["mode=gossip"] })]).toEqual([[], []]);
   });
 
-  test("does not matter to a host without a fleet, but for the cache", () => {
+  test("reports only cache='unsafe' on a host without a fleet", () => {
     expect(codes(file("/nfs3/d"), { isMember: false })).toEqual([]);
     expect(codes(file("/nfs3/d"), { isMember: false, cache: "unsafe" })).toEqual(["error DISK_UNSAFE_CACHE"]);
   });

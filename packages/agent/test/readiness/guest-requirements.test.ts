@@ -24,22 +24,22 @@ function paths(promise: GuestPromise, change: Partial<StartBasis> = {}): string[
   );
 }
 
-it("goes by the record while policy is unchanged, and by policy before the first start", () => {
+it("uses the record while the policy is unchanged, and the policy before the first start", () => {
   const promise = stating(xml("/old", "/a.iso"));
   expect(paths(promise)).toEqual(["/old", "/a.iso"]);
   expect(paths(promise, { record: snapshotted })).toEqual(["/top", "/a.iso", "/old"]);
 });
 
-it("does not ask for a medium that policy, or the operator on this host, has removed since", () => {
+it("does not require a medium that the policy or a local operator has since removed", () => {
   expect(paths(stating(xml("/old")), { record: snapshotted })).toEqual([]);
   expect(paths(guestPromise("db1"), { record: snapshotted, ownXml: xml("/top") })).toEqual(["/top", "/old"]);
 });
 
-it("lets a guest with disposable data start from either the recorded disk or that of policy", () => {
+it("lets a guest with disposable data start from either the recorded disk or the policy's", () => {
   expect(paths(stating(xml("/old")), { record: snapshotted, isWaived: true })).toEqual(["/old unless /top"]);
 });
 
-it("asks for the base image of a disk that Berth would create, and for the disk of a guest that has run", () => {
+it("requires the base image of a disk that Berth would create, and the disk itself once the guest has run", () => {
   const promise = guestPromise("db1", { resources: { baseline: "/base" } });
   const volumePath = "/db1.qcow2";
   expect(paths(promise, { volumePath })).toEqual(["/base unless /db1.qcow2"]);
@@ -55,7 +55,7 @@ const missing = (path: string, change = {}) =>
     { why: `${path} is missing`, remedy: "" },
   ] as const;
 
-it("tells local data, which a live migration copies, from everything else", () => {
+it("distinguishes missing local data, which a live migration copies, from other obstacles", () => {
   const data = "its disk /top is missing; the data is on h1";
   const found = {
     guest: "db1",
@@ -73,7 +73,7 @@ it("tells local data, which a live migration copies, from everything else", () =
   expect(obstacleOf({ ...found, shortfalls })).toEqual({ guest: "db1", why: `${data}; /a.iso is missing` });
 });
 
-it("calls no answer unknown, and bounds the line", () => {
+it("reports unresponsive storage as unknown, and limits the length of the reason", () => {
   const found = { guest: "db1", record: undefined, data: undefined };
   const [requirement, shortfall] = missing("/nfs/a");
   expect(obstacleOf({ ...found, shortfalls: [[requirement, { ...shortfall, isUnknown: true }]] })?.kind).toBe(
@@ -87,7 +87,7 @@ it("calls no answer unknown, and bounds the line", () => {
   expect(many?.why).toMatch(/^\/disk-0 is missing; .{400,580}; and \d+ more$/);
 });
 
-it("asks for the seed tool before a guest with a login is first built", () => {
+it("requires the seed tool before a guest with a login is first built", () => {
   const promise = guestPromise("db1", { resources: { baseline: "/base" }, login: { user: "ann", keys: [] } });
   const basis = { promise, record: undefined, ownXml: undefined, isWaived: false, mayHaveRun: false };
   expect(guestRequirements({ ...basis, volumePath: "/a" }, libvirtHostFit(""))).toContainEqual({ kind: "seed-tool" });

@@ -13,7 +13,7 @@ const promised = (guest: string) => ({ guest, classMatch: true, wanted: "running
 
 type Check = Pick<ReadinessCheck, "applies" | "run">;
 
-/** The readiness service of h2, whose guests h1 owns. The caller drives the clock. */
+/** Creates the readiness service of h2, with guests that h1 owns. The caller drives the clock. */
 export function readinessHost(uri: string, wrap: (check: Check) => Check = (check) => check) {
   const context = hostContext();
   context.peers.push(peer("h1", { features: ["readiness"] }));

@@ -1,4 +1,6 @@
-/** The readiness check against a real libvirtd. Paths and network devices are those of the test's own process. */
+/**
+ * Tests the readiness check against a real libvirtd. Paths and network devices are checked in the test's own process.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,7 +29,7 @@ function guest(name: string, devices: string, machine = "pc"): GuestPromise {
 
 const network = (name: string) => `<interface type='network'><source network='${name}'/></interface>`;
 
-it("names everything that is missing, and nothing once it is there", async () => {
+it("lists every missing requirement, and clears the obstacle once they are met", async () => {
   const { readiness, setPolicy } = readinessHost(libvirtd.qemuUri());
   const iso = join(directory, "tools.iso");
   const storage = `<disk type='file' device='cdrom'><source file='${iso}'/></disk><disk type='network'><source protocol='rbd' name='a/b'><auth username='u'><secret type='ceph' uuid='${secret}'/></auth></source></disk>`;

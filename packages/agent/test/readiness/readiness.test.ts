@@ -30,7 +30,7 @@ function host(uri = "qemu:///system") {
   return { ...made, world, pass, lastFed };
 }
 
-it("bars a new guest at once, and lifts that with its first check", () => {
+it("blocks a new guest immediately, and unblocks it after its first check", () => {
   const { setPolicy, lastFed, sent } = host();
   setPolicy([guestPromise("web")]);
   expect(lastFed()).toMatchObject({ host: "h2", obstacles: [{ guest: "web", kind: "unchecked" }] });
@@ -39,14 +39,14 @@ it("bars a new guest at once, and lifts that with its first check", () => {
   expect(sent.at(-1)).toEqual({ to: "*", notice: { kind: "readiness", obstacles: [] } });
 });
 
-it("costs nothing where the driver has no such check", () => {
+it("runs no checks if the driver has no readiness check", () => {
   const { setPolicy, pass, fed, world } = host("embedded:///");
   setPolicy([guestPromise("web")]);
   pass(60);
   expect([fed, world.checks]).toEqual([[], []]);
 });
 
-it("checks a guest every few seconds while its obstacle is new or keeps it off, and otherwise rarely", () => {
+it("checks a guest every few seconds while its obstacle is new or keeps it off, and rarely otherwise", () => {
   const { setPolicy, pass, world, lastFed, peers } = host();
   world.lacks.set("db", "no bridge");
   setPolicy([guestPromise("web"), guestPromise("db")]);
@@ -61,7 +61,7 @@ it("checks a guest every few seconds while its obstacle is new or keeps it off, 
   expect(lastFed()?.obstacles).toEqual([]);
 });
 
-it("keeps its results while the hypervisor does not answer", () => {
+it("keeps its results while the hypervisor does not respond", () => {
   const { setPolicy, pass, world, fed } = host();
   world.lacks.set("db", "no bridge");
   setPolicy([guestPromise("web"), guestPromise("db")]);
@@ -72,7 +72,7 @@ it("keeps its results while the hypervisor does not answer", () => {
   expect(fed).toHaveLength(before);
 });
 
-it("checks the guests of a host that is lost at once, and fits thousands of obstacles into a notice", () => {
+it("rechecks a lost host's guests immediately, and fits thousands of obstacles into one notice", () => {
   const { setPolicy, pass, world, readiness, sent, peers, lastFed } = host();
   const promises = Array.from({ length: 2_000 }, (_, index) => guestPromise(`guest-${index}`));
   setPolicy(promises);
@@ -89,7 +89,7 @@ it("checks the guests of a host that is lost at once, and fits thousands of obst
   expect(lastFed()?.obstacles).toEqual([]);
 });
 
-it("feeds a peer's result to the protocol, and forgets it when the peer returns with an older release", () => {
+it("passes a peer's result to the protocol, and clears it when the peer returns with an older release", () => {
   const { readiness, lastFed, peers } = host();
   const obstacles = [{ guest: "web", why: "no bridge" }];
   deliver(readiness, "h1", { kind: "readiness", obstacles });

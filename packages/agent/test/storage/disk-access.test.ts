@@ -13,7 +13,9 @@ const diskXml = (name: string, more = "") => `<disk type='block'><source dev='/d
 const domainXml = (...disks: string[]) => `<domain><devices>${disks.join("")}</devices></domain>`;
 const xml = domainXml(diskXml("a"));
 
-/** A host whose storage is of the kind `inactive` until that back end has acquired it, and of the kind `active` then. */
+/**
+ * Creates a host whose disks belong to the back end `inactive` until it has acquired them, and to `active` afterward.
+ */
 function setUp() {
   const runDir = mkdtempSync(join(tmpdir(), "berth-access-"));
   onTestFinished(() => rmSync(runDir, { recursive: true }));
@@ -76,7 +78,7 @@ function setUp() {
 
 const start = (access: DiskAccess, definition = xml) => access.use("db", "start", (acquire) => acquire(definition));
 
-/** Also waits for what the poll has set off. */
+/** Delivers a poll result and waits for the work that it triggers. */
 async function poll(access: DiskAccess, domain?: Partial<ObservedDomain>, beganMs = performance.now() + 1) {
   await access.onPolled({ domains: domain ? [{ name: "db", ...domain } as ObservedDomain] : [] }, beganMs);
   await new Promise(setImmediate);
@@ -86,7 +88,7 @@ const acquired = ["acquire inactive a", "acquire active a"];
 const released = ["release active a", "release inactive a"];
 
 describe("acquire", () => {
-  test("classifies a disk again, calls each back end once per start, and is undone in reverse", async () => {
+  test("reclassifies a disk, calls each back end once per start, and is undone in reverse order", async () => {
     const { access, calls } = setUp();
     await access.use("db", "start", (acquire) => acquire(xml).then(() => acquire(xml)));
     await poll(access, { state: "running" });
@@ -97,7 +99,7 @@ describe("acquire", () => {
     expect(access.holds("db")).toBe(false);
   });
 
-  test("leaves files, disks that others may use, and guests without a promise alone", async () => {
+  test("skips plain files, read-only and shareable disks, and guests without a promise", async () => {
     const { access, calls } = setUp();
     const file = "<disk type='file'><source file='/srv/c'/></disk>";
     await start(access, domainXml(diskXml("a", "<readonly/>"), diskXml("b", "<shareable/>"), file));
@@ -105,7 +107,7 @@ describe("acquire", () => {
     expect(calls).toEqual([]);
   });
 
-  test("works on disks in parallel, fails with the tool's error once all have ended, and all are released", async () => {
+  test("handles disks in parallel, fails with the tool's error once all have finished, and releases all", async () => {
     const { access, calls, state } = setUp();
     const hasFailed = Promise.withResolvers<void>();
     state.onAcquire = async (_acquisition, disk) => {
@@ -120,7 +122,7 @@ describe("acquire", () => {
     expect(calls.filter((call) => call.startsWith("release")).sort()).toEqual([...released, "release inactive b"]);
   });
 
-  test("a failover has the former owners and the claim; a migration has neither", async () => {
+  test("gets the former owners and a valid claim for a failover, but neither for a migration", async () => {
     const { access, state } = setUp();
     const seen = new Set<string>();
     state.onAcquire = async ({ purpose, formerOwners, requireClaim }) => {
@@ -135,7 +137,7 @@ describe("acquire", () => {
   test.each<[string, (state: ReturnType<typeof setUp>["state"]) => unknown]>([
     ["the lease has expired", (state) => Object.assign(state, { leaseRemainingMs: 0 })],
     ["the claim is lost", (state) => Object.assign(state.view, { owned: false })],
-    ["the claim is a later one", (state) => Object.assign(state.view, { claim: { epoch: 4 } })],
+    ["the claim has a later epoch", (state) => Object.assign(state.view, { claim: { epoch: 4 } })],
     ["the guest is in gossip mode", (state) => Object.assign(state, { mode: "gossip" })],
   ])("requireClaim throws if meanwhile %s", async (_title, change) => {
     const { access, state } = setUp();
@@ -146,7 +148,7 @@ describe("acquire", () => {
     await expect(start(access)).rejects.toThrow("h2 has no valid claim to start db");
   });
 
-  test("one that its caller has given up affects no other host, and is released when it has ended", async () => {
+  test("loses its claim if the caller abandons it, and is released once it has finished", async () => {
     const { access, calls, state } = setUp();
     const [begun, slow] = [Promise.withResolvers<Acquisition>(), Promise.withResolvers<void>()];
     state.onAcquire = (acquisition) => {
@@ -163,7 +165,7 @@ describe("acquire", () => {
 });
 
 describe("release", () => {
-  test("does not follow from a poll during the start, from before its end, or while the guest arrives", async () => {
+  test("is not triggered by a poll that overlaps the start, or during an incoming migration", async () => {
     const { access, calls, state } = setUp();
     let beganMs = 0;
     await access.use("db", "migration", async (acquire) => {
@@ -177,14 +179,14 @@ describe("release", () => {
     expect(calls).toEqual(acquired);
   });
 
-  test("follows a guest that went while no agent ran", async () => {
+  test("happens for a guest that stopped while no agent was running", async () => {
     const { access, startAgent, calls } = setUp();
     await start(access);
     await poll(startAgent());
     expect(calls).toEqual([...acquired, ...released]);
   });
 
-  test("covers the disks of an adopted guest, but not of one that another host owns", async () => {
+  test("covers the disks of an adopted guest, but not those of a guest that another host owns", async () => {
     for (const owned of [true, false]) {
       const { access, calls, state, activated } = setUp();
       activated.add("a");
@@ -195,7 +197,7 @@ describe("release", () => {
     }
   });
 
-  test("precedes the news of an orderly stop, and the next start waits for it", async () => {
+  test("completes before a clean stop is reported, and before the next start", async () => {
     const { access, calls, state } = setUp();
     await start(access);
     const slow = Promise.withResolvers<void>();
@@ -209,7 +211,7 @@ describe("release", () => {
     expect(calls).toEqual([...acquired, ...released, ...acquired]);
   });
 
-  test("that hangs does not keep the polls waiting", async () => {
+  test("that hangs does not block polling", async () => {
     const { access, state } = setUp();
     await start(access);
     state.onRelease = () => new Promise(() => {});
@@ -218,7 +220,7 @@ describe("release", () => {
     expect(access.holds("db")).toBe(true);
   });
 
-  test("that fails is a warning, and is repeated later", async () => {
+  test("that fails produces a warning and is retried later", async () => {
     const { access, calls, state } = setUp();
     await start(access);
     state.onRelease = () => Promise.reject(new Error("Logical volume in use"));
@@ -245,7 +247,7 @@ describe("a warning", () => {
     expect(access.warnings.size).toBe(0);
   });
 
-  test("gives the advice when the guest stops with an I/O error", async () => {
+  test("shows the back end's advice when the guest pauses on an I/O error", async () => {
     const { access, state } = setUp();
     state.advice = ["the key is weak"];
     await start(access);
@@ -256,7 +258,7 @@ describe("a warning", () => {
   });
 });
 
-test("former owners are known by their listed and recorded addresses, unless this host has one too", () => {
+test("identifies former owners by their listed and recorded addresses, except those that this host also has", () => {
   const members = [
     { hostId: "h1", addresses: ["/ip4/192.0.2.1/tcp/7946", "/dns4/h1.example/tcp/7946"] },
     { hostId: "h3", addresses: ["/ip4/192.0.2.3/tcp/7946"] },

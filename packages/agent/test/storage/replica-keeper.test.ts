@@ -26,7 +26,9 @@ async function storeWith(pair: Partial<RecordedReplicas> | undefined) {
   return { stateDir, records };
 }
 
-/** h2 has claimed `db` after h1. The test plays the kernel and the voters; `test/storage` has the real ones. */
+/**
+ * Creates host h2, which has claimed `db` after h1. The kernel and the voters are faked; `test/storage` uses real ones.
+ */
 async function h2(pair: Partial<RecordedReplicas> | undefined) {
   const { stateDir, records } = await storeWith(pair);
   const state = {
@@ -88,7 +90,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
       await vi.waitFor(() => expect(state.record?.isPending).toBe(true));
       Object.assign(state.record ?? {}, { isPending: false });
     },
-    /** As DRBD promotes: without its peer, only if the handler agrees. */
+    /** Simulates a start with a DRBD promotion, which proceeds without the peer only if the handler agrees. */
     start: () =>
       keeper.guard("db", async () => {
         let answer = state.isInSync ? undefined : await keeper.fencePeer("r");
@@ -99,19 +101,19 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
   };
 }
 
-test("a promotion without the peer waits in the handler until the mark is on disk and at a majority", async () => {
+test("delays a promotion without the peer until the sole current replica is recorded on disk and at a majority", async () => {
   const host = await h2({});
   const started = host.start();
   await vi.waitFor(() => expect(host.state.record?.isPending).toBe(true));
   expect(host.state.role).toBe("secondary");
-  // The definition is still h1's, and still has to be restored.
+  // The definition is still h1's and has yet to be restored.
   expect(host.stored()).toMatchObject({ epoch: 2, host: "h2", xml, applied: false, replicas: [{ only: "h2" }] });
   await host.confirm();
   await started;
   expect(host.state.role).toBe("primary");
 });
 
-test("the end of the resync clears the mark", async () => {
+test("records both replicas as current once the resync has finished", async () => {
   const host = await h2({});
   await Promise.all([host.start(), host.confirm()]);
   host.state.isInSync = true;
@@ -119,7 +121,7 @@ test("the end of the resync clears the mark", async () => {
   await vi.waitFor(() => expect(host.stored()?.replicas).toEqual([{ resource: "r", config: 1 }]));
 });
 
-test("readiness and the start refuse a stale replica, unless its data is accepted", async () => {
+test("refuses a stale replica in the readiness check and at the start, unless an operator accepts its data", async () => {
   const host = await h2({ only: "h1" });
   const why = "its replica on h2 is out of date; the data is on h1";
   expect((await host.keeper.obstacles(["db"])).get("db")).toBe(why);
@@ -129,7 +131,7 @@ test("readiness and the start refuse a stale replica, unless its data is accepte
   expect(host.stored()?.replicas).toMatchObject([{ only: "h2" }]);
 });
 
-test("a stale secondary that only seems in sync is not promoted", async () => {
+test("does not promote a stale secondary that only appears to be in sync", async () => {
   const host = await h2({ only: "h1" });
   host.state.isInSync = true;
   const answers: string[] = [];
@@ -141,7 +143,7 @@ test("a stale secondary that only seems in sync is not promoted", async () => {
   expect(answers).toEqual(["refused"]);
 });
 
-test("the first start needs the peer, and makes the first record before the guest exists", async () => {
+test("requires the peer for the first start, and writes the first record before the guest runs", async () => {
   const host = await h2(undefined);
   await expect(host.start()).rejects.toThrow("may be out of date");
   host.state.isInSync = true;
@@ -149,7 +151,7 @@ test("the first start needs the peer, and makes the first record before the gues
   expect(host.stored()).toMatchObject({ uuid, replicas: [{ resource: "r", config: 1 }] });
 });
 
-test("the handler is refused for another host's guest, for an unused resource and in gossip mode", async () => {
+test("refuses fence-peer for another host's guest, for an unused resource and in gossip mode", async () => {
   const host = await h2({});
   expect(await host.keeper.fencePeer("other")).toEqual({ kind: "refused", why: "no guest of the fleet uses it" });
   host.state.mode = "gossip";
@@ -164,10 +166,10 @@ test("the handler is refused for another host's guest, for an unused resource an
 });
 
 test.each([
-  ["a stale replica may be discarded", { only: "h1" }, "shutoff", true],
-  ["a current replica may not", {}, "shutoff", false],
-  ["nor may one below a guest's process", { only: "h1" }, "paused", false],
-])("when it rejoins, %s", async (_title, pair, state, isStale) => {
+  ["discards a stale replica", { only: "h1" }, "shutoff", true],
+  ["keeps a current replica", {}, "shutoff", false],
+  ["keeps a stale replica that a guest's process still uses", { only: "h1" }, "paused", false],
+])("rejoining the peer %s", async (_title, pair, state, isStale) => {
   const host = await h2(pair);
   host.state.owner = "h1";
   host.domains.set("db", { name: "db", state });

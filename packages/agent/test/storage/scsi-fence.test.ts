@@ -17,7 +17,7 @@ const layer = `${sysfs}/host1/session1/block/sdzz`;
 mkdirSync(layer, { recursive: true });
 afterAll(() => rmSync(sysfs, { recursive: true }));
 
-/** The guest `db` has a volume on the unit `sdzz`. */
+/** Calls `idleDevices` on a host whose guest `db` has a volume on the SCSI unit `sdzz`. */
 function idleDevices({
   state,
   view = { owned: false },
@@ -41,7 +41,7 @@ test.each<[Situation, RegExp]>([
   [{ state: "paused" }, /old copy of db/],
   [{ state: "running", view: { owned: true }, leaseRemainingMs: 0 }, /no lease/],
   [{ isReachable: false }, /hypervisor/],
-])("a host may not register with %o", (situation, reason) => {
+])("refuses to register with a SCSI unit given %o", (situation, reason) => {
   expect(() => idleDevices(situation)).toThrow(reason);
 });
 
@@ -51,6 +51,6 @@ test.each<[Situation, string[]]>([
   [{ state: "running", view: { owned: true } }, []],
   [{ state: "paused", view: { owned: false, arrival: {} } }, []],
   [{ state: "paused", unit: "another" }, []],
-])("with %o it may, once %o are drained", (situation, nodes) => {
+])("allows registration given %o, once the devices %o are drained", (situation, nodes) => {
   expect(idleDevices(situation)).toEqual(nodes);
 });

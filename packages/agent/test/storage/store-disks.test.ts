@@ -27,7 +27,7 @@ function first(on: FencedHost, change: Partial<StoreBasis> = {}, before: readonl
 const probe = (stored: StoredDisk | undefined) =>
   stored?.store?.probe({ self: "h1", run: runTool, secret: async () => undefined }, 10_000);
 
-it("a volume is on its pool's store, and a missing pool is a store that the host lacks", async () => {
+it("maps a volume to its pool's store, and reports a missing pool as lacking", async () => {
   const volume = { promise: stating(xml("volume", "pool='tank' volume='db.img'")), record: undefined };
   const resolved = { ...host("nfs4"), resolveVolume: () => ({ type: "file", place: "/nas/db.img", servers: [] }) };
   expect(first(resolved, volume)?.store?.name).toBe("share nas:/vms");
@@ -36,17 +36,17 @@ it("a volume is on its pool's store, and a missing pool is a store that the host
   expect(first(host("nfs4"), volume)?.store).toBeUndefined();
 });
 
-it("a share that is not mounted is lacking, unless the guest may start on other data", async () => {
+it("reports an unmounted share as lacking, unless the guest may start from other data", async () => {
   expect(await probe(first(host()))).toEqual({ is: "lacks", why: "no share is mounted there" });
   expect(first(host(), { isWaived: true })?.store).toBeUndefined();
 });
 
-it("a running guest keeps the store that it has open", () => {
+it("keeps a running guest's store after the share is unmounted", () => {
   const before = first(host("nfs4")) ?? expect.fail();
   expect(first(host(), { runsHere: true }, [before])).toBe(before);
 });
 
-it("a disk that policy has removed keeps no host from starting the guest", () => {
+it("ignores a disk that the policy has removed, unless the guest is still running on it", () => {
   const promise = stating(xml("file", "file='/srv/db.img'"));
   expect(first(host("nfs4"), { promise })?.store).toBeUndefined();
   expect(first(host("nfs4"), { promise, runsHere: true })?.store?.name).toBe("share nas:/vms");
@@ -67,6 +67,6 @@ it.each<[string, FencedHost, string]>([
   ["NFSv3 with a power fence for another host", host("nfs", fencing("power", "h2")), "possible"],
   ["NFSv3 with a power fence", host("nfs", fencing("power")), "fenced"],
   ["NFSv3 with disk_fence", host("nfs", { diskFence: "/usr/local/sbin/fence" }), "fenced"],
-])("late writes on %s", (_, on, expected) => {
+])("classifies late writes on %s", (_, on, expected) => {
   expect(first(on)?.lateWrites).toBe(expected);
 });

@@ -1,4 +1,4 @@
-/** What a damaged store does: it is refused or whole, and never an older state or an empty one. */
+/** A damaged store must either be refused or open with its latest state, never with an older or empty one. */
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -7,7 +7,9 @@ import { describe, expect, it } from "vitest";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { forgotten, identity, newPath, owned, sorted } from "./store-ground.ts";
 
-/** 220 commits; the copy is of the store as a crash leaves it: the last ones in the journal only. */
+/**
+ * Returns a copy of an open store with 220 commits. As after a crash, the last commits are only in the write-ahead log.
+ */
 async function crashedStore(): Promise<{ readonly path: string; readonly expected: string[] }> {
   const original = newPath();
   const first = await openRecordStore(original);
@@ -31,7 +33,7 @@ function dataFiles(path: string): string[] {
   ];
 }
 
-/** A small generator, so that a failure can be repeated: mulberry32. */
+/** mulberry32, a small seeded generator that makes failures reproducible. */
 function randomFrom(seed: number): () => number {
   let state = seed;
   return () => {
@@ -51,7 +53,7 @@ function flipByte(file: string, random: () => number): boolean {
   return true;
 }
 
-/** The whole latest state, or a refusal: what it did. Anything else fails the test. */
+/** Opens a store and returns whether it had the latest state or was refused. Any other outcome fails the test. */
 async function wholeOrRefused(path: string, expected: readonly string[], what: string): Promise<"whole" | "refused"> {
   try {
     const store = await openRecordStore(path, { waitMs: 0 });
@@ -68,7 +70,7 @@ async function wholeOrRefused(path: string, expected: readonly string[], what: s
   }
 }
 
-/** Changes entries of a closed store by level alone, as no damage of level's own files could. */
+/** Edits a closed store's entries directly through LevelDB, so that LevelDB's own files stay valid. */
 async function editEntries(path: string, edit: (level: Level<string, string>) => Promise<void>): Promise<void> {
   const level = new Level<string, string>(join(path, "level"), { createIfMissing: false });
   await level.open();
@@ -92,7 +94,7 @@ describe("a store whose entries were changed", () => {
     return { path, firstWeb1 };
   }
 
-  it("names the record that is damaged", async () => {
+  it("is refused with the name of the damaged record", async () => {
     const { path } = await closedStore();
     await editEntries(path, async (level) => {
       const value = (await level.get("r/owned/web2")) ?? "";
@@ -101,7 +103,7 @@ describe("a store whose entries were changed", () => {
     await expect(openRecordStore(path)).rejects.toThrow('the record "r/owned/web2" is damaged');
   });
 
-  it("counts the records that are gone, and does not take a record for another one", async () => {
+  it("is refused if a record is missing or was copied from another key", async () => {
     const { path } = await closedStore();
     await editEntries(path, (level) => level.del("r/owned/web2"));
     await expect(openRecordStore(path)).rejects.toThrow("2 records were written, but only 1 remain");
@@ -109,7 +111,7 @@ describe("a store whose entries were changed", () => {
     await expect(openRecordStore(path)).rejects.toThrow('"r/owned/web2" is damaged');
   });
 
-  it("notices a record that is sound, but older than the last one of its key", async () => {
+  it("is refused if a valid record was replaced by an older version", async () => {
     const { path, firstWeb1 } = await closedStore();
     await editEntries(path, (level) => level.put("r/owned/web1", firstWeb1));
     await expect(openRecordStore(path)).rejects.toThrow("older than the last one written under its key");
@@ -117,7 +119,7 @@ describe("a store whose entries were changed", () => {
 });
 
 describe("a damaged store", () => {
-  it("is refused or whole, never an older state, wherever one bit flips", async () => {
+  it("is refused or has the latest state after any single bit flip", async () => {
     const { path, expected } = await crashedStore();
     const seed = 20_261;
     const random = randomFrom(seed);
@@ -135,11 +137,12 @@ describe("a damaged store", () => {
       rmSync(copy, { recursive: true });
     }
     expect(outcomes.refused).toBeGreaterThan(10);
-    // What the journal and the sums are there for: level alone opens such a store and says nothing.
+    // This is why the write-ahead log and the checksums exist: LevelDB alone silently opens such a store with data
+    // missing.
     expect(outcomes.olderWithoutTheGuards).toBeGreaterThan(0);
   });
 
-  it("is refused or whole wherever a file is cut off, and whichever file is gone", async () => {
+  it("is refused or has the latest state after any file is truncated or deleted", async () => {
     const { path, expected } = await crashedStore();
     const random = randomFrom(4);
     const count = dataFiles(path).length;
@@ -155,7 +158,10 @@ describe("a damaged store", () => {
   });
 });
 
-/** Entries of a copy that is opened by level alone, as if there were no guards; undefined when it does not open. */
+/**
+ * Counts the entries that LevelDB alone finds in a copy, without the store's checks. Undefined if the copy does not
+ * open.
+ */
 async function keysByLevelAlone(path: string): Promise<number | undefined> {
   const copy = `${path}.alone`;
   cpSync(join(path, "level"), copy, { recursive: true });

@@ -1,4 +1,4 @@
-/** What the journal before level is for: every acknowledged commit is in two files, until level has it. */
+/** The write-ahead log keeps every acknowledged commit in two files until LevelDB has it. */
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { acquireFileLock } from "@berth/runtime/state/file-lock";
@@ -15,7 +15,7 @@ import { forgotten, identity, newPath, owned, sorted } from "./store-ground.ts";
 
 const journals = (path: string) => [join(path, "journal.a"), join(path, "journal.b")];
 
-/** A store after so many commits as a crash leaves it, with what it had acknowledged. */
+/** Returns a store as a crash leaves it after the given number of commits, and the records that it had acknowledged. */
 async function crashedAfter(commits: number): Promise<{ readonly path: string; readonly expected: string[] }> {
   const original = newPath();
   const store = await openRecordStore(original);
@@ -35,7 +35,7 @@ async function recordsOf(path: string): Promise<string[]> {
   return found;
 }
 
-/** Makes the last `count` entries of a journal unreadable. */
+/** Makes the last `count` entries of a log file unreadable. */
 function forgetLast(file: string, count: number): void {
   const bytes = readFileSync(file);
   const diskId = diskIdOf(file);
@@ -48,18 +48,18 @@ function diskIdOf(file: string): string {
   return (JSON.parse(readFileSync(join(file, "..", "store.marker"), "utf8").slice(9)) as { diskId: string }).diskId;
 }
 
-describe("the journal", () => {
+describe("the write-ahead log", () => {
   it.each([1, halfPages - 1, halfPages, halfPages + 1, 2 * halfPages, 2 * halfPages + 1, 5 * halfPages + 7])(
     "has every acknowledged commit after a crash that follows commit %i",
     async (commits) => {
       const { path, expected } = await crashedAfter(commits);
       expect(await recordsOf(path)).toEqual(expected);
-      // And once more, after an orderly end and a start in which there was nothing to bring back.
+      // Open again after a clean close, with nothing to replay.
       expect(await recordsOf(path)).toEqual(expected);
     },
   );
 
-  it("goes on after crashes without ever writing over the latest commit", async () => {
+  it("never overwrites the latest commit across repeated crashes", async () => {
     const path = newPath();
     for (let round = 1; round <= 6; round += 1) {
       const store = await openRecordStore(round === 1 ? path : `${path}.${round}`);
@@ -71,14 +71,14 @@ describe("the journal", () => {
     }
   });
 
-  it.each([0, 1])("is believed where only one of its two files is readable (%i)", async (lost) => {
+  it.each([0, 1])("recovers all commits if only one of its two files is readable (%i)", async (lost) => {
     const { path, expected } = await crashedAfter(halfPages + 9);
     const file = journals(path)[lost] ?? "";
     writeFileSync(file, Buffer.alloc(readFileSync(file).length));
     expect(await recordsOf(path)).toEqual(expected);
   });
 
-  it("brings back what level lost, and the store is refused where it cannot", async () => {
+  it("restores commits that LevelDB lost, and the store is refused if it no longer has them", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     await store.put([owned("web1", 1)]);
@@ -102,7 +102,7 @@ describe("the journal", () => {
     );
   });
 
-  it("is allowed to be one commit behind level, which a crash leaves behind, and not two", async () => {
+  it("may be one commit behind LevelDB, as after a crash, but not two", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     for (let epoch = 1; epoch <= 10; epoch += 1) await store.put([owned("web1", epoch)]);
@@ -113,7 +113,7 @@ describe("the journal", () => {
     await expect(openRecordStore(path)).rejects.toThrow("the store is at commit 10, but its write-ahead log only at 8");
   });
 
-  it("takes an entry of which a write was torn for none: it was not acknowledged", async () => {
+  it("ignores a torn entry, which was never acknowledged", async () => {
     const { path } = await crashedAfter(3);
     for (const file of journals(path)) {
       const bytes = readFileSync(file);
@@ -125,7 +125,7 @@ describe("the journal", () => {
     expect((await recordsOf(path)).length).toBe(two.expected.length);
   });
 
-  it("hands a batch to level that is bigger than half of it, alone and between small ones", async () => {
+  it("passes a batch larger than half the log directly to LevelDB, also between small commits", async () => {
     const original = newPath();
     const store = await openRecordStore(original);
     await store.put([owned("web1", 1)]);
@@ -142,7 +142,7 @@ describe("the journal", () => {
     expect(await recordsOf(after)).toEqual(sorted([owned("web1", 89)]));
   });
 
-  it("has all of it where level refuses what it is given while the store is closed", async () => {
+  it("recovers all commits if a checkpoint fails while the store is closing", async () => {
     const path = newPath();
     await (await openRecordStore(path)).close();
     const diskId = diskIdOf(join(path, "store.marker"));
@@ -151,7 +151,7 @@ describe("the journal", () => {
     const batch = level.batch.bind(level);
     const refused = Promise.withResolvers<void>();
     let batches = 0;
-    // Only the first one fails, as on a disk that gets room again.
+    // Only the first batch fails, as on a disk that regains free space.
     level.batch = ((...words: Parameters<typeof batch>) => {
       batches += 1;
       return batches === 1 ? refused.promise : batch(...words);
@@ -171,7 +171,7 @@ describe("the journal", () => {
     expect(await recordsOf(path)).toEqual(expected);
   });
 
-  it("reads no entry of another store, and none that is damaged", () => {
+  it("ignores damaged entries and entries of another store", () => {
     const entry = { commit: 4, changes: [{ type: "del", key: "r/owned/web1" }] } as const;
     const file = Buffer.alloc(3 * pageBytes);
     encodeEntry(entry, "disk").copy(file, pageBytes);

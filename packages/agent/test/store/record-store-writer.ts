@@ -1,13 +1,13 @@
 /**
- * The process that the tests of the store kill: writes batch after batch and says each number on a line of its own once
- * it is acknowledged. Batch n sets `web0` to `web4` to epoch n, all five or none, and gives up one guest in ten.
+ * The process that the store's crash tests kill. It writes batches in a loop and prints each number once acknowledged.
+ * Batch n atomically sets `web0` to `web4` to epoch n, and every tenth batch deletes an extra guest.
  */
 import { writeSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { argv } from "node:process";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 
-// Killed before it could do so at its end: the next process then starts four times faster.
+// The process is killed before it could write the cache on exit. With the cache, the next one starts four times faster.
 flushCompileCache();
 const store = await openRecordStore(argv[2] ?? "");
 let epoch = store

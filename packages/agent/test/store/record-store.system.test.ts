@@ -1,4 +1,4 @@
-/** The store where it is really in danger: processes killed in the middle of writing, a full disk, two owners. */
+/** Tests the store under real faults: processes killed during a write, a full disk, and two processes opening it. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, cpSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +22,7 @@ afterAll(() => {
 interface Writer {
   readonly child: ChildProcess;
   readonly acknowledged: () => number;
-  /** Resolves once `n` is acknowledged; rejects if the process ends before. */
+  /** Resolves once batch `n` is acknowledged; rejects if the process exits first. */
   until(n: number): Promise<void>;
   kill(): Promise<void>;
 }
@@ -69,7 +69,7 @@ function epochs(records: readonly DurableRecord[]): number[] {
   return records.flatMap((r) => (r.kind === "owned" && r.guest.startsWith("web") && r.value ? [r.value.epoch] : []));
 }
 
-/** Kills a writer of one store `rounds` times, each time somewhere else, and looks at what is left. */
+/** Kills a store's writer `rounds` times, each time at a different point, and verifies the surviving records. */
 async function killAgainAndAgain(path: string, lane: number, rounds: number): Promise<void> {
   let before = 0;
   for (let round = 0; round < rounds; round += 1) {
@@ -89,14 +89,14 @@ async function killAgainAndAgain(path: string, lane: number, rounds: number): Pr
 }
 
 describe("a writer of the store that is killed with SIGKILL", () => {
-  it("leaves everything it acknowledged, and of the batch under way all or nothing: 22 kills of 2 stores", async () => {
+  it("leaves all acknowledged batches, and all or nothing of the one in progress (22 kills, 2 stores)", async () => {
     const lanes = Array.from({ length: 2 }, (_, lane) => join(directory, `killed${lane}`, "store"));
     await Promise.all(lanes.map((path, lane) => killAgainAndAgain(path, lane, 11)));
   });
 });
 
 describe("a store that another process has open", () => {
-  it("is refused with that process's number, and opens once that process is gone", async () => {
+  it("is refused with that process's pid, and opens once the process has exited", async () => {
     const path = join(directory, "shared", "store");
     const process = startWriter(path);
     await process.until(1);
@@ -109,7 +109,7 @@ describe("a store that another process has open", () => {
     await (await openRecordStore(path, { waitMs: 0 })).close();
   });
 
-  it("is refused by level's own lock too, where the lock file was removed by hand", async () => {
+  it("is still refused by LevelDB's own lock if the lock file was removed manually", async () => {
     const path = join(directory, "unlocked", "store");
     const process = startWriter(path);
     await process.until(1);
@@ -119,7 +119,7 @@ describe("a store that another process has open", () => {
   });
 });
 
-/** Runs `work` in a small file system of its own, which it may fill. */
+/** Runs `work` on a small private file system, which it may fill. */
 async function onSmallDisk(size: string, work: (disk: string) => Promise<void>): Promise<void> {
   const disk = mkdtempSync(join(directory, "disk-"));
   execFileSync("mount", ["-t", "tmpfs", "-o", `size=${size}`, "tmpfs", disk]);
@@ -130,7 +130,7 @@ async function onSmallDisk(size: string, work: (disk: string) => Promise<void>):
   }
 }
 
-/** Writes until nothing goes any more, as a log does. */
+/** Writes until the disk is full, like a runaway log file. */
 function fill(disk: string): void {
   const file = openSync(join(disk, "log"), "a");
   try {
@@ -143,14 +143,14 @@ function fill(disk: string): void {
 }
 
 describe("a disk that another program fills", () => {
-  it("stops no commit, and no start of the next life; with room again level has everything", () =>
+  it("blocks neither commits nor reopening, and LevelDB is rebuilt once there is space", () =>
     onSmallDisk("12m", async (disk) => {
       const path = join(disk, "store");
       let epoch = 0;
       const writeSome = async (store: RecordStore, times: number) => {
         for (let i = 0; i < times; i += 1) {
           epoch += 1;
-          // So long that level's own buffers cannot hide that it has no room.
+          // The value is large so that LevelDB's buffers cannot hide the lack of space.
           const value = { inc: 1, epoch, runId: "r".repeat(9_000), by: "quorum" } as const;
           await store.put([{ kind: "owned", guest: `web${epoch % 5}`, value }]);
         }
@@ -165,7 +165,7 @@ describe("a disk that another program fills", () => {
       expect(await live(10)).toBe(10);
       await fillReserve(disk);
       fill(disk);
-      // The first life finds level closed and the disk full, the next one what the spare files hold.
+      // The first open finds LevelDB closed on a full disk; the second reads the spare files.
       expect(await live(300)).toBe(310);
       fill(disk);
       expect(await live(3)).toBe(313);
@@ -176,7 +176,7 @@ describe("a disk that another program fills", () => {
       expect(await live(100)).toBe(413);
     }));
 
-  it("stops no commit of a store that is open already", () =>
+  it("blocks no commit of a store that is already open", () =>
     onSmallDisk("12m", async (disk) => {
       const store = await openRecordStore(join(disk, "store"));
       await fillReserve(disk);
@@ -199,7 +199,7 @@ describe("a disk that another program fills", () => {
 });
 
 describe("a disk that was too small from the beginning", () => {
-  it("fails the write and every later one, and every acknowledged record is there once there is room", async () => {
+  it("fails all further writes, and keeps every acknowledged record until there is space again", async () => {
     const disk = mkdtempSync(join(directory, "disk-"));
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=3m", "tmpfs", disk]);
     try {
@@ -220,7 +220,7 @@ describe("a disk that was too small from the beginning", () => {
       await expect(store.put([{ kind: "draining", value: true }])).rejects.toBe(failure);
       await store.close();
 
-      // Full still: level cannot even open. That is no damage, and is not called so.
+      // The disk is still full, so LevelDB cannot open. That must not be reported as corruption.
       await expect(openRecordStore(path)).rejects.toMatchObject({ code: "STORE_UNAVAILABLE" });
       rmSync(join(disk, "ballast"));
       const again = await openRecordStore(path);

@@ -1,4 +1,6 @@
-/** The store of durable records: what it gives back, what it refuses to open, and the list that it keeps for the dead-man. */
+/**
+ * Tests the record store: what it returns, what it refuses to open, and the list that it maintains for the dead-man.
+ */
 import { cpSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -6,8 +8,8 @@ import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { ownedGuestsPath, readOwnedGuests, withOwnedGuestsFile } from "../../src/store/owned-guests-file.ts";
 import { codeOf, forgotten, identity, newPath, owned, sorted, storesDirectory } from "./store-ground.ts";
 
-describe("the store of durable records", () => {
-  it("gives back the latest record of each key after it was closed, and none that was deleted", async () => {
+describe("the record store", () => {
+  it("returns the latest record of each key after reopening, without deleted ones", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     expect(store.founded).toBe(true);
@@ -20,7 +22,7 @@ describe("the store of durable records", () => {
     await again.close();
   });
 
-  it("takes the last of two records with one key in a batch", async () => {
+  it("keeps the last of two records with the same key in a batch", async () => {
     const store = await openRecordStore(newPath());
     await store.put([owned("web1", 1), owned("web1", 2)]);
     await store.put([owned("web3", 1), forgotten("web3")]);
@@ -28,7 +30,7 @@ describe("the store of durable records", () => {
     await store.close();
   });
 
-  it("keeps the order of batches that are written at the same time", async () => {
+  it("preserves the order of concurrent batches", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     await Promise.all(Array.from({ length: 200 }, (_, epoch) => store.put([owned("web1", epoch)])));
@@ -38,7 +40,7 @@ describe("the store of durable records", () => {
     await again.close();
   });
 
-  it("calls a disk whose store was removed another disk", async () => {
+  it("gets a new disk ID after its directory was removed", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     await store.put([identity]);
@@ -51,7 +53,7 @@ describe("the store of durable records", () => {
     await wiped.close();
   });
 
-  it("tells an emptied store, which it opens, from one that lost its records, which it refuses", async () => {
+  it("opens a store whose records were deleted, but refuses one that lost its database", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     await store.put([owned("web1", 1)]);
@@ -67,13 +69,13 @@ describe("the store of durable records", () => {
     expect(await codeOf(openRecordStore(path))).toBe("STORE_CORRUPT");
   });
 
-  it("refuses an empty folder in its place: a mount that failed looks like that", async () => {
+  it("refuses an empty directory, which a failed mount would leave", async () => {
     const path = newPath();
     mkdirSync(path, { recursive: true });
     expect(await codeOf(openRecordStore(path))).toBe("STORE_CORRUPT");
   });
 
-  it("refuses level's files of another store", async () => {
+  it("refuses LevelDB files from another store", async () => {
     const [path, other] = [newPath(), newPath()];
     await (await openRecordStore(path)).close();
     await (await openRecordStore(other)).close();
@@ -82,7 +84,7 @@ describe("the store of durable records", () => {
     await expect(openRecordStore(path)).rejects.toThrow("belong to different stores");
   });
 
-  it("refuses a store of a later layout without calling it damaged", async () => {
+  it("refuses a store with a newer schema without reporting it as damaged", async () => {
     const path = newPath();
     await (await openRecordStore(path)).close();
     const { writeMarker } = await import("../../src/store/store-marker.ts");
@@ -91,7 +93,7 @@ describe("the store of durable records", () => {
     expect(await codeOf(openRecordStore(path))).toBe("STORE_SCHEMA");
   });
 
-  it("is opened once at a time, also within one process, and writes nothing after it was closed", async () => {
+  it("cannot be opened twice, even within one process, and rejects writes after closing", async () => {
     const path = newPath();
     const store = await openRecordStore(path);
     expect(await codeOf(openRecordStore(path, { waitMs: 0 }))).toBe("STORE_LOCKED");
@@ -100,7 +102,7 @@ describe("the store of durable records", () => {
     expect(await codeOf(store.put([identity]))).toBe("STORE_CLOSED");
   });
 
-  it("founds anew what a crash left half founded", async () => {
+  it("creates the store again if a crash interrupted its creation", async () => {
     const path = newPath();
     mkdirSync(`${path}.founding/level`, { recursive: true });
     writeFileSync(`${path}.founding/level/CURRENT`, "half");
@@ -111,7 +113,7 @@ describe("the store of durable records", () => {
 });
 
 describe("the list of owned guests for the dead-man", () => {
-  it("follows the store, and is there again after the next opening", async () => {
+  it("tracks the store, and is recreated at the next open", async () => {
     const path = newPath();
     const list = ownedGuestsPath(join(path, ".."));
     const store = withOwnedGuestsFile(await openRecordStore(path), list);
@@ -127,7 +129,7 @@ describe("the list of owned guests for the dead-man", () => {
     await again.close();
   });
 
-  it("is called damaged, not empty, when it is not what was written", () => {
+  it("is reported as damaged, not empty, if its checksum is wrong", () => {
     const list = join(storesDirectory, "damaged-list");
     writeFileSync(list, `00000000 ["web1"]\n`);
     expect(readOwnedGuests(list)).toMatchObject({ kind: "damaged" });

@@ -1,23 +1,23 @@
 /**
- * Keeps a page that the agent has made up to date: fetches the same address again and puts in the parts that differ. The page is whole without
- * this; it adds only what a document cannot do by itself.
+ * Keeps the agent's status page up to date by fetching it again and patching the parts that differ. The page is
+ * complete without this script, which only adds dynamic behavior.
  */
 const root = document.documentElement;
 const notice = document.getElementById("fresh");
 const field = document.querySelector(".harbour input");
 const everyMs = 2000;
-/** Longer than a lease lives: after that, what is shown may be wrong in every part. */
+/** Age at which the page counts as stale. It exceeds a lease's duration, after which anything shown may be wrong. */
 const staleMs = 10_000;
 let freshMs = performance.now();
 
-/** Makes `old` like `next` and touches only what differs, so that focus, selection and scrolling stay. */
+/** Updates `old` to match `next`, changing only what differs so that focus, selection and scrolling are kept. */
 function patch(old, next) {
   if (old.isEqualNode(next)) return;
   if (old.nodeName !== next.nodeName || old.nodeType !== Node.ELEMENT_NODE) {
     old.replaceWith(next);
     return;
   }
-  // What the reader has opened stays open.
+  // Keep the `open` attribute, so that expanded sections stay expanded.
   for (const { name } of [...old.attributes]) {
     if (!next.hasAttribute(name) && name !== "open") old.removeAttribute(name);
   }
@@ -42,7 +42,7 @@ function show(text) {
   find();
 }
 
-/** A page that is no longer renewed says so: a wall screen must not show yesterday's calm. */
+/** Marks the page as stale when refreshes fail, so that an unattended screen does not show an outdated status. */
 function tellAge() {
   const ageMs = performance.now() - freshMs;
   const isOld = ageMs > staleMs;
@@ -57,13 +57,13 @@ async function renew() {
     const answer = await fetch(location.pathname + location.search, { cache: "no-store", signal });
     if (answer.ok) show(await answer.text());
   } catch {
-    // Told once it has lasted.
+    // A failed refresh is shown only once the page has become stale.
   }
   tellAge();
   setTimeout(renew, everyMs);
 }
 
-/** Marks the guests whose names hold what was typed. */
+/** Highlights the guests whose names contain the search text. */
 function find() {
   const word = field.value.trim().toLowerCase();
   const map = document.getElementById("map");
@@ -79,7 +79,7 @@ async function copy(button) {
     await navigator.clipboard.writeText(button.dataset.copy);
     button.textContent = "Copied";
   } catch {
-    // Browsers give the clipboard to pages of https and localhost only.
+    // Browsers allow clipboard access only on HTTPS and localhost.
     getSelection().selectAllChildren(button.previousElementSibling);
     button.textContent = "Press Ctrl+C";
   }

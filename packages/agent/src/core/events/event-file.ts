@@ -11,40 +11,40 @@ import type { LogEvent } from "@berth/claims";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 
 export interface AgentEvent extends LogEvent {
-  /** Increments within a run of the agent, and continues from a higher number in the next. */
+  /** Increments within an agent run. The next run continues from a higher number. */
   readonly id: number;
-  /** The agent's run: increments at each start, as far back as the log goes. */
+  /** The number of the agent run, counted from the start of the log. Events are stored, so the field name is fixed. */
   readonly life: number;
-  /** RFC 3339. */
+  /** Wall-clock time of the event (RFC 3339). */
   readonly at: string;
 }
 
-/** Bytes of one file before another is begun. @default 1 MiB: about 5,000 entries, read within some 10 ms when an operator asks */
+/** Size at which the file is rotated. @default 1 MiB: about 5,000 entries, which take about 10 ms to read */
 const fileBytes = 1_048_576;
-/** Lines that wait for a disk that does not write; more are dropped and counted. */
+/** Limit on lines queued while the disk is stalled. Further lines are dropped and counted. */
 const waitingMax = 2_000;
-/** Read at startup to find the newest entry. */
+/** Number of bytes read from the end of the file at startup to find the newest entry. */
 const tailBytes = 65_536;
 
-/** A stored entry, with boot time, which unlike the wall clock cannot be set. */
+/** An event as stored on disk. It adds the boot time, which unlike the wall clock cannot be set. */
 export interface KeptEvent extends AgentEvent {
   /** The kernel's boot id. */
   readonly boot: string;
-  /** Boot time when it was written, ms. */
+  /** Boot time at which the event was written. */
   readonly bootMs: number;
 }
 
 export interface KeptEvents {
   readonly events: readonly KeptEvent[];
-  /** Lines with a wrong checksum. */
+  /** Number of lines with a wrong checksum. */
   readonly damaged: number;
 }
 
 export interface EventFileEnd {
-  /** 0 where there is none. */
+  /** ID of the newest entry; 0 if the log is empty. */
   readonly lastId: number;
   readonly lastLife: number;
-  /** The file ends within a line: the machine went down while it was written. */
+  /** Whether the file ends in the middle of a line, because the machine crashed during a write. */
   readonly isTorn: boolean;
 }
 
@@ -55,12 +55,12 @@ export class EventFile {
   #waiting: string[] = [];
   #dropped = 0;
   #failing = false;
-  /** The last write failed, perhaps within a line: a disk that is full takes what it can. */
+  /** Whether the last write failed and may have left a partial line, as happens on a full disk. */
   #mayBeTorn = false;
   #bytes: number | undefined;
   #writing: Promise<void> | undefined;
 
-  /** @param components.onProblem called once when writing begins to fail */
+  /** @param options.onProblem called once when writes begin to fail */
   constructor(components: {
     readonly path: string;
     readonly onProblem: (error: unknown, dropped: number) => void;
@@ -71,7 +71,7 @@ export class EventFile {
     this.#fileBytes = components.fileBytes ?? fileBytes;
   }
 
-  /** How the newest file ends. A torn line is lost; the next entry starts a new line. */
+  /** Inspects the end of the log. A torn line is lost, and the next entry starts on a new line. */
   end(): EventFileEnd {
     const text = readTail(this.#path);
     const isTorn = text !== "" && !text.endsWith("\n");
@@ -80,7 +80,7 @@ export class EventFile {
     return { lastId: newest?.id ?? 0, lastLife: newest?.life ?? 0, isTorn };
   }
 
-  /** What is kept, oldest first, and no more than twice what the files should hold. Reads the disk. */
+  /** Reads the stored events from disk, oldest first, up to twice the nominal size of each file. */
   read(): KeptEvents {
     // A file that could not be rotated, or that others wrote to, may be of any size, so read only its end.
     const files = [older(this.#path), this.#path].map((path) => parse(readTail(path, 2 * this.#fileBytes)));
@@ -90,21 +90,21 @@ export class EventFile {
     };
   }
 
-  /** Adds an entry; returns at once. */
+  /** Queues an entry without waiting for the write. */
   append(event: KeptEvent): void {
     if (this.#waiting.length >= waitingMax) this.#dropped += 1;
     else this.#waiting.push(`${checksummedLine(JSON.stringify(event))}\n`);
     this.#writing ??= this.#write();
   }
 
-  /** Resolves when everything that was added is written, or could not be. */
+  /** Resolves when all queued entries have been written or dropped. */
   async flush(): Promise<void> {
     await this.#writing;
   }
 
-  /** One write at a time. Entries added meanwhile go into the next round; later ones start a new drain. */
+  /** Drains the queue with one write at a time. Entries queued during a write go into the next write. */
   async #write(): Promise<void> {
-    // The first round begins later, so that `#writing` is set when the last one unsets it.
+    // Yield first, so that the caller has assigned `#writing` before this method clears it.
     await undefined;
     while (this.#waiting.length > 0) {
       const lines = this.#waiting;
@@ -141,7 +141,7 @@ function older(path: string): string {
   return `${path}.1`;
 }
 
-/** The valid lines. A partial first line, as in a tail, is skipped and does not count as damage. */
+/** Parses the valid lines and counts the others as damaged. */
 function parse(text: string): KeptEvents {
   const events: KeptEvent[] = [];
   let damaged = 0;
@@ -153,7 +153,9 @@ function parse(text: string): KeptEvents {
   return { events, damaged };
 }
 
-/** The checksum proves that an agent wrote it, so only fields that an older layout lacks are checked. */
+/**
+ * Parses one entry. The checksum proves that an agent wrote it, so only fields that an older format lacks are checked.
+ */
 function eventOf(text: string | undefined): KeptEvent | undefined {
   if (text === undefined) return undefined;
   const value = JSON.parse(text) as Partial<KeptEvent>;
@@ -162,7 +164,7 @@ function eventOf(text: string | undefined): KeptEvent | undefined {
   return isWhole ? (value as KeptEvent) : undefined;
 }
 
-/** The last lines of a file; a line that they begin within is left out. */
+/** Reads up to `bytesMax` bytes from the end of a file, without a partial first line. */
 function readTail(path: string, bytesMax: number = tailBytes): string {
   let file: number;
   try {

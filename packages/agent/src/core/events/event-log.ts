@@ -5,9 +5,12 @@ import type { AgentEvent } from "./event-file.ts";
 import { EventFile, type KeptEvent } from "./event-file.ts";
 import type { Logger } from "./logger.ts";
 
-/** Events kept in memory. @default 10,000: days of an ordinary fleet, about 3 MB */
+/** Number of events kept in memory. @default 10,000: several days of a typical fleet, about 3 MB */
 const keptMax = 10_000;
-/** A run's ids begin at the next multiple: events lost in a crash had ids that a reader may have seen. */
+/**
+ * Each agent run starts its IDs at the next multiple of this step, because a reader may have seen the IDs of events
+ * lost in a crash.
+ */
 const idStep = 1_000;
 
 export interface EventLogInit {
@@ -22,7 +25,7 @@ export interface EventLogInit {
 interface Entry {
   readonly event: AgentEvent;
   readonly isOfThisBoot: boolean;
-  /** Of the boot clock within this boot, else of the wall clock. */
+  /** The event's time: boot time for events of the current boot, wall-clock time otherwise. */
   readonly ms: number;
 }
 
@@ -33,11 +36,11 @@ export class EventLog {
   readonly #run: number;
   readonly #firstId: number;
   #events: Entry[] = [];
-  /** Loaded on first request, to keep startup fast. */
+  /** Events of earlier agent runs, loaded on first request to keep startup fast. */
   #earlier: readonly Entry[] | undefined;
   #lastId: number;
 
-  /** Reads only the end of the file. */
+  /** Reads only the end of the log file, to find the last ID and run number. */
   constructor(init: EventLogInit) {
     this.#init = init;
     const { log, path } = init;
@@ -62,7 +65,7 @@ export class EventLog {
     const event: KeptEvent = { ...note, id: this.#lastId, life: this.#run, at, boot, bootMs: this.#init.bootMs() };
     const entry = this.#entryOf(event);
     this.#events.push(entry);
-    // Cut in blocks: one array copy per hundred events.
+    // Trim in blocks, so that the array is copied only once per hundred events.
     if (this.#events.length > keptMax + 100) this.#events = this.#events.slice(-keptMax);
     this.#file.append(event);
     const { level, code, text, guest, host } = note;
@@ -93,7 +96,7 @@ export class EventLog {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Resolves when what was written is on its way to the disk. */
+  /** Resolves when all events have been passed to the kernel. The file is not synced. */
   async close(): Promise<void> {
     await this.#file.flush();
   }

@@ -7,13 +7,13 @@ import { defaultGateway, interfaceFacts } from "./network-facts.ts";
 import { parseOsRelease } from "./os-release.ts";
 
 export interface HypervisorFacts {
-  /** `9.0.0`, of the first libvirt that answered. */
+  /** Version reported by the first libvirt connection that responded, such as `9.0.0`. */
   readonly libvirtVersion?: string;
-  /** Types whose connection can be opened. */
+  /** Guest types whose hypervisor connection can be opened. */
   readonly hypervisors: readonly GuestType[];
 }
 
-/** Who this host is, from the kernel, `/etc/hosts`, `/etc/os-release` and the clock. */
+/** Collects facts about this host from the kernel, `/etc/hosts`, `/etc/os-release` and the clock. */
 export function readHostFacts(workDir: string, hypervisors: HypervisorFacts, now = new Date()): HostFacts {
   const hostName = hostname();
   const hosts = parseHostsFile(readTextOrUndefined("/etc/hosts") ?? "");
@@ -42,7 +42,7 @@ export function readHostFacts(workDir: string, hypervisors: HypervisorFacts, now
   };
 }
 
-/** Undefined where the table of accounts has no such user. */
+/** Returns the user that this process runs as, or undefined if the user has no passwd entry. */
 function ownUser(): UserFacts | undefined {
   try {
     const { username: name, uid, gid, homedir: homeDirectory, shell } = userInfo();

@@ -5,7 +5,7 @@ export interface HostsEntry {
   readonly names: readonly string[];
 }
 
-/** Reads hosts(5): address, blanks, names; `#` begins a comment. */
+/** Parses hosts(5): each line has an address and names, separated by whitespace; `#` begins a comment. */
 export function parseHostsFile(text: string): readonly HostsEntry[] {
   return text.split("\n").flatMap((line) => {
     const [address, ...names] = (line.split("#", 1)[0] ?? "").trim().split(/\s+/);
@@ -19,8 +19,8 @@ export function ownNames(entries: readonly HostsEntry[], ownAddresses: ReadonlyS
 }
 
 /**
- * The qualified name of a host: its own name when that has a dot, otherwise the dotted name that stands on a line
- * with it. DNS is not asked: an unreachable server would delay every command by seconds.
+ * Returns the fully qualified name of a host: the host name itself if it contains a dot, otherwise the matching dotted
+ * name in the hosts file. DNS is not queried, because an unreachable server would delay every command by seconds.
  */
 export function qualifiedName(hostName: string, entries: readonly HostsEntry[]): string | undefined {
   if (hostName.includes(".")) return hostName;

@@ -5,8 +5,8 @@ import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import type { HypervisorFacts } from "./host-facts.ts";
 
 /**
- * Asks each type's connection whether it can be opened. A type whose URI leads to another machine is not asked: a
- * class says what this host is, and the answer could take as long as a network's timeout.
+ * Checks which guest types have a hypervisor connection that can be opened. Remote URIs are skipped: classes describe
+ * this host, and a remote probe could block until a network timeout.
  */
 export async function probeHypervisors(config: BerthConfig): Promise<HypervisorFacts> {
   if (config.embedded) return { hypervisors: guestTypes.filter((type) => !isCloudType(type)) };

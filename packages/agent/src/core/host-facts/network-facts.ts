@@ -14,7 +14,7 @@ const interfaceDirectory = "/sys/class/net";
 /** IFF_UP of netdevice(7). */
 const flagUp = 1;
 
-/** Every interface, with and without addresses: Node lists only those that have one, sysfs knows the others. */
+/** Lists all interfaces. Node reports only those with an address, so the others are read from sysfs. */
 export function interfaceFacts(): InterfaceFacts[] {
   const addressed = networkInterfaces();
   const names = new Set([...Object.keys(addressed), ...listInterfaces()]);

@@ -1,4 +1,4 @@
-/** What os-release(5) says of the distribution. */
+/** The distribution as described by os-release(5). */
 export interface Distribution {
   readonly id: string;
   readonly versionId?: string;
@@ -6,7 +6,7 @@ export interface Distribution {
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** Reads os-release(5): `KEY=value` lines, values bare or in single or double quotes. */
+/** Parses os-release(5): `KEY=value` lines, with values that are bare or in single or double quotes. */
 export function parseOsRelease(text: string): Distribution | undefined {
   const values = new Map<string, string>();
   for (const line of text.split("\n")) {

@@ -1,4 +1,4 @@
-/** What a probe's outcome proves, and how to open a port. */
+/** Interprets the outcome of a port probe, and advises how to open a port. */
 import { defaultPort } from "@berth/p2p/discovery/addresses";
 import { defaultMoveSettings } from "@berth/runtime/config/move-settings";
 import type { PortOutcome } from "./port-probe.ts";
@@ -10,19 +10,19 @@ export interface FleetPort {
 
 export interface PortEvidence {
   readonly outcome: PortOutcome;
-  /** The host has answered in some other way. */
+  /** Whether the host has responded in some other way. */
   readonly isHostUp: boolean;
-  /** Its agent is known to listen on the port. */
+  /** Whether the host's agent is known to listen on the port. */
   readonly isListening: boolean;
 }
 
 export interface PortDiagnosis {
-  /** False where another cause is as possible. */
+  /** Whether a firewall is the cause. False if another cause is equally likely. */
   readonly isFirewall: boolean;
   readonly text: string;
 }
 
-/** What the firewalld service and the ufw profile `berth` open. */
+/** The ports that the firewalld service and the ufw profile `berth` open. */
 export const defaultPorts: Readonly<Record<FleetPort["purpose"], number>> = {
   peers: defaultPort,
   lease: defaultPort,
@@ -47,7 +47,7 @@ export function openingAdvice(host: string, port: FleetPort): string {
   return `to open ${portName(port)} in the firewall of ${host}, run there \`${firewalld}\` or \`${ufw}\``;
 }
 
-/** Undefined where the outcome shows no fault. */
+/** Explains a failed probe. Returns undefined if the outcome shows no fault. */
 export function diagnosePort(host: string, port: FleetPort, evidence: PortEvidence): PortDiagnosis | undefined {
   const { outcome, isHostUp, isListening } = evidence;
   const subject = `port ${portName(port)} (${port.purpose}) of ${host}`;

@@ -3,10 +3,10 @@ import { connect } from "node:net";
 import type { Endpoint } from "@berth/p2p/lease-channel/lease-channel";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
 
-/** From the most to the least that the host has shown of itself. */
+/** Probe outcomes, ordered from the strongest to the weakest evidence that the host is up. */
 export const portOutcomes = [
   "open",
-  /** A TCP reset or "port unreachable": nothing listens, or a firewall pretends so. */
+  /** A TCP reset or "port unreachable": nothing is listening, or a firewall imitates a closed port. */
   "refused",
   /** An ICMP error that only a firewall sends. */
   "rejected",
@@ -15,15 +15,15 @@ export const portOutcomes = [
   "silent",
   /** No ARP reply. */
   "absent",
-  /** The probe failed on this host, as for lack of a route. */
+  /** The probe failed locally, for example for lack of a route. */
   "unknown",
 ] as const;
 export type PortOutcome = (typeof portOutcomes)[number];
 
-/** The kernel repeats a SYN after one second. */
+/** Long enough for one retry: the kernel retransmits a SYN after one second. */
 const timeoutMs = 2_000;
 
-/** The best outcome among a host's endpoints. It sends no data, and never rejects. */
+/** Probes all endpoints of a host and returns the best outcome. Sends no data and never rejects. */
 export async function probePort(endpoints: readonly Endpoint[]): Promise<PortOutcome> {
   const outcomes = await Promise.all(endpoints.map(probeEndpoint));
   return portOutcomes.find((outcome) => outcomes.includes(outcome)) ?? "unknown";
@@ -45,7 +45,8 @@ async function probeEndpoint({ ip, port }: Endpoint): Promise<PortOutcome> {
   // ICMPv6 "administratively prohibited".
   if (code === "EACCES") return "rejected";
   if (code !== "EHOSTUNREACH" && code !== "ETIMEDOUT") return "unknown";
-  // EHOSTUNREACH also follows a failed ARP request. Its delay proves nothing: the request may be another connection's, and nearly over.
+  // EHOSTUNREACH also follows a failed ARP request, so check the ARP table. The error's delay proves nothing: another
+  // connection may have started the ARP request earlier.
   const isResolved = arpResolved(
     await readBytesAsync("/proc/net/arp", "state")
       .then(String)
@@ -57,12 +58,13 @@ async function probeEndpoint({ ip, port }: Endpoint): Promise<PortOutcome> {
   return isResolved ? "rejected" : "unreachable";
 }
 
-/** @returns the error's code; undefined if it connected */
+/** @returns the error code, or undefined if the connection succeeded */
 function attempt(host: string, port: number): Promise<string | undefined> {
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const socket = connect({ host, port }, () => resolve(undefined));
   socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(code));
-  // After one more turn of the event loop: a stalled process has not seen its open socket yet.
+  // Wait one more turn of the event loop: after a stall, the socket may be connected without its event having been
+  // handled.
   const timer = setTimeout(() => setImmediate(resolve, "ETIMEDOUT"), timeoutMs);
   return promise.finally(() => {
     clearTimeout(timer);
@@ -70,7 +72,7 @@ function attempt(host: string, port: number): Promise<string | undefined> {
   });
 }
 
-/** Undefined for an address that is not on a local IPv4 network. */
+/** Whether ARP has resolved the address. Undefined for an address that is not on a local IPv4 network. */
 function arpResolved(table: string, ip: string): boolean | undefined {
   const complete = 0x2;
   const rows = table.split("\n").map((line) => line.split(/\s+/));

@@ -6,7 +6,7 @@ import { applyWorkerLimits } from "@berth/runtime/process/memory-saver";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
 interface KeeperEvents {
-  /** Reports wait to be taken. */
+  /** Reports are ready for `takeReports`. */
   report: [];
   /** This host's own lease was extended. */
   extended: [];
@@ -61,7 +61,10 @@ export class LeaseWorker extends EventEmitter<KeeperEvents> {
     this.#worker.postMessage(settings);
   }
 
-  /** Must finish before the store is closed: the next agent's quarantine covers only grants that were made before it started. */
+  /**
+   * Terminates the thread. Must finish before the store is closed: the next agent's quarantine covers only grants that
+   * were made before that agent started.
+   */
   async stop(): Promise<void> {
     await this.#worker.terminate();
     this.#port.close();

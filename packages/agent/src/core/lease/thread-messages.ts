@@ -4,9 +4,9 @@ import type { ChannelIdentity, ChannelPeer, Endpoint } from "@berth/p2p/lease-ch
 
 export interface ThreadData {
   readonly identity: ChannelIdentity;
-  /** The file in the run directory that tells the dead-man of an extension. */
+  /** The file in the run directory through which the dead-man learns of a lease extension. */
   readonly leasePath: string;
-  /** Orders go in, reports come out. */
+  /** Carries commands to the thread and reports back. */
   readonly port: MessagePort;
 }
 

@@ -1,18 +1,21 @@
 /**
- * A console is a series of calls to the guest's owner, with at most one `read` and one `write` outstanding. Nothing is sent
- * that the client has not asked for, which gives back pressure from end to end. The local API has the same calls.
+ * A console session is a series of calls to the guest's owner, with at most one `read` and one `write` outstanding.
+ * Output is sent only on request, which gives end-to-end backpressure. The local API has the same calls.
  */
 import * as z from "zod";
 
 export const consoleLimits = {
-  /** On one owner. */
+  /** Concurrent sessions per owner. */
   sessions: 16,
-  /** Output in transit from one owner, shared by its sessions: all that a vote can find ahead of it on the connection. */
+  /**
+   * Output in transit from one owner, shared by its sessions. This bounds the data queued ahead of a vote on the
+   * connection.
+   */
   windowBytes: 48 * 1024,
   writeBytes: 3 * 1024,
-  /** What one host sends. Encoded, it is a third of the rate above which a peer drops messages. */
+  /** Send rate per host. After encoding it is a third of the rate above which a peer drops messages. */
   bytesPerSecond: 1024 * 1024,
-  /** How long `read` waits for output, and `write` for room. */
+  /** How long `read` waits for output, and `write` for buffer space. */
   waitMs: 2_000,
   /** A session without a `read` for this long is closed, so that its guest can write again. */
   idleMs: 10_000,
@@ -21,7 +24,10 @@ export const consoleLimits = {
 const session = z.string().regex(/^[0-9a-f]{32}$/);
 const name = z.string().min(1).max(256);
 const base64 = (bytes: number) => z.base64().max(4 * Math.ceil(bytes / 3));
-/** `closed`: the guest stopped or left. `taken`: by `force`. `expired`: the owner has no such session. */
+/**
+ * Why a session ended. `closed`: the guest stopped or left the host. `taken`: another client attached with `force`.
+ * `expired`: the owner has no such session.
+ */
 const end = z.strictObject({ reason: z.enum(["closed", "taken", "expired"]), by: z.string().max(1_000).optional() });
 
 export const consoleCalls = {

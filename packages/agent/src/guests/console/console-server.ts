@@ -1,4 +1,4 @@
-/** The owner's side: who may attach to what, and the sessions. */
+/** The console server runs on the guest's owner. It authorizes attachments and holds the sessions. */
 import type { Duplex } from "node:stream";
 import type { GuestId, HostId } from "@berth/claims";
 import { consoleInUse, type ConsoleRequest as DeviceRequest, notRunning } from "@berth/drivers/guest-console";
@@ -12,7 +12,7 @@ export interface ConsoleServerDependencies {
   readonly self: HostId;
   readonly remoteOrders: boolean;
   owns(guest: GuestId): boolean;
-  /** @throws AgentError if the state is unknown */
+  /** @throws AgentError if the guest's state is unknown */
   isActive(guest: GuestId): boolean;
   open(request: DeviceRequest): Promise<Duplex>;
   audit(entry: Omit<AuditEntry, "at">): Promise<void>;
@@ -40,7 +40,7 @@ export class ConsoleServer {
     this.#deps = deps;
   }
 
-  /** Nothing is opened or taken over before the audit entry is on disk. @throws AgentError */
+  /** Opens a session. No device is opened or taken over before the audit entry is on disk. @throws AgentError */
   async open(from: HostId, request: ConsoleRequest<"open">): Promise<ConsoleReply<"open">> {
     const { self, remoteOrders, audit, idleMs = consoleLimits.idleMs } = this.#deps;
     const { guest, operator, device = "serial", force = false, replaces = "" } = request;
@@ -97,7 +97,10 @@ export class ConsoleServer {
     for (const [session, { from }] of this.#entries) this.close(from, { session });
   }
 
-  /** @returns the session that has to make way */
+  /**
+   * Checks that the session may be opened.
+   * @returns the existing session that it replaces, if any
+   */
   #admit({ guest, device, force }: Entry): Entry | undefined {
     const { self, owns, isActive } = this.#deps;
     if (!owns(guest)) throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);

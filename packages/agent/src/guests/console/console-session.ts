@@ -2,7 +2,9 @@ import { EventEmitter, once } from "node:events";
 import type { Duplex } from "node:stream";
 import { type ConsoleEnd, type ConsoleReply, consoleLimits } from "./console-calls.ts";
 
-/** One attachment on the guest's owner. It buffers about one window of output; beyond that the guest has to wait. */
+/**
+ * One console session on the guest's owner. It buffers about one window of output and then blocks the guest's writes.
+ */
 export class ConsoleSession {
   readonly #stream: Duplex;
   readonly #changes = new EventEmitter().setMaxListeners(0);
@@ -26,7 +28,9 @@ export class ConsoleSession {
     return this.#end === undefined;
   }
 
-  /** Reports the end only after all output. */
+  /**
+   * Returns up to `bytesMax` bytes of output. The end of the session is reported only after all output has been read.
+   */
   async read(bytesMax: number): Promise<ConsoleReply<"read">> {
     if (this.#bufferedBytes === 0 && this.isOpen) await this.#waitFor("readable");
     const all = Buffer.concat(this.#chunks);
@@ -38,7 +42,7 @@ export class ConsoleSession {
     return { data: all.subarray(0, bytesMax).toString("base64"), ...(end && { end }) };
   }
 
-  /** @returns false if none of it was written */
+  /** @returns false if nothing was written */
   async write(data: Buffer): Promise<boolean> {
     if (this.isOpen && this.#stream.writableNeedDrain) await this.#waitFor("writable");
     if (!this.isOpen || this.#stream.writableNeedDrain) return false;

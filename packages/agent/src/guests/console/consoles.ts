@@ -1,4 +1,7 @@
-/** Carries console calls between hosts, as notices: those yield to votes, and heartbeats have a stream of their own. */
+/**
+ * Carries console calls between hosts as notices. Notices have lower priority than votes, and heartbeats use a separate
+ * stream.
+ */
 import type { GuestId, HostId } from "@berth/claims";
 import { openGuestConsole } from "@berth/drivers/driver-table";
 import { Requests } from "@berth/p2p/requests";
@@ -24,10 +27,10 @@ interface Dependencies
   readonly hypervisors: Pick<HostHypervisors, "uriOf">;
 }
 
-/** Each session has a read and a write outstanding; the rest is for opening and closing. */
+/** Limit on concurrent calls: one read and one write per session, and one more for opening or closing. */
 const callsMax = 3 * consoleLimits.sessions;
 const timeoutMs = 15_000;
-/** An `open` costs a synced audit entry, so it counts as this many bytes. */
+/** Cost of an `open` for rate limiting, since it requires a synced audit entry. */
 const openBytes = 64 * 1024;
 const passedOn: readonly AgentErrorCode[] = ["NOT_AUTHORISED", "OPERATION_INVALID", "REFUSED"];
 
@@ -61,20 +64,23 @@ export class Consoles implements Service {
     this.#server.stop();
   }
 
-  /** @param findOwner called once this host is authorised */
+  /** @param findOwner called after this host has been authorized */
   async attach(request: ConsoleRequest<"open">, findOwner: () => HostId): Promise<Attachment> {
     const { self } = this.#deps.home;
     this.#authorise(self);
     const host = findOwner();
     const { session } = await this.call(host, "open", request);
     if (host === self) return { host, session };
-    // If this fails, nobody learns the session's id, and it expires.
+    // If the audit write fails, the session's ID is never returned and the session expires.
     const { operator } = request;
     await this.#audit({ operator, act: `ask ${host} to ${attachAct(request)}`, reason: `requested on ${self}` });
     return { host, session };
   }
 
-  /** @throws AgentError AGENT_UNREACHABLE, after which a `write` may or may not have arrived; what the owner throws */
+  /**
+   * Sends a call to the guest's owner, and rethrows the owner's errors.
+   * @throws AgentError AGENT_UNREACHABLE, after which a `write` may or may not have arrived
+   */
   async call<Call extends ConsoleCall>(
     host: HostId,
     call: Call,
@@ -121,7 +127,7 @@ export class Consoles implements Service {
     this.#deps.network.sendNotice(from, { kind: "console-answer", id, ...result });
   }
 
-  /** Local clients are paced too: they cost the same event loop. */
+  /** Serves a call. Local clients are rate-limited too, because they load the same event loop. */
   #serve(from: HostId, call: ConsoleCall, body: unknown): Promise<object> {
     return this.#counted("served", async () => {
       if (call !== "read") await this.#pacer.pass(call === "open" ? openBytes : 0);

@@ -1,9 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 
-/** However small, a message costs this much, which limits their number too. */
+/** Minimum cost of a message, so that the message rate is limited as well. */
 const messageBytes = 8 * 1024;
 
-/** A rate limit without bursts: callers wait, in order, until the messages before theirs are paid for. */
+/** A rate limiter without bursts: each caller waits until the messages before its own have used up their time. */
 export class Pacer {
   readonly #bytesPerMs: number;
   #freeAtMs = 0;

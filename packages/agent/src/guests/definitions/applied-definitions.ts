@@ -9,14 +9,14 @@ import { readBytesAsync, readUtf8 } from "@berth/runtime/state/read-file";
 
 interface QuietDefinition {
   readonly record: AppliedDefinition;
-  /** Its texts are the very strings that policy and the hypervisor's cache hold, so they cost nothing here. */
+  /** Whether the record shares its strings with the policy and the hypervisor's cache, and so uses no extra memory. */
   readonly isShared: boolean;
 }
 
 /**
- * What policy put in force on this host, and what the hypervisor made of it: one file for each guest and network, by its UUID. They have
- * passwords of displays in them, so only their owner may read them. One that is lost or damaged is no harm: its definition is
- * looked at as for the first time. So nothing waits for the disk here.
+ * Stores, per guest and network, the definition that policy last applied and the hypervisor's normalized form of it.
+ * There is one file per UUID, readable only by its owner because definitions contain display passwords. Files are not
+ * synced: if one is lost or damaged, the definition is compared as if for the first time.
  */
 export class AppliedDefinitions {
   readonly #directory: string;
@@ -26,7 +26,10 @@ export class AppliedDefinitions {
     this.#directory = join(components.stateDir, "applied");
   }
 
-  /** The record, if it has exactly these texts and nothing waits for the next start: then nothing else has to be read. */
+  /**
+   * Returns the record if it matches both strings exactly and no change is pending for the next start. In that case
+   * nothing else needs to be read.
+   */
   quiet(uuid: string, stated: string, inactive: string): AppliedDefinition | undefined {
     this.readAhead(uuid, stated);
     const known = this.#quiet.get(uuid);
@@ -38,7 +41,7 @@ export class AppliedDefinitions {
     return isSame ? this.#quiet.get(uuid)?.record : undefined;
   }
 
-  /** Reads what {@link quiet} will need. @returns whether that took a file */
+  /** Caches the record that {@link unchanged} will need. @returns whether a file was read */
   readAhead(uuid: string, stated: string): boolean {
     if (this.#quiet.has(uuid)) return false;
     const record = this.get(uuid);
@@ -46,7 +49,7 @@ export class AppliedDefinitions {
     return true;
   }
 
-  /** Whether policy is in force in that definition, so that nothing is to be written; what runs may wait for its next start. */
+  /** Whether the persistent definition already matches policy. The running guest may still need a restart to match. */
   isInForce(uuid: string, stated: string, inactive: string): boolean {
     if (this.quiet(uuid, stated, inactive) !== undefined) return true;
     const found = this.get(uuid);
@@ -75,13 +78,13 @@ export class AppliedDefinitions {
     }
   }
 
-  /** The guest or network is gone. */
+  /** Deletes the record of a guest or network that no longer exists. */
   forget(uuid: string): void {
     this.#quiet.delete(uuid);
     rmSync(this.#fileOf(uuid), { force: true });
   }
 
-  /** Drops from memory what is no longer defined. */
+  /** Evicts all cached records except those with the given UUIDs. */
   retain(uuids: ReadonlySet<string>): void {
     for (const uuid of this.#quiet.keys()) if (!uuids.has(uuid)) this.#quiet.delete(uuid);
   }
@@ -91,7 +94,7 @@ export class AppliedDefinitions {
     return names.flatMap((name) => /^([\w-]+)\.definition$/.exec(name)?.[1] ?? []);
   }
 
-  /** Removes the file of a guest that was undefined by hand, and leaves a network's. */
+  /** Removes the file of a guest that was undefined manually. Files of networks are kept. */
   async discardGuest(uuid: string, isFormer: (guest: string) => boolean): Promise<void> {
     const text = readChecksummedLine(
       (await readBytesAsync(this.#fileOf(uuid), "state").then(String, () => "")).trimEnd(),

@@ -1,6 +1,7 @@
 /**
- * Definitions for the next start. A hypervisor may keep their texts between two looks, and others may have changed one without a sign: that is
- * found out later. But where something is to be changed the text is read anew, or what others did meanwhile would be written over.
+ * Reads persistent (inactive) definitions. The driver may serve them from a cache that misses external changes for a
+ * while. A definition that is about to be changed is therefore read again, so that external changes are not
+ * overwritten.
  */
 
 import type { Hypervisor, XmlResults } from "@berth/drivers/hypervisor";
@@ -8,7 +9,6 @@ import type { EnvironmentPromise, Observation } from "@berth/model";
 import { statedText } from "@berth/planner";
 import type { AppliedDefinitions } from "./applied-definitions.ts";
 
-/** Where to look. */
 export interface DefinitionPlaces {
   readonly hypervisor: Hypervisor;
   readonly applied: AppliedDefinitions;
@@ -16,12 +16,12 @@ export interface DefinitionPlaces {
   readonly observation: Observation;
 }
 
-/** What was read, and what of it is to be changed. */
+/** The definitions that were read, and the names of those that need a change. */
 export interface CurrentDefinitions extends XmlResults {
   readonly changing: ReadonlySet<string>;
 }
 
-/** @throws AgentError where the hypervisor is lost */
+/** @throws AgentError if the hypervisor connection is lost */
 export async function readDefinitions(
   { hypervisor, applied, promises, observation }: DefinitionPlaces,
   kind: EnvironmentPromise["kind"],
@@ -44,10 +44,10 @@ export async function readDefinitions(
   return { ...(changing.size === 0 ? kept : await read(names, "inactive", { fresh: changing })), changing };
 }
 
-/** Few enough that the hypervisor never runs out of requests. */
+/** Files read per turn of the event loop; few enough that the hypervisor never runs out of requests. */
 const filesPerTurn = 4;
 
-/** Uses the time in which the hypervisor writes its answers. */
+/** Reads the applied records while the hypervisor is preparing its responses. */
 async function readAhead(
   applied: AppliedDefinitions,
   promises: readonly EnvironmentPromise[],

@@ -1,6 +1,7 @@
 /**
- * What the planner is told of definitions beside what the hypervisor has: what was applied last, and how the hypervisor reads the texts of
- * policy that are new to it. Only what is new is asked for; in a quiet pass that is nothing.
+ * Collects the planner's extra input about definitions: what was last applied, and how the hypervisor normalizes
+ * definitions that are new in the policy. Only new definitions are sent to the hypervisor, so a convergence run without
+ * changes sends none.
  */
 import { parseXml, withChosenParts, withGuestIdentity, withStopOnError, writeXml } from "@berth/domain-xml";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
@@ -14,27 +15,29 @@ import {
 } from "@berth/planner";
 import type { AppliedDefinitions } from "./applied-definitions.ts";
 
-/** Where to look. */
 export interface KnowledgeRequest {
   readonly hypervisor: Hypervisor;
   readonly applied: AppliedDefinitions;
   readonly promises: readonly EnvironmentPromise[];
   readonly observation: Observation;
-  /** Definitions for the next start, of those that are compared. */
+  /** Persistent definitions of the guests and networks being compared, by name. */
   readonly inactive: Readonly<Record<EnvironmentPromise["kind"], ReadonlyMap<string, string>>>;
   readonly identitySeed: string;
-  /** In a dry run nothing may be changed, and to have a text read is a change, if only for a moment. */
+  /**
+   * Whether the hypervisor may be asked to normalize a definition. False in a dry run, because normalizing briefly
+   * changes its state.
+   */
   readonly mayAsk: boolean;
 }
 
-/** What is known, and the guests of which nothing else has to be looked at. */
+/** The collected knowledge. `unchanged` lists the guests whose definitions need no further comparison. */
 export interface FoundKnowledge {
   readonly domains: DefinitionKnowledge;
   readonly networks: DefinitionKnowledge;
   readonly quiet: ReadonlySet<string>;
 }
 
-/** @throws AgentError where the hypervisor is lost */
+/** @throws AgentError if the hypervisor connection is lost */
 export async function findKnowledge(request: KnowledgeRequest): Promise<FoundKnowledge> {
   const uuids = {
     guest: new Map(request.observation.domains.map(({ name, uuid }) => [name, uuid])),

@@ -1,4 +1,7 @@
-/** Which policy a host follows: its own files, or what was pushed to the fleet. Loads nothing, for every command asks. */
+/**
+ * Records which policy a host follows: its own files or a pushed policy. This module stays small because every command
+ * imports it.
+ */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
@@ -9,11 +12,11 @@ import { pushedPolicyPath } from "../../membership/pushed-policy-path.ts";
 export interface FollowedPolicy {
   readonly number: number;
   readonly digest: string;
-  /** The policy file to begin with; null where the push says that each host reads its own files. */
+  /** The policy's entry file; null if the push tells each host to read its own files. */
   readonly path: string | null;
 }
 
-/** Undefined where nothing was ever taken, or what this user may not see. */
+/** Returns undefined if this host has never followed a pushed policy, or if this user cannot read the record. */
 export function readFollowed(stateDir: string): FollowedPolicy | undefined {
   try {
     const { format, number, digest, path } = JSON.parse(readUtf8(markOf(stateDir), "state"));
@@ -25,7 +28,10 @@ export function readFollowed(stateDir: string): FollowedPolicy | undefined {
   }
 }
 
-/** From the next load on this one counts; undefined: the host's own files. Throws what the file system throws. */
+/**
+ * Sets the policy to follow from the next load on; undefined selects the host's own files. File system errors
+ * propagate.
+ */
 export function follow(stateDir: string, followed: FollowedPolicy | undefined): void {
   if (followed === undefined) rmSync(markOf(stateDir), { force: true });
   else writeFileAtomically(markOf(stateDir), `${JSON.stringify({ format: 1, ...followed })}\n`);
@@ -45,7 +51,10 @@ export function treeName(digest: string): string {
   return digest.slice(0, 16);
 }
 
-/** The stored path is absolute, as release 0.2.0 needs it, but the state directory may have moved since. */
+/**
+ * Rebases a stored path on the current state directory, which may have moved. The path is stored as absolute because
+ * release 0.2.0 requires that.
+ */
 function relocated(path: string, stateDir: string, digest: string): string {
   const at = path.indexOf(`/${treeName(digest)}/`);
   return at < 0 ? path : join(treesPath(stateDir), path.slice(at));

@@ -13,29 +13,33 @@ export type PolicyContent = Pick<PolicyDocument, "entry" | "bundle" | "digest">;
 
 export const ownFiles: PolicyContent = { entry: null, bundle: "", digest: digestOf("") };
 
-/** What a bundle may grow to when it is unpacked, bytes. */
+/** Limit on the size of an unpacked bundle, in bytes. */
 export const unpackedMax = 64 * 1024 ** 2;
 
 /** The entry of a bundle that names its executable files, separated by NUL. Release 0.2.0 unpacks it as an ordinary file. */
 const executablesEntry = ".berth-executables";
 
 /**
- * Packs files of one folder. @param paths absolute paths; those outside of the folder are left out, for each host has its own
+ * Packs files from the directory of the entry file.
  *
- * @throws AgentError OPERATION_FAILED for a file that cannot be read, or a policy that is too big
+ * @param paths absolute paths; those outside the directory are omitted, since each host has its own copy
+ * @throws AgentError OPERATION_FAILED if a file is unreadable or the policy is too big
  */
 export function packPolicy(entry: string, paths: readonly string[]): PolicyContent {
   const directory = dirname(entry);
   const inside = [...new Set([entry, ...paths])].map((file) => relative(directory, file)).filter(isInside);
   const files = readFiles(directory, inside.sort());
-  // Bytes as characters: a policy need not be UTF-8.
+  // Latin-1 preserves every byte, since a policy need not be UTF-8.
   const texts = files.map(({ name, bytes }) => [name, bytes.toString("latin1")]);
   const executables = files.filter(({ isExecutable }) => isExecutable).map(({ name }) => name);
   if (executables.length > 0) texts.push([executablesEntry, Buffer.from(executables.join("\0")).toString("latin1")]);
   return sealed(relative(directory, entry), texts, directory, files);
 }
 
-/** The same files, with text appended to the entry file. A policy that has no files yet gets a `promises.cf`. @throws as `packPolicy` */
+/**
+ * Returns the bundle with text appended to its entry file. A policy without files gets a `promises.cf`.
+ * @throws the same errors as `packPolicy`
+ */
 export async function withAppended({ entry, bundle }: PolicyContent, addition: string): Promise<PolicyContent> {
   const files = entry === null ? new Map<string, Buffer>() : await readBundle(bundle);
   const name = entry ?? "promises.cf";
@@ -66,7 +70,10 @@ interface SizedFile {
   readonly size: number;
 }
 
-/** Checks the receivers' limit before reading and again before encoding: a disk image must not exhaust memory. */
+/**
+ * Reads the files. The receivers' size limit is checked before reading and before encoding, so that a stray disk image
+ * cannot exhaust memory.
+ */
 function readFiles(directory: string, names: readonly string[]) {
   const found = names.map((name) => {
     const { size, mode } = reading(join(directory, name), (path) => statSync(path));
@@ -87,7 +94,7 @@ function readFiles(directory: string, names: readonly string[]) {
   return files;
 }
 
-/** As JSON, where a control character takes six bytes. */
+/** Returns the size of the bytes as a JSON string, in which a control character takes six bytes. */
 function encodedSize(bytes: Buffer): number {
   const step = 1024 ** 2;
   let size = 0;
@@ -104,7 +111,9 @@ function tooBig(directory: string, files: readonly SizedFile[], size: string): A
   });
 }
 
-/** Every file of a folder and those below, hidden ones left out. @throws AgentError OPERATION_FAILED */
+/**
+ * Lists the files under a directory recursively, except hidden and backup files. @throws AgentError OPERATION_FAILED
+ */
 export function filesBelow(directory: string): readonly string[] {
   try {
     const names = readdirSync(directory).filter((name) => !name.startsWith(".") && !name.endsWith("~"));
@@ -120,9 +129,10 @@ export function filesBelow(directory: string): readonly string[] {
 }
 
 /**
- * Writes the files into a folder, which is there as a whole or not at all.
+ * Unpacks a bundle into a directory, which appears complete or not at all.
  *
- * @returns the path of the file to begin with. @throws AgentError FLEET_INVALID for a bundle that is none
+ * @returns the path of the entry file
+ * @throws AgentError FLEET_INVALID for an invalid bundle
  */
 export async function unpackPolicy(
   { entry, bundle }: PolicyContent & { readonly entry: string },
@@ -134,13 +144,13 @@ export async function unpackPolicy(
   if (!files.has(entry)) throw invalid(`it has no file ${entry}`);
   const [draft, replaced] = [`${directory}.new`, `${directory}.old`];
   for (const leftover of [draft, replaced]) await rm(leftover, { recursive: true, force: true });
-  // One at a time: the claim store's writes need the same thread pool.
+  // Write one file at a time, because the claim store's writes need the same thread pool.
   for (const [name, bytes] of files) {
     const path = join(draft, name);
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     await writeFile(path, bytes, { mode: executables.has(name) ? 0o700 : 0o600, flush: true });
   }
-  // Synchronous: the folder may hold the policy in force, which the agent must never find missing.
+  // Rename synchronously: the directory may hold the active policy, which the agent must never find missing.
   if (existsSync(directory)) renameSync(directory, replaced);
   renameSync(draft, directory);
   await rm(replaced, { recursive: true, force: true });

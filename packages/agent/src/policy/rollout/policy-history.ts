@@ -1,4 +1,4 @@
-/** The pushed policies that a host keeps: the newest one to pass on, and some older ones to go back to. */
+/** Number of pushed policies that a host retains: the newest for distribution, and older ones for rollback. */
 import { readdirSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -11,29 +11,32 @@ import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 
 const keptMax = 20;
 
-/** The folder with one file for each, which changes with every new one. */
+/** The directory with one file per pushed policy. Its modification time changes with every push. */
 export function documentsPath(stateDir: string): string {
   return join(pushedPolicyPath(stateDir), "documents");
 }
 
-/** Numbers that are kept, newest first. */
+/** Returns the numbers of the stored policies, newest first. */
 export function keptNumbers(stateDir: string): readonly number[] {
   const numbers = namesIn(documentsPath(stateDir)).flatMap((name) => /^(\d+)\.json$/.exec(name)?.[1] ?? []);
   return numbers.map(Number).sort((a, b) => b - a);
 }
 
-/** One of them. @throws AgentError FLEET_INVALID where its file is damaged */
+/** Reads a stored policy. @throws AgentError FLEET_INVALID if its file is damaged */
 export function readDocument(stateDir: string, number: number): PolicyDocument | undefined {
   return readJson(join(documentsPath(stateDir), `${number}.json`), policyDocumentSchema);
 }
 
-/** The newest one. @throws as `readDocument` */
+/** @throws the same errors as `readDocument` */
 export function newestDocument(stateDir: string): PolicyDocument | undefined {
   const [newest] = keptNumbers(stateDir);
   return newest === undefined ? undefined : readDocument(stateDir, newest);
 }
 
-/** The newest one for all hosts; during a trial it is not the newest. Undefined also where a damaged file hides it. */
+/**
+ * Returns the newest policy that is meant for all hosts, skipping trials on one host. Returns undefined if a damaged
+ * file comes first.
+ */
 export function newestForAll(stateDir: string): PolicyDocument | undefined {
   for (const number of keptNumbers(stateDir)) {
     const document = intactDocument(stateDir, number);
@@ -42,7 +45,7 @@ export function newestForAll(stateDir: string): PolicyDocument | undefined {
   return undefined;
 }
 
-/** Undefined where its file is missing or damaged. */
+/** Reads a stored policy. Returns undefined if its file is missing or damaged. */
 export function intactDocument(stateDir: string, number: number): PolicyDocument | undefined {
   try {
     return readDocument(stateDir, number);
@@ -51,7 +54,7 @@ export function intactDocument(stateDir: string, number: number): PolicyDocument
   }
 }
 
-/** Keeps one; the oldest go, except the newest for all hosts. Throws what the file system throws. */
+/** Stores a policy and deletes the oldest ones, except the newest for all hosts. File system errors propagate. */
 export function keepDocument(stateDir: string, document: PolicyDocument): void {
   writeJson(join(documentsPath(stateDir), `${document.number}.json`), document);
   for (const number of keptNumbers(stateDir).slice(keptMax)) {
@@ -60,12 +63,16 @@ export function keepDocument(stateDir: string, document: PolicyDocument): void {
   }
 }
 
-/** Writes its files where policy can be read. @returns the file to begin with. @throws as `unpackPolicy` */
+/**
+ * Unpacks a policy into the state directory.
+ * @returns the path of the entry file
+ * @throws the same errors as `unpackPolicy`
+ */
 export function layOut(stateDir: string, document: PolicyContent & { readonly entry: string }): Promise<string> {
   return unpackPolicy(document, join(treesPath(stateDir), treeName(document.digest)));
 }
 
-/** Removes what was laid out and is not followed. */
+/** Removes the unpacked files of all policies except the one that this host follows. */
 export async function tidyTrees(stateDir: string): Promise<void> {
   const followed = treeName(readFollowed(stateDir)?.digest ?? "");
   for (const name of namesIn(treesPath(stateDir))) {

@@ -1,4 +1,4 @@
-/** Signing a policy for the whole fleet, on a host with the fleet key, and what makes another host believe it. */
+/** Signs a policy for the whole fleet on a host with the fleet key, and verifies it on other hosts. */
 import type { HostId } from "@berth/claims";
 import { canonicalJson } from "@berth/p2p/canonical-json";
 import type { PolicyDocument, PolicyDocumentBody, RolloutStatus } from "@berth/p2p/pushed-policy";
@@ -17,12 +17,12 @@ export interface Pusher {
 
 export type PolicyWish = (newest: PolicyDocument | undefined) => PolicyContent & {
   readonly first?: HostId | undefined;
-  /** @default the next one */
+  /** @default the newest policy's number plus one */
   readonly number?: number;
 };
 
 /**
- * Signs a policy and keeps it here; the agent beside it, or the next one to start, tells the others.
+ * Signs a policy and stores it locally. This host's agent distributes it, now or at its next start.
  *
  * @throws AgentError NOT_AUTHORISED without the fleet key; FLEET_ABSENT, FLEET_INVALID, STATE_FILE_LOCKED
  */
@@ -53,7 +53,7 @@ export function requirePusher(stateDir: string): void {
   });
 }
 
-/** The push that withdrew this content when it was last in use, by returning to a policy from before it. */
+/** Returns the push that rolled this content back after its last use, if any. */
 export function withdrawalOf(stateDir: string, { digest }: PolicyContent): PolicyDocument | undefined {
   const history = keptNumbers(stateDir).flatMap((number) => intactDocument(stateDir, number) ?? []);
   const lastUse = history.findIndex((document) => document.digest === digest);
@@ -64,8 +64,8 @@ export function withdrawalOf(stateDir: string, { digest }: PolicyContent): Polic
 }
 
 /**
- * What `berth policy rollback` goes back to: the policy of this number, 0 for the hosts' own files; without one, the policy for all
- * hosts before the newest.
+ * Returns the target of `berth policy rollback`: policy number `to`, where 0 means the hosts' own files. By default it
+ * is the latest policy for all hosts that differs from the newest.
  *
  * @throws AgentError NOT_FOUND
  */
@@ -92,7 +92,7 @@ export function signPolicy(body: PolicyDocumentBody, key: FleetKey): PolicyDocum
   return { ...body, signature: signText(policyText(body), key) };
 }
 
-/** Whether the fleet's present key signed it. */
+/** Whether the fleet's current key signed the document. */
 export function isPolicyOf(
   document: PolicyDocument,
   known: { readonly fleet: string; readonly fleetKey: string },
@@ -105,15 +105,15 @@ export function isPolicyOf(
   );
 }
 
-/** Where a host with this document stands in the order of all. */
+/** Returns the fields by which pushed policies are ordered. `mark` is the signature. */
 export function placeOf(document: PolicyDocument | undefined): Pick<RolloutStatus, "newest" | "isFirst" | "mark"> {
   if (document === undefined) return { newest: 0, isFirst: false, mark: "" };
   return { newest: document.number, isFirst: document.first !== undefined, mark: document.signature };
 }
 
 /**
- * Above zero where the first is newer. Two hosts may sign one number at the same moment: then the signature decides, so that all hosts
- * come to the same policy.
+ * Returns a positive number if `a` is newer. If two hosts sign the same number concurrently, the signature breaks the
+ * tie, so that all hosts choose the same policy.
  */
 export function compareStandings(a: ReturnType<typeof placeOf>, b: ReturnType<typeof placeOf>): number {
   if (a.newest !== b.newest) return a.newest - b.newest;

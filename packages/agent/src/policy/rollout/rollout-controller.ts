@@ -1,9 +1,10 @@
 /**
- * Keeps one host at the policy that was pushed to its fleet.
+ * Keeps a host on the policy that was pushed to its fleet.
  *
- * A newer one comes from a command on this host or from any other host that has it; hosts tell each other where they stand, and one that
- * is behind is sent the whole. Each host reads and checks it as its own before it follows it: with an error it stays at the
- * one before and says why, whatever the others do. During a trial on one host, the newest policy for all hosts is passed on too.
+ * A newer policy comes from a local command or from any peer that has it. Hosts exchange their rollout status, and an
+ * outdated host is sent the whole document. Each host evaluates and checks a policy before following it. On an error it
+ * keeps the previous policy and reports why, regardless of other hosts. During a trial on one host, the newest policy
+ * for all hosts is distributed too.
  */
 
 import { existsSync } from "node:fs";
@@ -26,13 +27,13 @@ import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */
 const ticksPerResend = 8;
-/** Between two questions for a newer policy: many peers have it at once, one answer is enough. Milliseconds. */
+/** Minimum interval between requests for a newer policy. Many peers announce it at once, and one response is enough. */
 const askMs = 1_000;
-/** A policy that was refused may be right later: a file that it names is there then, or a daemon answers. Milliseconds. */
+/** Retry interval for a refused policy, which may become valid when a file appears or a daemon responds. */
 const againMs = 60_000;
 
 export interface RolloutDependencies extends Pick<HostContext, "config" | "agent" | "network" | "eventLog"> {
-  /** A witness keeps the policy for others and follows none. */
+  /** A witness (`hypervisor: false`) relays pushed policies but follows none. */
   readonly home: { readonly hypervisor: boolean };
   readonly membership: Pick<Membership, "members">;
   readonly policyService: { tryReload(): Promise<void> };
@@ -61,7 +62,7 @@ export class RolloutController implements Service {
     this.#deps = dependencies;
     this.#watch = new FileWatch(documentsPath(dependencies.config.stateDir));
     const followed = readFollowed(dependencies.config.stateDir);
-    // Files that were lost are unpacked again.
+    // If the followed policy's files are missing, forget it so that it is unpacked again.
     this.#followed = followed?.path == null || existsSync(followed.path) ? followed : undefined;
   }
 
@@ -73,7 +74,7 @@ export class RolloutController implements Service {
     return { newest, hosts };
   }
 
-  /** Takes up a policy that was pushed on this host. */
+  /** Picks up a policy that was pushed on this host. */
   refresh(): void {
     if (this.#watch.hasChanged()) this.#readShelf();
     this.#settle();
@@ -89,7 +90,7 @@ export class RolloutController implements Service {
     if (host !== undefined) network.sendNotice(host, this.#statusNotice());
   }
 
-  /** A peer that has just come up may have been away for long. */
+  /** Sends this host's status to a newly connected peer, which may have missed pushes. */
   onPeerUp(host: HostId): void {
     this.#forAllSentMs.delete(host);
     this.#deps.network.sendNotice(host, this.#statusNotice());
@@ -100,7 +101,7 @@ export class RolloutController implements Service {
     retainMembers(this.#forAllSentMs, members);
   }
 
-  /** Resolves when what was begun has ended. */
+  /** Resolves when the activation in progress, if any, has finished. */
   async stop(): Promise<void> {
     await this.#settling;
   }
@@ -128,12 +129,15 @@ export class RolloutController implements Service {
       network.sendNotice(from, { kind: "policy", document: this.#newest });
     } else if (order < 0 && performance.now() - this.#askedMs > askMs) {
       this.#askedMs = performance.now();
-      // A host that hears of an older one than its own sends the whole.
+      // Announcing the older status makes the peer send its whole document.
       network.sendNotice(from, this.#statusNotice());
     }
   }
 
-  /** A status does not show whether a peer has a policy that it does not follow, as a witness does: hence the interval. */
+  /**
+   * Sends the newest policy for all hosts to a peer that may lack it. Rate-limited, because a status does not show
+   * whether a peer stores a policy without following it, as a witness does.
+   */
   #offerForAll(peer: HostId, { inForce, mark }: RolloutStatus): void {
     const { network, membership } = this.#deps;
     const document = this.#forAll;
@@ -148,7 +152,7 @@ export class RolloutController implements Service {
     const { network, membership, config } = this.#deps;
     const known = document.first === undefined ? this.#forAll : this.#newest;
     if (compareStandings(placeOf(document), placeOf(known)) <= 0) return;
-    // After a rotation of the key the list that says so may come later: then this is sent again.
+    // After a key rotation the new member list may arrive later. The policy is then sent again.
     if (document.fleetKey !== membership.members.fleetKey) return;
     if (!isPolicyOf(document, membership.members)) {
       network.report("bad-proof", `policy ${document.number} of ${from} is not signed by the fleet key`, from);
@@ -160,7 +164,7 @@ export class RolloutController implements Service {
     });
   }
 
-  /** Under the lock: a command may be signing the next one at this moment. */
+  /** Stores a received policy under the lock, since a command may be signing the next one concurrently. */
   async #keep(document: PolicyDocument): Promise<void> {
     const { stateDir } = this.#deps.config;
     const lock = await lockFleetFiles(stateDir);
@@ -198,14 +202,17 @@ export class RolloutController implements Service {
     this.#deps.network.broadcastNotice(this.#statusNotice());
   }
 
-  /** The newest policy for this host. One that follows an earlier trial does not go back when another host's trial begins. */
+  /**
+   * Returns the policy that this host should follow. A host on an earlier trial does not roll back when another host's
+   * trial begins.
+   */
   #target(): PolicyDocument | undefined {
     const first = this.#newest?.first;
     if (first === undefined || first === this.#deps.network.self) return this.#newest;
     return (this.#forAll?.number ?? 0) >= (this.#followed?.number ?? 0) ? this.#forAll : undefined;
   }
 
-  /** Follows the target, if it holds here. */
+  /** Starts activating the target policy, unless it is already followed or was refused recently. */
   #settle(): void {
     const target = this.#target();
     if (target === undefined || !this.#deps.home.hypervisor || this.#settling !== undefined) return;
@@ -224,7 +231,7 @@ export class RolloutController implements Service {
     try {
       const path = entry === null ? null : await layOut(config.stateDir, { ...document, entry });
       why = await this.#problemOf(path ?? config.policyPath);
-      // Unpacking takes seconds on a slow disk: a policy that was withdrawn meanwhile must not come into force.
+      // Unpacking takes seconds on a slow disk, and a policy that was withdrawn meanwhile must not be activated.
       if (this.#target()?.signature !== document.signature) return;
       if (why === undefined) {
         const followed = { number, digest, path };

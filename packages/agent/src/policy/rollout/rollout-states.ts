@@ -1,18 +1,22 @@
-/** How far a pushed policy has come, host by host: a pure reading of what is known. */
+/** Computes each host's progress in a policy rollout, as a pure function of the reported statuses. */
 import type { HostId } from "@berth/claims";
 import type { FleetMember } from "@berth/p2p/member-document";
 import type { MemberStatus } from "@berth/p2p/peer-network";
 import type { RolloutView } from "@berth/p2p/pushed-policy";
 
-/** `current`: it follows the newest that is for it. `keeps`: it follows none, and passes it on. */
+/**
+ * `current`: the host follows the newest policy meant for it. `keeps`: the host follows no policy (a witness or
+ * observer). `waits`: a trial is running on another host. `unheard`: the host is unreachable. `own`: no policy was
+ * pushed.
+ */
 export type RolloutState = "current" | "behind" | "refused" | "waits" | "unheard" | "too-old" | "own" | "keeps";
 
 export interface HostRollout {
   readonly host: HostId;
   readonly state: RolloutState;
-  /** The number that it follows; null where it follows its own files, or where nothing is known. */
+  /** Number of the policy that the host follows; null if it follows its own files or has not reported. */
   readonly number: number | null;
-  /** In a sentence where there is more to say. */
+  /** Explanation of the state, if it needs one. */
   readonly reason?: string;
 }
 
@@ -23,7 +27,7 @@ export interface RolloutSources {
   readonly rollout: RolloutView;
 }
 
-/** @returns one line for each member, in the order of the list */
+/** @returns one entry per member, in the order of the member list */
 export function rolloutStates(sources: RolloutSources): readonly HostRollout[] {
   return sources.members.map((member) => stateOf(member, sources));
 }

@@ -9,8 +9,8 @@ import { PolicyMemo } from "../policy-memo.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 
 /**
- * Calls `use` with the main file of a temporary copy. The copy is in the state directory, like the one that an agent reads: /tmp
- * may forbid running its scripts.
+ * Unpacks a temporary copy and calls `use` with its entry file. The copy is in the state directory, like the agent's,
+ * because /tmp may forbid executing scripts.
  *
  * @param below directories between the temporary root and the copy, so that `..` does not leave the root
  */
@@ -30,7 +30,7 @@ export async function withUnpacked<T>(
   }
 }
 
-/** @throws AgentError OPERATION_FAILED where the bundle does not evaluate like the files that it was packed from */
+/** @throws AgentError OPERATION_FAILED if the bundle evaluates differently from the files that it was packed from */
 export function requireSameUnpacked(
   content: PolicyContent,
   original: { readonly entry: string; readonly load: PolicyLoad },
@@ -66,7 +66,10 @@ function difference(checked: PolicyLoad, unpacked: PolicyLoad): string | undefin
   return changed === undefined ? undefined : `the promise of ${changed} differs once the policy is unpacked`;
 }
 
-/** Without the texts of definitions, which may contain the policy's own path or the time. */
+/**
+ * Summarizes promises for comparison. Definition XML is omitted because it may contain the policy's own path or the
+ * time.
+ */
 function outlines({ promises }: PolicyLoad): ReadonlyMap<string, string> {
   return new Map(
     promises.map(({ kind, name, type, state, hostClass, hostHolds, resources: { spec, cpus, memoryKib, diskMb } }) => [

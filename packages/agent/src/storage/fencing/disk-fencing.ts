@@ -22,22 +22,25 @@ import { Unfencing } from "./unfencing.ts";
 
 interface Dependencies extends Pick<HostContext, "agent" | "home" | "network" | "eventLog" | "policy" | "ownership"> {
   readonly recordedXml: (guest: GuestId) => string | undefined;
-  /** @default the time that a fence may take */
+  /** Delay before a fenced host is powered on again. @default the time limit of a fence */
   readonly powerOnDelayMs?: number;
 }
 
-/** Of the protocol's 60 s for an action, what `diskFenceMs` leaves. */
+/** Time limit for releasing NFS locks: what `diskFenceMs` leaves of the protocol's 60 s per action. */
 const lockReleaseMs = 8_000;
 const noDevices: FencingConfig = { action: "off", devices: [], levels: [] };
 
-/** Keeps a guest's former host from its disks: by the fence devices, else by `disk_fence`. Then frees its NFS locks. */
+/**
+ * Fences a guest's former host off from its disks, using fence devices or else `disk_fence`, and then releases that
+ * host's NFS locks.
+ */
 export class DiskFencing implements Service {
   readonly handlers: NoticeHandlers = { "powered-off": (_from, target) => this.#recordPoweredOff(target) };
   readonly #deps: Dependencies;
   readonly #config: FencingConfig;
   readonly #fencer = new Fencer((target, devices) => this.#onPoweredOff(target, devices));
   readonly #unfencing: Unfencing;
-  /** The newest incarnation of each host that some member has switched off. */
+  /** The newest incarnation of each host that some member has powered off. */
   readonly #poweredOff = new Map<HostId, number>();
   readonly #powerOns = new Map<HostId, { readonly inc: number; readonly timer: NodeJS.Timeout }>();
 
@@ -70,7 +73,7 @@ export class DiskFencing implements Service {
     await this.#unfencing.verify(coverage.gates(disks, this.#deps.home.self));
   }
 
-  /** Whether a failover from this host would wait for `confirm-dead`, which is refused for a host that is alive. */
+  /** Whether a failover from this host would wait for `confirm-dead`, which is refused while the host is alive. */
   needsOperator(guest: GuestId): boolean {
     const { agent, home } = this.#deps;
     if (diskFenceOf(agent.diskFence) !== "confirmed") return false;
@@ -83,7 +86,10 @@ export class DiskFencing implements Service {
     return describeProtection(disks, this.#deps.agent, coverage);
   }
 
-  /** @returns what was done, as a sentence @throws AgentError if the host may still write */
+  /**
+   * @returns a sentence describing what was done
+   * @throws AgentError if the host may still be able to write
+   */
   async fence(target: FenceTarget, guest: GuestId): Promise<string> {
     const { host } = target;
     const { coverage, disks } = this.#storageOf(guest);
@@ -134,14 +140,15 @@ export class DiskFencing implements Service {
         "REFUSED",
         `no fence device lists ${host}; if it is off, run \`berth confirm-dead ${host}\``,
       );
-    // Only a registered host can preempt a SCSI reservation. If this fails, so does the level, with the agent's reason.
+    // Only a registered host can preempt a SCSI reservation. If registration fails, the level fails too, with the fence
+    // agent's reason.
     if (levels[0]?.some(({ cuts }) => cuts === "san")) await this.#unfencing.settled();
     const level = await this.#fencer.fence(levels, request);
     this.#unfencing.onUsed(level);
     return level.length === 0 ? alreadyOff : level.map(({ name }) => name).join(", ");
   }
 
-  /** A failure only costs time: the guest then waits for the server's lease. */
+  /** Releases the fenced host's NFS locks. A failure only delays the guest until the NFS server's lease expires. */
   async #freeLocks(devices: FenceLevel, request: FenceRequest, guest: GuestId): Promise<boolean> {
     if (devices.length === 0) return false;
     try {
@@ -163,7 +170,8 @@ export class DiskFencing implements Service {
     if (said !== undefined && said.inc > inc) return false;
     const isOff = (this.#poweredOff.get(host) ?? -1) >= inc;
     if (!level.some(({ cuts }) => cuts === "nfs-locks")) return !isOff;
-    // Locks outlive the host's power. But one that gave up only this guest still needs its other guests' locks.
+    // NFS locks survive a power-off. A live host that gave up only this guest still needs the locks of its other
+    // guests, though.
     return (
       isOff ||
       said?.leased !== true ||
@@ -183,8 +191,9 @@ export class DiskFencing implements Service {
   }
 
   /**
-   * A reboot is `off` now and `on` later, never the agent's own `reboot`. Other new owners skip the action once they have the notice,
-   * and the delay outlasts those that have begun it. So however many fence the host, its power is cycled once.
+   * Announces a power-off and, for `action: reboot`, schedules the power-on. The fence agent's own `reboot` is never
+   * used. Other new owners skip their fence once they have the notice, and the delay outlasts fences already in
+   * progress, so the host is power-cycled once however many hosts fence it.
    */
   #onPoweredOff(target: FenceTarget, devices: FenceLevel): void {
     const { network, powerOnDelayMs = diskFenceMs } = this.#deps;
@@ -197,7 +206,7 @@ export class DiskFencing implements Service {
     this.#powerOns.set(host, { inc, timer: timer.unref() });
   }
 
-  /** In reverse order of the levels: a BMC responds only once its outlets are on. */
+  /** Powers on in reverse order, because a BMC responds only after its outlets are on. */
   async #powerOn(host: HostId, devices: FenceLevel): Promise<void> {
     const { eventLog } = this.#deps;
     for (const device of devices.toReversed()) {

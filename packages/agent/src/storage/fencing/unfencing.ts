@@ -8,15 +8,18 @@ type Dependencies = Pick<HostContext, "home" | "eventLog" | "ownership">;
 
 const agentTimeoutMs = 20_000;
 const retryMs = 10_000;
-/** A mass start asks each device once. */
+/** How long a verification stays valid, so that a mass start queries each device once. */
 const verifiedForMs = 5_000;
 
 /**
- * Admits this host to storage behind SAN fences (`action=on`), once per incarnation. It needs a lease, which a host that was fenced
- * gets only after all its former guests have gone.
+ * Admits this host to storage behind SAN fences (`action=on`), once per incarnation. Unfencing requires a lease, which
+ * a fenced host gets only after all its former guests are gone.
  */
 export class Unfencing {
-  /** One that this host has given up may still have writes in the kernel, which must meet the fence. */
+  /**
+   * The guests that the dead-man has frozen. One that this host no longer owns blocks unfencing, because its writes may
+   * still be queued in the kernel.
+   */
   frozen: readonly GuestId[] = [];
   readonly #deps: Dependencies;
   readonly #devices: FenceLevel;
@@ -35,14 +38,18 @@ export class Unfencing {
     if (this.#devices.length > 0 && performance.now() >= this.#nextTryMs) void this.settled();
   }
 
-  /** Tries the devices that have not admitted this incarnation. Never rejects. */
+  /** Unfences this host at every device that has not yet admitted this incarnation. Never rejects. */
   async settled(): Promise<void> {
     const { inc, leaseRemainingMs } = this.#deps.ownership.standing();
     const due = this.#devices.filter((device) => this.#admitted.get(device)?.inc !== inc);
     if (leaseRemainingMs > 0) await Promise.allSettled(due.map((device) => this.#admit(device)));
   }
 
-  /** A peer's fence may have crossed this host's return, so a start asks again. @throws AgentError with the agent's error */
+  /**
+   * Verifies before a start that the devices still admit this host, since a peer's fence may have raced with its
+   * return.
+   * @throws AgentError with the fence agent's error
+   */
   async verify(devices: FenceLevel): Promise<void> {
     const { inc } = this.#deps.ownership.standing();
     const isFresh = (device: FenceDevice) => {
@@ -52,7 +59,7 @@ export class Unfencing {
     await Promise.all(devices.filter((device) => !isFresh(device)).map((device) => this.#admit(device)));
   }
 
-  /** These devices have just fenced a peer for this host, which spares the failover another call. */
+  /** Counts devices that have just fenced a peer for this host as verified, which saves the failover a call. */
   onUsed(devices: FenceLevel): void {
     for (const device of devices) {
       const last = this.#admitted.get(device);

@@ -6,15 +6,15 @@ import { type InspectedDisk, isSameDisk } from "@berth/storage";
 import { canInstall, firmwareNames, hasOriginal, type InspectedFirmware } from "./firmware-state.ts";
 
 export interface StartFacts {
-  /** This host made the record. */
+  /** Whether this host wrote the record. */
   readonly isOwn?: boolean;
-  /** For readiness: the disks have not been acquired. */
+  /** Set for a readiness check, in which the disks have not been acquired. */
   readonly isForecast?: boolean;
   /** The newest record on this host. */
   readonly record: StateRecord;
   /** The disks of the definition that would start. */
   readonly starting: readonly WrittenDisk[];
-  /** What this host has at the places of `record.disks` and `record.firmware`, in their order. */
+  /** What this host has at the paths of `record.disks` and `record.firmware`, in the same order. */
   readonly disks: readonly InspectedDisk[];
   readonly firmware: readonly InspectedFirmware[];
 }
@@ -24,7 +24,10 @@ export function staleRecord(held: StateVersion | undefined, required: StateVersi
   return `its last state was recorded on ${required?.host}, and that record has not reached this host`;
 }
 
-/** Why the guest's data is not here, naming the host that has it; undefined if it is. */
+/**
+ * Returns why the guest's data is unavailable on this host, naming the host that has it. Undefined if the data is
+ * available.
+ */
 export function dataObstacle(facts: StartFacts): string | undefined {
   const { record, disks, firmware } = facts;
   const ofDisks = record.disks.map((disk, index) => diskObstacle(disk, disks[index], facts));
@@ -44,7 +47,7 @@ function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): bo
   return starting.some((disk) => disk.source.place === source.place || disk.backing.includes(source.place));
 }
 
-/** A start that would write to an image below the one that the guest last wrote. */
+/** Returns an objection if the start would write to a backing image of the disk that the guest last wrote. */
 export function belowOverlay(record: StateRecord, starting: readonly WrittenDisk[]): string | undefined {
   for (const disk of record.disks.filter((each) => !isInUse(each, starting))) {
     const below = starting.find(({ source }) => disk.backing.includes(source.place));
@@ -64,7 +67,7 @@ function diskObstacle(
   const { status } = here;
   const where = disk.shared ? `on storage that ${host} has` : `on ${host}`;
   if (status.is === "unknown") return `its disk ${place} cannot be checked: ${status.why}`;
-  // The owner could not inspect it either, so only its kind of storage is known.
+  // The owner could not inspect the disk either, so only its kind of storage is known.
   if (disk.ids.length === 0) return disk.shared || isOwn ? undefined : `its disk ${place} is ${where}`;
   if (isForecast && here.awaitsAcquire && disk.shared) return undefined;
   if (status.is === "missing")

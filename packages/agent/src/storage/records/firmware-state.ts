@@ -1,6 +1,6 @@
 /**
- * Reads and installs a guest's UEFI variables and TPM state. libvirt keeps both on the host's own disk, so a failover would
- * otherwise start with blank ones. Places on shared storage are left alone, and are never touched from this process.
+ * Reads and installs a guest's UEFI variables and TPM state. libvirt keeps both on the host's local disk, so a failover
+ * would otherwise start with blank ones. This process never accesses such state on shared storage.
  */
 import { access, chmod, chown, constants, mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -13,15 +13,18 @@ import { type DiskHost, type InspectedDisk, inspectDisks, isSameDisk } from "@be
 
 export const firmwareNames = { nvram: "UEFI variables", tpm: "TPM state" } as const;
 
-/** AArch64's variable store has 64 MiB. */
+/** Limit on a decompressed file. AArch64's variable store takes 64 MiB. */
 const fileBytesMax = 128 * 1024 * 1024;
-/** Compressed and encoded, for each place: a record must fit into one notice. */
+/** Limit on the compressed and encoded state per path, so that a record fits into one notice. */
 const encodedMax = 180_000;
-/** swtpm's lock, a state that it is still writing, and the running TPM that it saves for a migration and must not resume at a boot. */
+/**
+ * Matches files that are not copied: swtpm's lock, state that it is still writing, and volatile state that it saves for
+ * a migration and must not resume at boot.
+ */
 const transientTpmFile = /^\.|^TMP|\.volatilestate$/;
 
 export interface InspectedFirmware extends InspectedDisk {
-  /** The directory that keeps the agent from installing a copy, such as one outside its systemd sandbox. */
+  /** The unwritable directory that prevents installing a copy, such as one outside the agent's systemd sandbox. */
   readonly readOnlyDirectory?: string;
 }
 
@@ -39,7 +42,10 @@ export async function inspectFirmware(
   return Promise.all(inspected);
 }
 
-/** A directory that does not exist yet is judged by its closest ancestor that does. */
+/**
+ * Returns the directory if it is not writable. For a directory that does not exist, its closest existing ancestor is
+ * checked.
+ */
 function readOnlyDirectory(directory: string): Promise<string | undefined> {
   return access(directory, constants.W_OK).then(
     () => undefined,
@@ -47,7 +53,10 @@ function readOnlyDirectory(directory: string): Promise<string | undefined> {
   );
 }
 
-/** Leaves out what does not exist yet. An entry without `files` is on shared storage, or too large or unreadable. */
+/**
+ * Reads the firmware state, skipping paths that do not exist yet. An entry without `files` is on shared storage, too
+ * large or unreadable.
+ */
 export async function readFirmware(
   places: readonly FirmwarePlace[],
   host: DiskHost,
@@ -69,14 +78,15 @@ async function readFiles({ path, isDirectory }: FirmwarePlace): Promise<Record<s
   const files: Record<string, string> = {};
   for (const file of names?.map((name) => join(path, name)) ?? [path]) {
     files[basename(file)] = (await promisify(gzip)(await readBytesAsync(file, "state"))).toString("base64");
-    // QEMU and swtpm do not sync. After a power cut the original would be older than the record, which `hasOriginal` rules out.
+    // QEMU and swtpm do not sync. Without this sync a power cut could leave the original older than the record, which
+    // `hasOriginal` assumes cannot happen.
     await sync(file);
   }
   if (isDirectory) await sync(path);
   return JSON.stringify(files).length > encodedMax ? undefined : files;
 }
 
-/** The very file that the record was read from is at least as new as the record. */
+/** Whether this host has the file that the record was read from. That file is at least as new as the record. */
 export function hasOriginal(recorded: RecordedFirmware, here: InspectedDisk | undefined): boolean {
   return here !== undefined && here.status.is !== "missing" && isSameDisk(recorded, here);
 }
@@ -85,7 +95,10 @@ export function canInstall(recorded: RecordedFirmware, here: InspectedFirmware |
   return recorded.files !== undefined && here?.shared === false && here.readOnlyDirectory === undefined;
 }
 
-/** Atomic and durable. What was there is kept as `PATH.replaced`, in place of the one before. */
+/**
+ * Installs recorded firmware state atomically and durably. The previous state is kept as `PATH.replaced`, overwriting
+ * any older backup.
+ */
 export async function installFirmware({ path, isDirectory, files = {} }: RecordedFirmware): Promise<void> {
   const [parent, draft, replaced] = [dirname(path), `${path}.new`, `${path}.replaced`];
   await makeSearchableDirectory(parent);
@@ -97,7 +110,7 @@ export async function installFirmware({ path, isDirectory, files = {} }: Recorde
   }
   if (isDirectory) await sync(draft);
   const before = await stat(path).catch(() => undefined);
-  // libvirt sets the owner of a TPM's files at each start, and that of the variables only with `dynamic_ownership`.
+  // libvirt sets the owner of TPM files at each start, but that of the UEFI variables only with `dynamic_ownership`.
   const { uid, gid } = before ?? (await stat(parent));
   if (!isDirectory) await chown(draft, uid, gid);
   if (before !== undefined) {
@@ -108,7 +121,7 @@ export async function installFirmware({ path, isDirectory, files = {} }: Recorde
   await sync(parent);
 }
 
-/** QEMU and swtpm run as other users, and the agent's umask would shut them out. */
+/** Creates directories with mode 0711. QEMU and swtpm run as other users, whom the agent's umask would shut out. */
 async function makeSearchableDirectory(directory: string): Promise<void> {
   const outermost = await mkdir(directory, { recursive: true });
   for (let made = directory; outermost !== undefined && made.length >= outermost.length; made = dirname(made)) {

@@ -1,6 +1,6 @@
 /**
- * Discards the state records and applied definitions of former guests, and reports to the protocol what is left: a guest's registers
- * are deleted only when no host has anything of it (docs/protocol.md, "Retention").
+ * Discards the state records and applied definitions of former guests, and reports the remaining ones to the protocol.
+ * A guest's registers are deleted only when no host has any trace of the guest (docs/protocol.md, "Retention").
  */
 import { type GuestId, versionHost } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -21,16 +21,16 @@ interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "
   readonly records: StateRecordStore;
 }
 
-/** Every one of so many checks must find a guest gone. */
+/** Number of checks per retention period. All of them must find a guest gone before its files are discarded. */
 const checksPerRetention = 24;
 
 export class FormerGuests implements Service {
-  /** Well below the time for which the protocol itself remembers a guest. */
+  /** Kept well below the time for which the protocol itself remembers a guest. */
   readonly tickMs: number;
   readonly #deps: Dependencies;
   readonly #applied: AppliedDefinitions;
   readonly #retentionMs: number;
-  /** Since when each record's guest, and each applied definition's domain, has been gone. */
+  /** The boot time since which each record's guest, and each applied definition's domain, has been gone. */
   #recordsGoneMs: ReadonlyMap<StoredRecord, number> = new Map();
   #domainsGoneMs: ReadonlyMap<string, number> = new Map();
   #nextCheckMs = 0;
@@ -53,7 +53,7 @@ export class FormerGuests implements Service {
     void this.check();
   }
 
-  /** Never rejects. */
+  /** Discards whatever has expired. Never rejects. */
   async check(): Promise<void> {
     this.#isChecking = true;
     try {
@@ -69,7 +69,7 @@ export class FormerGuests implements Service {
   async #expireRecords(): Promise<void> {
     const { records, clock } = this.#deps;
     const unused = this.#unused(records.guests.flatMap((guest) => records.get(guest) ?? []));
-    // Policy may have changed while the disks were inspected.
+    // Filter again: the policy may have changed while the disks were inspected.
     const gone = this.#unused(await this.#withoutData(unused));
     this.#recordsGoneMs = goneSince(this.#recordsGoneMs, gone, clock.now().bootMs);
     await records.discard(this.#expired(this.#recordsGoneMs));
@@ -95,7 +95,10 @@ export class FormerGuests implements Service {
     return generation > 0 && !bad;
   }
 
-  /** Those whose guest is neither promised, defined nor reported by any host. An unreachable member may yet need a record. */
+  /**
+   * Returns the records whose guest is not promised, defined or reported by any host. Returns none while a member is
+   * unreachable, since it may still need a record.
+   */
   #unused(candidates: readonly StoredRecord[]): readonly StoredRecord[] {
     const { home, network, policy, domains, ownership } = this.#deps;
     const isWhole = network.members().every(({ member, state }) => state === "up" || member.role === "observer");
@@ -110,7 +113,10 @@ export class FormerGuests implements Service {
     return candidates.filter(({ guest }) => !isKnown(guest));
   }
 
-  /** Those of whose disks and firmware state this host has nothing, not even an older copy. A witness has none. */
+  /**
+   * Returns the records for which this host has no disk or firmware state, not even an older copy. A witness never has
+   * any.
+   */
   async #withoutData(candidates: readonly StoredRecord[]): Promise<readonly StoredRecord[]> {
     const { home, policy } = this.#deps;
     const places = candidates.flatMap((record) => placesOf(record).map((place) => ({ ...place, record })));
@@ -127,7 +133,7 @@ export class FormerGuests implements Service {
   }
 }
 
-/** What the guest last wrote, and what its definition or its promise would start it from. */
+/** Returns the storage that the guest last wrote, and the disks that its definition or promise would start it from. */
 function placesOf({ disks, firmware, xml, policy }: StoredRecord) {
   const named = [xml, policy?.stated ?? ""].flatMap((text) => (text.includes("<disk") ? disksOf(text) : []));
   return [

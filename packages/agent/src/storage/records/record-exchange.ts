@@ -1,6 +1,6 @@
 /**
- * Replicates state records to every member but observers. The owner sends each new one; a host that has missed one asks for it.
- * Witnesses keep records too, without firmware state, so that a host that was down can learn from one what it missed.
+ * Replicates state records to all members except observers. The owner sends each new record, and a host that missed one
+ * requests it. Witnesses store records too, without firmware state, so that a returning host can catch up from them.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { compareStateVersions, type GuestId, type HostId, type StateVersion } from "@berth/claims";
@@ -20,12 +20,15 @@ interface Dependencies extends Pick<HostContext, "home" | "network" | "policy" |
 
 /** Guests per request. */
 const requestMax = 500;
-/** Characters sent to one host between two pauses: a quarter of its send queue, which drops the oldest when full. */
+/**
+ * Characters sent to one host between two pauses: a quarter of its send queue, which drops the oldest message when
+ * full.
+ */
 const batchChars = 256 * 1024;
 const batchPauseMs = 100;
 
 export class RecordExchange implements Service {
-  /** A notice may be lost with its connection, and nobody would send it again unasked. */
+  /** Interval for requesting missed records. A notice can be lost with its connection and is not resent otherwise. */
   readonly tickMs = 30_000;
   readonly handlers: NoticeHandlers = {
     "state-record": (from, { record }) => void this.#receive(from, record),
@@ -38,7 +41,7 @@ export class RecordExchange implements Service {
       ),
   };
   readonly #deps: Dependencies;
-  /** By host: records that it has asked for and that are yet to be sent. */
+  /** Per host, the records that it has requested and that are still to be sent. */
   readonly #queued = new Map<HostId, Set<GuestId>>();
 
   constructor(dependencies: Dependencies) {
@@ -50,7 +53,7 @@ export class RecordExchange implements Service {
     for (const host of this.#reachablePeers()) this.#send(host, record);
   }
 
-  /** Asks every reachable peer for anything newer than this host has. */
+  /** Requests newer records from every reachable peer. */
   request(guests: readonly GuestId[] = this.#wanted()): void {
     for (const host of this.#reachablePeers()) this.#ask(host, guests);
   }
@@ -59,7 +62,7 @@ export class RecordExchange implements Service {
     this.#ask(host, this.#wanted());
   }
 
-  /** Asks each guest's owner, or any peer if the owner is unreachable. */
+  /** Requests newer records from each guest's owner, or from a random peer if the owner is unreachable. */
   tick(): void {
     const { ownership } = this.#deps;
     const peers = this.#reachablePeers();
@@ -70,7 +73,7 @@ export class RecordExchange implements Service {
     for (const [host, guests] of Map.groupBy(others, sourceOf)) this.#ask(host, guests);
   }
 
-  /** A witness has no policy, so it goes by what the others report. */
+  /** Returns the guests whose records this host should have. A witness has no policy, so it uses its peers' adverts. */
   #wanted(): readonly GuestId[] {
     const { home, policy, ownership } = this.#deps;
     if (home.hypervisor) return [...policy.promises.keys()].filter((guest) => !policy.isManaged(guest));
@@ -90,7 +93,7 @@ export class RecordExchange implements Service {
       const batch = guests.slice(first, first + requestMax);
       const held = batch.map((guest) => {
         const record = records.get(guest);
-        // Asking for a record that is here, but without its firmware state, is asking for that state.
+        // Omitting `held` requests the whole record, including firmware state that the local copy lacks.
         if (record === undefined || (home.hypervisor && !isComplete(record))) return { guest };
         return { guest, held: { epoch: record.epoch, serial: record.serial, host: record.host } };
       });
@@ -114,7 +117,7 @@ export class RecordExchange implements Service {
 
   async #drain(to: HostId, queue: Set<GuestId>): Promise<void> {
     let chars = 0;
-    // Iterating a set also visits what is added meanwhile.
+    // The iteration also visits guests that are added to the set meanwhile.
     for (const guest of queue) {
       queue.delete(guest);
       const record = this.#deps.records.get(guest);
@@ -126,7 +129,7 @@ export class RecordExchange implements Service {
     this.#queued.delete(to);
   }
 
-  /** @returns about how many characters were sent */
+  /** @returns the approximate number of characters sent */
   #send(to: HostId, stored: StateRecord & { readonly applied?: boolean }): number {
     const { network, membership } = this.#deps;
     const { applied: _, ...whole } = stored;
@@ -139,7 +142,7 @@ export class RecordExchange implements Service {
     return JSON.stringify(notice).length;
   }
 
-  /** From a release without state records: only the definition, and versioned by epoch alone. */
+  /** Handles a notice from a release without state records, which carries only the definition and its epoch. */
   #receiveDefinition(from: HostId, { guest, uuid, epoch, xml }: NoticeOf<"definition">): void {
     const held = this.#deps.records.get(guest);
     const claim = this.#deps.ownership.guest(guest)?.claim;
@@ -154,7 +157,7 @@ export class RecordExchange implements Service {
   async #receive(from: HostId, record: StateRecord): Promise<void> {
     const { home, policy, records, events } = this.#deps;
     const { guest } = record;
-    // A policy that names it later asks again.
+    // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
     if (home.hypervisor && !policy.promises.has(guest)) return;
     if (!defines(record))
       return this.#problem(`${from} sent a definition of ${guest} that defines something else`, guest);

@@ -8,7 +8,7 @@ export interface ReplicaSources {
   readonly records: Pick<StateRecordStore, "get">;
 }
 
-/** Valid until the next `await`. */
+/** Returns a snapshot of the guest's replica state, valid until the next `await`. */
 export function replicasOf({ home, ownership, records }: ReplicaSources, guest: GuestId): Replicas {
   const { config, leaseRemainingMs } = ownership.standing();
   const [view, held] = [ownership.guest(guest), records.get(guest)];

@@ -1,7 +1,7 @@
 import { defaultRetentionMs } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** The longest that anything of a former guest is kept. Only tests change it. @throws AgentError CONFIG_INVALID */
+/** Returns how long the state of a former guest is kept. Only tests override it. @throws AgentError CONFIG_INVALID */
 export function retentionMsOf({ BERTH_TEST_RETENTION: text = "" }: NodeJS.ProcessEnv): number {
   if (text === "") return defaultRetentionMs;
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text) * 1_000;

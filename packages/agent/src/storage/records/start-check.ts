@@ -1,4 +1,7 @@
-/** The one check against a guest's state record. Every start passes it, the agent's and those by hand, and so does failover readiness. */
+/**
+ * Checks a start against the guest's state record. Starts by the agent, manual starts and the readiness check all use
+ * this one check.
+ */
 
 import { setTimeout as delay } from "node:timers/promises";
 import { type GuestId, isRecordCurrent, type StateVersion, versionHost } from "@berth/claims";
@@ -27,7 +30,7 @@ export interface Overlay {
 
 export interface DataObstacle {
   readonly why: string;
-  /** Storage did not answer, so the data may be there. */
+  /** Whether the storage did not respond, so that the data may still be there. */
   readonly isUnknown: boolean;
 }
 
@@ -35,33 +38,36 @@ export interface StartVerdict {
   /** Why the start would not use the state that the guest last wrote. */
   readonly obstacle?: string | undefined;
   readonly facts?: StartFacts;
-  /** Snapshots that the definition lacks. */
+  /** Snapshot overlays that the definition lacks. */
   readonly overlays?: readonly Overlay[];
 }
 
-/** An operator's permission, which the next start uses up. */
+/** An operator's permission to start from other data. The next start consumes it. */
 interface Acceptance {
   readonly operator: string;
   readonly usesOverlay: boolean;
   readonly untilMs: number;
 }
 
-/** A permission that no start has used by then was given for circumstances that may have changed. */
+/** Lifetime of an unused permission, since the circumstances for which it was given may change. */
 const acceptanceMs = 10 * 60_000;
-/** How long a start waits for a record that is on its way. */
+/** How long a start waits for a requested record to arrive. */
 const recordWaitMs = 1_000;
 
 export class StartCheck {
   readonly #deps: Dependencies;
   readonly #accepted = new Map<GuestId, Acceptance>();
-  /** Parsed once for each record. */
+  /** Cache of each record's parsed disks. */
   readonly #disks = new WeakMap<StateRecord, readonly WrittenDisk[]>();
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
-  /** Undefined for a guest that never ran, and for a new guest that has the name of an earlier one. */
+  /**
+   * Returns the guest's record. Undefined if the guest never ran, or if the record belongs to an earlier guest of that
+   * name.
+   */
   recordOf(guest: GuestId): StoredRecord | undefined {
     const record = this.#deps.records.get(guest);
     const promise = this.#deps.policy.promises.get(guest);
@@ -83,7 +89,7 @@ export class StartCheck {
     this.#accepted.delete(guest);
   }
 
-  /** Who allows the guest to start on other data than it last wrote; undefined if nobody does. */
+  /** Returns why the guest may start from data other than what it last wrote, or undefined if it may not. */
   waiver(guest: GuestId): string | undefined {
     const promise = this.#deps.policy.promises.get(guest);
     if (promise && guestRule(promise, this.#deps.agent).rule.data === "disposable") return "its data is disposable";
@@ -96,7 +102,10 @@ export class StartCheck {
     return this.recordOf(guest)?.applied === false || !isRecordCurrent(this.#deps.records.get(guest), required);
   }
 
-  /** Logs an obstacle that is waived. @throws AgentError REFUSED for any other */
+  /**
+   * Rejects a start that has an obstacle, or logs the obstacle if it is waived.
+   * @throws AgentError REFUSED if the obstacle is not waived
+   */
   enforce(guest: GuestId, { obstacle, overlays = [] }: StartVerdict): void {
     if (obstacle === undefined) return;
     const { eventLog, home } = this.#deps;
@@ -110,7 +119,9 @@ export class StartCheck {
     eventLog.write({ level: "warning", code: "GUEST_OTHER_DATA", guest, text });
   }
 
-  /** For readiness: why this host lacks the data of these guests. Takes one child process for each mount. */
+  /**
+   * Returns, for the readiness check, why this host lacks the data of these guests. Costs one child process per mount.
+   */
   async dataObstacles(guests: readonly GuestId[]): Promise<ReadonlyMap<GuestId, DataObstacle>> {
     const records = guests.flatMap((guest) => (this.waiver(guest) === undefined && this.recordOf(guest)) || []);
     const facts = await this.#gather(records);
@@ -124,9 +135,11 @@ export class StartCheck {
   }
 
   /**
+   * Checks that this host has the state that the guest last wrote.
+   *
    * @param required the version that the guest's register names
-   * @param xml the definition that starts. @default the recorded one
-   * @param acquire makes the disks of a definition available: an inactive volume cannot be inspected
+   * @param xml the definition to start. @default the recorded one
+   * @param acquire makes a definition's disks available, since an inactive volume cannot be inspected
    */
   async checkData(
     guest: GuestId,
@@ -148,8 +161,9 @@ export class StartCheck {
   }
 
   /**
-   * Whether the final definition would write below a snapshot. It needs no record: a power cut between a snapshot and its record, an
-   * owner on an earlier release and a restored fleet all leave an overlay that only the old owner's libvirt knows.
+   * Checks whether the final definition would write to an image below a snapshot. The check works without a record,
+   * because an overlay may be known only to the old owner's libvirt: after a power cut between a snapshot and its
+   * record, with an owner on an earlier release, or in a restored fleet.
    */
   async checkChain(guest: GuestId, xml: string): Promise<StartVerdict> {
     const { records, policy, home } = this.#deps;

@@ -10,24 +10,25 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 import { definitionsPath } from "../../store/definitions-path.ts";
 
 export interface StoredRecord extends StateRecord {
-  /** This host's hypervisor has this record, or a newer one. */
+  /** Whether this host's hypervisor has the recorded state or a newer one. */
   readonly applied: boolean;
 }
 
-/** False for a copy that lacks firmware state, such as a witness's. */
+/** Whether the record includes all local firmware state. A witness's copy does not. */
 export function isComplete({ firmware }: StateRecord): boolean {
   return firmware.every(({ shared, files }) => shared || files !== undefined);
 }
 
-/** What is on the disk but cannot be used; the owner sends it again. */
+/** A record file that cannot be used. The owner sends the record again. */
 export interface DamagedRecord {
   readonly file: string;
   readonly why: string;
 }
 
 /**
- * The newest state record of each guest, one file each. This host may be the last one that has a record, so only `former-guests.ts`
- * discards one. Writes are serial, which leaves the other I/O threads to the voter. A record that cannot be written is still kept in memory.
+ * Stores the newest state record of each guest, one file per guest. This host may have the last copy of a record, so
+ * only `former-guests.ts` discards records. Writes are serialized, which leaves the other I/O threads to the voter. A
+ * record that cannot be written is still kept in memory.
  */
 export class StateRecordStore {
   readonly damaged: readonly DamagedRecord[];
@@ -36,7 +37,7 @@ export class StateRecordStore {
   readonly #unwritten = new Set<GuestId>();
   #changes: Promise<unknown> = Promise.resolve();
 
-  /** @throws AgentError STATE_FILE_UNAVAILABLE when the folder cannot be used */
+  /** @throws AgentError STATE_FILE_UNAVAILABLE if the directory cannot be used */
   constructor(components: { readonly stateDir: string }) {
     this.#directory = definitionsPath(components.stateDir);
     this.damaged = this.#load();
@@ -46,19 +47,23 @@ export class StateRecordStore {
     return this.#kept.get(guest);
   }
 
-  /** Every guest that has a record here, even a damaged one. */
+  /** All guests that have a record on this host, including damaged records. */
   get guests(): readonly GuestId[] {
     return [...this.#kept.keys(), ...this.damaged.map(({ file }) => unescapeName(basename(file, ".definition")))];
   }
 
-  /** The disks that all other guests write. */
+  /** Returns the sources of the disks that all other guests write. */
   places(except: GuestId): readonly string[] {
     return [...this.#kept.values()].flatMap(({ guest, disks }) =>
       guest === except ? [] : disks.map(({ source }) => source.place),
     );
   }
 
-  /** Keeps it if it is newer than the one held, or completes it. It counts at once. @throws AgentError STATE_FILE_UNAVAILABLE */
+  /**
+   * Stores a record if it is newer than the current one or adds its missing firmware state. The record takes effect
+   * before it is written.
+   * @throws AgentError STATE_FILE_UNAVAILABLE
+   */
   async offer(record: StoredRecord): Promise<boolean> {
     const { guest } = record;
     const held = this.#kept.get(guest);
@@ -75,7 +80,10 @@ export class StateRecordStore {
     return true;
   }
 
-  /** Each counts until its removal is durable. One that has been replaced meanwhile stays. Rejects as the file system does. */
+  /**
+   * Deletes records, except those that were replaced meanwhile. A record stays visible until its removal is durable.
+   * File system errors propagate.
+   */
   async discard(records: readonly StoredRecord[]): Promise<void> {
     if (records.length === 0) return;
     const removed = this.#changes.then(async () => {
@@ -88,17 +96,23 @@ export class StateRecordStore {
     await removed;
   }
 
-  /** In memory only: the record of the start that follows is written, and without one the definition is merely restored again. */
+  /**
+   * Marks a record as applied in memory only. The following start writes a new record, and after a crash the definition
+   * is simply restored again.
+   */
   markApplied(record: StoredRecord): void {
     if (this.#kept.get(record.guest) === record) this.#kept.set(record.guest, { ...record, applied: true });
   }
 
-  /** Resolves when every change so far is on the disk, or has failed. */
+  /** Resolves when all changes so far have been written or have failed. */
   async settled(): Promise<void> {
     await this.#changes;
   }
 
-  /** Written beside it, synced and renamed: a reader, and the agent that starts after a crash, sees the old text or the new one. */
+  /**
+   * Writes a temporary file, syncs and renames it, so that readers and a restarted agent see either the old or the new
+   * record.
+   */
   async #write(record: StoredRecord): Promise<void> {
     const file = this.#fileOf(record.guest);
     const draft = `${file}.new`;
@@ -134,11 +148,11 @@ export class StateRecordStore {
   }
 
   #take(stored: Pick<StoredRecord, "guest" | "uuid" | "epoch" | "xml" | "applied">): void {
-    // Earlier releases wrote only these members.
+    // Fill in the fields that earlier releases did not write.
     this.#kept.set(stored.guest, { serial: 0, host: "", disks: [], firmware: [], ...stored });
   }
 
-  /** Names of guests may hold anything but a slash; escaped, they cannot mean another file. */
+  /** A guest name may contain anything but a slash, so it is escaped to keep it from naming another file. */
   #fileOf(guest: GuestId): string {
     return join(this.#directory, `${encodeURIComponent(guest).replaceAll(".", "%2E")}.definition`);
   }

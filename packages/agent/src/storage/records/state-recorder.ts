@@ -1,4 +1,7 @@
-/** The owner's side: records a guest's definition, disks and firmware state at each start and whenever one of them changes. */
+/**
+ * Runs on a guest's owner, and records the guest's definition, disks and firmware state at each start and after each
+ * change.
+ */
 
 import { type FSWatcher, watch } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
@@ -36,7 +39,7 @@ interface Dependencies
   readonly recordExchange: Pick<RecordExchange, "publish">;
 }
 
-/** What a record was last made from. While it is the same, nothing is parsed or inspected. */
+/** The inputs of the last recording. While they are unchanged, nothing is parsed or inspected. */
 interface Inputs {
   readonly epoch: number;
   readonly isLive: boolean;
@@ -46,23 +49,23 @@ interface Inputs {
 
 type Content = Omit<StateRecord, "epoch" | "serial" | "host">;
 
-/** Changes come in bursts. */
+/** Delay before recording, since changes come in bursts. */
 const debounceMs = 20;
-/** How long the report that a guest has stopped waits for its last record. */
+/** How long the report of a stopped guest waits for the guest's final record. */
 const finalRecordMs = 2_000;
-/** Guests recorded at the same time. */
+/** Number of guests recorded concurrently. */
 const concurrency = 8;
 
 export class StateRecorder implements Service {
-  /** For changes that no event announces. */
+  /** Interval of the scan for changes that raise no event. */
   readonly tickMs = 30_000;
   readonly #deps: Dependencies;
   readonly #applied: AppliedDefinitions;
   readonly #inputs = new Map<GuestId, Inputs>();
   readonly #watchers = new Map<GuestId, readonly FSWatcher[]>();
-  /** One recording at a time for each guest. */
+  /** Tail of each guest's queue, which serializes its recordings. */
   readonly #running = new Map<GuestId, Promise<unknown>>();
-  /** To be described again at the next tick, even if their definitions are unchanged. */
+  /** Guests to record again at the next tick, even if their definitions are unchanged. */
   readonly #incomplete = new Set<GuestId>();
   readonly #due = new Set<GuestId>();
   readonly #problems = new Map<GuestId, string>();
@@ -74,7 +77,7 @@ export class StateRecorder implements Service {
     this.#applied = new AppliedDefinitions(dependencies.config);
   }
 
-  /** Something about the guest may have changed. Cheap if nothing has. */
+  /** Schedules a recording because the guest may have changed. Cheap if it has not. */
   request(guest: GuestId): void {
     if (this.#isStopped || !this.#isRecorded(guest)) return;
     this.#due.add(guest);
@@ -83,7 +86,7 @@ export class StateRecorder implements Service {
     setTimeout(() => void this.#work(), debounceMs).unref();
   }
 
-  /** Finds guests that were adopted, migrated here or started by hand. */
+  /** Schedules recordings for guests that were adopted, migrated to this host or started manually. */
   onPolled(): void {
     for (const { name, state } of this.#deps.domains.byName.values())
       if (isActive(state) && state !== "unknown" && this.#inputs.get(name)?.isLive !== true) this.request(name);
@@ -103,18 +106,25 @@ export class StateRecorder implements Service {
     for (const guest of [...this.#watchers.keys()]) this.#forget(guest);
   }
 
-  /** Records a guest that was just started paused. If it is on other data now, it is resumed only once a majority knows. */
+  /**
+   * Records a guest that was just started paused. If its data changed, the guest is resumed only after a majority has
+   * stored the record's version.
+   */
   async recordStart(guest: GuestId): Promise<void> {
     this.#inputs.delete(guest);
     if (this.#isRecorded(guest)) await this.#tryRecord(guest, true);
   }
 
-  /** To be awaited before the protocol sees a poll: it releases a stopped guest at once, and a shutdown writes TPM state. */
+  /**
+   * Writes the final record of stopped guests, since a shutdown changes TPM state. Must be awaited before the protocol
+   * sees the poll, because the protocol releases a stopped guest immediately.
+   */
   async recordStopped({ domains }: Observation): Promise<void> {
     const active = new Set(domains.flatMap(({ name, state }) => (isActive(state) ? [name] : [])));
     const stopped = [...this.#watchers.keys()].filter((guest) => !active.has(guest));
     for (const guest of stopped) this.#forget(guest);
-    // The protocol also resumes a paused guest at once, even if the agent that started it ended before it could record it.
+    // The protocol also resumes a paused guest immediately, even if the agent that started it exited before recording
+    // it.
     const started = domains.filter(
       ({ name, state }) => state === "paused" && this.#deps.ownership.guest(name)?.needsRecord,
     );
@@ -126,8 +136,9 @@ export class StateRecorder implements Service {
   }
 
   /**
-   * Records what `find` says about the guest's replicas, and nothing else: before a start, this host's definition may be older than the
-   * record's. `find` runs in the guest's queue. The voters learn of the version afterwards.
+   * Updates only the replicas in a guest's record with the result of `find`, because before a start this host's
+   * definition may be older than the record's. `find` runs in the guest's queue. The voters learn of the new version
+   * afterward.
    */
   amendReplicas(
     guest: GuestId,
@@ -171,7 +182,10 @@ export class StateRecorder implements Service {
       : this.#describe(guest, { epoch: 0, isLive: false, inactive, active: undefined });
   }
 
-  /** Embedded and test guests write nothing, so only a definition that policy leaves open is worth recording. */
+  /**
+   * Whether this host records the guest. Embedded and test guests write no data, so they are recorded only if the
+   * policy lacks their definition.
+   */
   #isRecorded(guest: GuestId): boolean {
     const { policy, ownership, hypervisors } = this.#deps;
     if (!policy.promises.has(guest) || policy.isManaged(guest)) return false;
@@ -221,7 +235,7 @@ export class StateRecorder implements Service {
     }
   }
 
-  /** Undefined while what this host's hypervisor has may be older than the record. */
+  /** Reads the guest's definitions. Returns undefined while the hypervisor's copy may be older than the record. */
   async #read(guest: GuestId, isStart: boolean): Promise<Inputs | undefined> {
     const { home, ownership, domains, records, hypervisors } = this.#deps;
     const view = ownership.guest(guest);
@@ -231,21 +245,22 @@ export class StateRecorder implements Service {
     const isLive =
       isStart || (state !== undefined && isActive(state) && !["starting", "isolated", "unknown"].includes(view.phase));
     const held = records.get(guest);
-    // A fenced owner may have heard of its successor's claim. A record under that epoch could outrank the successor's.
+    // A fenced owner may have learned of its successor's claim. A record under that epoch could outrank the
+    // successor's.
     const epoch = view.claim?.owner === home.self ? view.claim.epoch : 0;
     const isOwn = held?.host === versionHost(home.self);
-    // Another host has recorded it under a later claim, of which this one has yet to learn.
+    // Another host has recorded the guest under a later claim, which this host has not seen yet.
     if (!isStart && !isOwn && Math.max(epoch, view.record?.version.epoch ?? 0) < (held?.epoch ?? 0)) return undefined;
     if (!isLive && !(isOwn && held.applied && isRecordCurrent(held, view.record?.version))) return undefined;
     const hypervisor = await hypervisors.of(guest);
     const read = async (which: "active" | "inactive") => {
       const { texts, redacted } = await hypervisor.domainXml([guest], which);
-      // Without its passwords the next owner would start the guest unprotected.
+      // With the passwords redacted, the next owner would start the guest unprotected.
       if (redacted?.has(guest)) throw new AgentError("OPERATION_FAILED", "libvirt does not reveal its passwords");
       return texts.get(guest);
     };
     const [active, inactive] = await Promise.all([isLive ? read("active") : undefined, read("inactive")]);
-    // For a domain that has just stopped, libvirt answers with the inactive definition, which has no `id`.
+    // For a domain that has just stopped, libvirt returns the inactive definition, which has no `id`.
     const running = /^<domain\b[^>]*\sid=/.test(active ?? "") ? active : undefined;
     if (running === undefined && !isOwn && hypervisors.hasMemory(guest)) return undefined;
     return inactive === undefined ? undefined : { epoch, isLive, inactive, active: running };
@@ -255,7 +270,7 @@ export class StateRecorder implements Service {
     const { home, records, hypervisors } = this.#deps;
     const [defined, live] = [rootOf(inactive), active === undefined ? undefined : rootOf(active)];
     const uuid = /<uuid>\s*([^<\s]+)/.exec(inactive)?.[1] ?? "";
-    // libvirt may not have saved a snapshot to the inactive definition yet, or ever.
+    // A snapshot may be missing from the inactive definition, temporarily or permanently.
     const merged = live === undefined ? defined : onOverlays(defined, live);
     const places = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
     const xml = isDeepStrictEqual(places(merged), places(defined)) ? inactive : writeXml(merged);
@@ -280,7 +295,7 @@ export class StateRecorder implements Service {
     return { ...base, disks, firmware: [...read, ...gone], ...addresses };
   }
 
-  /** A disk that cannot be inspected keeps the fingerprint that it had. */
+  /** Fingerprints the guest's disks. A disk that cannot be inspected keeps its previous fingerprint. */
   async #inspect(guest: GuestId, live: XmlElement, before: readonly RecordedDisk[]): Promise<RecordedDisk[]> {
     const { home, policy } = this.#deps;
     const disks = writtenDisks(live);
@@ -290,7 +305,7 @@ export class StateRecorder implements Service {
     return disks.map((disk, index) => {
       const { status, ...found } = inspected[index] as InspectedDisk;
       const earlier = before.find(({ source }) => source.place === disk.source.place);
-      // A running guest's disk that is missing was unlinked, or is outside the agent's sandbox.
+      // If a running guest's disk is missing, it was unlinked or is outside the agent's sandbox.
       const unseen: DiskFingerprint = earlier ?? { shared: found.shared, ids: [] };
       const { shared, ids, inode } = status.is === "present" || status.is === "denied" ? found : unseen;
       return { ...disk, shared, ids, ...(inode !== undefined && { inode }) };
@@ -318,7 +333,7 @@ export class StateRecorder implements Service {
     this.#announce(record, isStart && hasState && isOtherData);
   }
 
-  /** On this disk first: after a crash the voters must not name a record that no host has. */
+  /** Persists the record before publishing it: after a crash, the voters must not name a record that no host has. */
   async #store(record: StoredRecord): Promise<void> {
     const { records, recordExchange, events } = this.#deps;
     await records.offer(record).catch((error: unknown) => this.#report(record.guest, error));
@@ -354,7 +369,7 @@ export class StateRecorder implements Service {
       return;
     }
     this.#watchers.set(guest, watchers);
-    // It may have changed between the reading and now.
+    // The firmware state may have changed between the read and the start of the watch.
     changed();
   }
 

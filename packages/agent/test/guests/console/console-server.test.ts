@@ -7,7 +7,7 @@ const { sessions, windowBytes } = consoleLimits;
 const request = { guest: "web1", operator: "ann" };
 let server: ConsoleServer;
 
-/** Its guests print without end, and read nothing. */
+/** Creates a server whose guests print endlessly and never read their input. */
 function setUp(changes: Partial<ConsoleServerDependencies> = {}) {
   const seen = { streams: [] as Duplex[], printedBytes: 0, acts: [] as string[], owns: true };
   server = new ConsoleServer({
@@ -35,7 +35,7 @@ function setUp(changes: Partial<ConsoleServerDependencies> = {}) {
 
 afterEach(() => server.stop());
 
-it("buffers one window for a client that does not read, then frees the guest", async () => {
+it("buffers one window for a client that does not read, then closes the idle session", async () => {
   const seen = setUp({ idleMs: 100 });
   const session = await server.open("h2", request);
   await expect.poll(() => seen.streams[0]?.destroyed).toBe(true);
@@ -77,7 +77,7 @@ it("serves a session only to the host that opened it, which may replace it", asy
   expect(seen.streams.map(({ destroyed }) => destroyed)).toEqual([true, false]);
 });
 
-it("serves a guest only while it owns it", async () => {
+it("serves a guest's console only while this host owns the guest", async () => {
   const seen = setUp();
   const session = await server.open("h2", request);
   seen.owns = false;
@@ -86,7 +86,7 @@ it("serves a guest only while it owns it", async () => {
   await expect(server.open("h2", request)).rejects.toThrow("h1 does not own web1");
 });
 
-it("opens nothing that it cannot audit", async () => {
+it("opens no console if the audit entry cannot be written", async () => {
   const seen = setUp({ audit: () => Promise.reject(new Error("disk full")) });
   await expect(server.open("h2", request)).rejects.toThrow("disk full");
   expect(seen.streams).toEqual([]);

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { Consoles } from "../../../src/guests/console/consoles.ts";
 import { deliver, hostContext } from "../../core/host-context.ts";
 
-/** What the owner answers to a host that has skipped its own check. */
+/** Returns the owner's response to an `open` call from a host that skipped its own authorization check. */
 async function answerTo(from: string) {
   const context = hostContext("h1");
   const members = [
@@ -21,7 +21,7 @@ async function answerTo(from: string) {
   return context.sent[0]?.notice;
 }
 
-it("refuses observers and former members before it looks at the guest", async () => {
+it("refuses observers and former members before checking the guest", async () => {
   expect(await answerTo("h2")).toMatchObject({ failure: { message: "h1 does not own web1" } });
   for (const from of ["h3", "removed"])
     expect(await answerTo(from)).toMatchObject({ body: null, failure: { code: "NOT_AUTHORISED" } });

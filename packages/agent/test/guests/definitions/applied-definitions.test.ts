@@ -12,7 +12,7 @@ function twoProcesses(): [AppliedDefinitions, AppliedDefinitions] {
   return [new AppliedDefinitions({ stateDir }), new AppliedDefinitions({ stateDir })];
 }
 
-it("a record that was read ahead is quiet only for exactly its texts", () => {
+it("treats a prefetched record as unchanged only if both definitions match exactly", () => {
   const [writer, reader] = twoProcesses();
   writer.put("u", record);
   expect(reader.readAhead("u", "policy")).toBe(true);
@@ -23,7 +23,7 @@ it("a record that was read ahead is quiet only for exactly its texts", () => {
   expect(reader.quiet("u", "new policy", "libvirt")).toBeUndefined();
 });
 
-it("a record is not quiet while a change waits for the next start", () => {
+it("does not treat a record as unchanged while a change is pending for the next start", () => {
   const [writer, reader] = twoProcesses();
   writer.put("u", { ...record, running: { run: 1, definition: "earlier", tried: {} } });
   expect(reader.quiet("u", "policy", "libvirt")).toBeUndefined();

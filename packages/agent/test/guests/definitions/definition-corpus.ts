@@ -1,6 +1,6 @@
 /**
- * Pieces of libvirt's XML, one feature each, that libvirt 9.0 accepts and in part writes back in other words. Each is
- * put into a small definition of its own.
+ * XML fragments, one feature each, that libvirt 9.0 accepts and partly normalizes. Each is tested in its own small
+ * definition.
  */
 
 /** Elements of `<domain>`. */
@@ -137,7 +137,7 @@ export const osCorpus: readonly string[] = [
   "<os><type>hvm</type><kernel>/k</kernel><initrd>/i</initrd><cmdline>a  b</cmdline><dtb>/d</dtb><acpi><table type='slic'>/x</table></acpi></os>",
 ];
 
-/** Whole networks; each is called `x`. */
+/** Complete network definitions, each named `x`. */
 export const networkCorpus: readonly string[] = [
   "<network ><name>x</name><ip address='192.168.77.1' netmask='255.255.255.0'/></network>",
   "<network ><name>x</name><forward/><ip address='192.168.77.1' netmask='255.255.255.0'/></network>",

@@ -1,4 +1,4 @@
-/** A real libvirtd with Berth on it, and a folder for policies. */
+/** A real libvirtd with Berth connected to it, and a directory for policies. */
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ export interface DefinitionGround {
 export async function openGround(start: () => Promise<PrivateLibvirtd> = startLibvirtd): Promise<DefinitionGround> {
   const libvirtd = await start();
   const directory = mkdtempSync(join(tmpdir(), "berth-definitions-"));
-  // QEMU is not root, and reads images there.
+  // QEMU runs unprivileged and must be able to read images in this directory.
   chmodSync(directory, 0o755);
   const config = { ...defaultConfig, uris: { kvm: libvirtd.qemuUri() }, stateDir: join(directory, "state") };
   const berth = new BerthHost({ config: { ...config, shutdownTimeoutMs: 200 } });

@@ -1,4 +1,7 @@
-/** Definitions as people write them, on a real libvirt: whatever it makes of them, the second pass has nothing to do. */
+/**
+ * Tests realistic definitions on a real libvirt: however it normalizes them, the second convergence run must change
+ * nothing.
+ */
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -48,7 +51,7 @@ const troubles = (report: PassReport) =>
     return isQuiet ? [] : [`${name}: ${outcome} ${reason} ${JSON.stringify([steps, pending])}`];
   });
 
-describe("each feature of libvirt's XML, alone in a definition that libvirt has already,", () => {
+describe("a definition with a single feature of libvirt's XML", () => {
   const os = "<os><type arch='x86_64' machine='q35'>hvm</type></os>";
   const guestOf = (index: number, top: string, devices: string, boots = os) =>
     `<domain type='qemu'><name>x${index}</name><memory unit='MiB'>64</memory>${boots}${top}<devices>${devices}</devices></domain>`;
@@ -57,10 +60,10 @@ describe("each feature of libvirt's XML, alone in a definition that libvirt has 
     ...deviceCorpus.map((device, index) => guestOf(topCorpus.length + index, "", device)),
     ...osCorpus.map((boots, index) => guestOf(topCorpus.length + deviceCorpus.length + index, "", "", boots)),
   ];
-  // Two of the corpus share a UUID or a bridge, so each is defined, looked at and undefined in portions.
+  // Some corpus entries share a UUID or a bridge, so each group is undefined before the next is defined.
   const nameOf = (xml: string) => /<name>([^<]*)</.exec(xml)?.[1] ?? "";
 
-  test("is taken over once, and then there is nothing to do: guests", async () => {
+  test("is adopted in one run and then needs no change: guests", async () => {
     const lines = guests.map((xml) => line(nameOf(xml), xml, "down"));
     await libvirtd.virsh(lines.map(({ name }) => `define ${join(directory, `${name}.xml`)}`).join("; "));
     const first = await converge(lines);
@@ -69,7 +72,7 @@ describe("each feature of libvirt's XML, alone in a definition that libvirt has 
     await converge(lines.map(({ name, type }) => ({ name, type, state: "delete" })));
   });
 
-  test("is taken over once, and then there is nothing to do: networks", async () => {
+  test("is adopted in one run and then needs no change: networks", async () => {
     const networks = networkCorpus.map((xml, index) => xml.replace(/<name>[^<]*</, `<name>n${index}<`));
     for (const xml of networks) {
       const promise = line(nameOf(xml), xml, "create", "kvm_net");
@@ -87,8 +90,8 @@ const guest = (name: string, inside: string, devices = "") =>
 const disk = (dev: string, file: string) =>
   `<disk type='file'><driver name='qemu' type='qcow2'/><source file='${file}'/><target dev='${dev}' bus='virtio'/></disk>`;
 
-describe("a guest that runs", () => {
-  test("gets a title, a disk and another medium at once, and the rest at its next boot, with the reason", async () => {
+describe("a running guest", () => {
+  test("gets a new title, disk and CD-ROM medium live, and reports other changes as pending until its next boot", async () => {
     const files = ["a", "b", "1", "2"].map((name) => `/var/lib/libvirt/images/${name}.img`);
     const [one = "", two = "", first = "", second = ""] = files;
     await libvirtd.run("mkdir", "-p", "/var/lib/libvirt/images");
@@ -112,7 +115,7 @@ describe("a guest that runs", () => {
     expect(troubles(await converge(lines, true))).toEqual([]);
   });
 
-  test("takes I/O threads, pinned threads and a link that goes down, and takes them back", async () => {
+  test("gets I/O threads, CPU pinning and link state changed live, and changed back", async () => {
     const card = (link: string) =>
       `<interface type='user'><mac address='52:54:00:00:00:09'/><model type='virtio'/><link state='${link}'/></interface>`;
     const before = [line("tuned", guest("tuned", "<iothreads>1</iothreads>", card("up")))];
@@ -133,7 +136,7 @@ describe("a guest that runs", () => {
     expect(troubles(await converge(before, true))).toEqual([]);
   });
 
-  test("stays on the overlay of a snapshot, and keeps what the operator plugged in", async () => {
+  test("stays on a snapshot's overlay, and keeps a disk that the operator attached", async () => {
     const images = "/var/lib/libvirt/images";
     for (const name of ["base", "own"]) {
       await libvirtd.run("qemu-img", "create", "-q", "-f", "qcow2", `${images}/${name}.qcow2`, "1M");
@@ -151,7 +154,7 @@ describe("a guest that runs", () => {
     expect((await converge(lines)).counts).toMatchObject({ repaired: 1 });
   });
 
-  test("stays on the copy of its disk, and is reported until policy names the copy", async () => {
+  test("stays on the copy of its disk, with a drift warning until the policy names the copy", async () => {
     const [old, copy] = ["/var/lib/libvirt/images/slow.qcow2", "/var/lib/libvirt/images/fast.qcow2"];
     await libvirtd.run("qemu-img", "create", "-q", "-f", "qcow2", old, "1M");
     const on = (path: string) => [line("copied", guest("copied", "", disk("vda", path)))];
@@ -181,7 +184,7 @@ describe("a guest that runs", () => {
   });
 });
 
-test("what an operator added a moment ago, of which libvirt sends no event, outlives a change of policy", async () => {
+test("keeps a device that an operator just added without a libvirt event when the policy changes", async () => {
   const titled = (title: string) => [line("own", guest("own", `<title>${title}</title>`), "down")];
   await libvirtd.virsh("define", spec("own", guest("own", "<title>a</title>")));
   await converge(titled("a"));
@@ -195,12 +198,12 @@ test("what an operator added a moment ago, of which libvirt sends no event, outl
   expect(next).toContain("<rng ");
 });
 
-describe("a guest of sizes alone", () => {
+describe("a guest defined only by its sizes", () => {
   const sized = (resources: Readonly<Record<string, string>>): readonly GuestLine[] => [
     { name: "sized", type: "kvm", state: "create", resources },
   ];
 
-  test("gets more processors, memory and disk while it runs", async () => {
+  test("gets more CPUs, memory and disk space while running", async () => {
     await converge(sized({ env_cpus: "1", env_memory: "262144", env_disk: "8" }));
     const larger = sized({ env_cpus: "3", env_memory: "524288", env_disk: "16" });
     expect((await converge(larger)).promises[0]).toMatchObject({ outcome: "repaired", pending: [] });
@@ -214,15 +217,15 @@ describe("a guest of sizes alone", () => {
     expect(troubles(await converge(larger, true))).toEqual([]);
   });
 
-  test("has the firmware that its image needs, and the seed that lies beside its disk", async () => {
+  test("gets the firmware that its image needs, and the seed image next to its disk", async () => {
     const images = "/var/lib/libvirt/images";
     writeFileSync(join(directory, "efi.raw"), diskStart(["efiSystem", "linux"]));
     const image = join(directory, "efi.qcow2");
     await libvirtd.run("qemu-img", "convert", "-c", "-O", "qcow2", join(directory, "efi.raw"), image);
     writeFileSync(libvirtd.outsidePath(`${images}/modern.seed.iso`), "seed");
-    // This process does not see the private host's files, but libvirt tells of those in its pools.
+    // This process cannot see the private host's files, but libvirt reports those in its pools.
     await libvirtd.virsh("pool-refresh", "images");
-    // Suspended from its start: whether this machine's KVM can execute the firmware says nothing of the definition.
+    // Start the guest suspended, so that the test does not depend on whether this machine's KVM can run the firmware.
     const resources = { env_baseline: image, env_memory: "262144" };
     const lines = [{ name: "modern", type: "kvm", state: "suspended", resources }];
     expect((await converge(lines)).promises[0]).toMatchObject({ outcome: "repaired" });
@@ -233,7 +236,7 @@ describe("a guest of sizes alone", () => {
   });
 });
 
-test("a definition that libvirt refuses fails its own guest with libvirt's words, and leaves no trace", async () => {
+test("fails only the guest whose definition libvirt refuses, with libvirt's message, and leaves no temporary domain", async () => {
   const bad = guest("bad", "<cputune><vcpusched vcpus='0-1' scheduler='nonsense'/></cputune>");
   await converge([line("bad", guest("bad", ""), "create")]);
   const report = await converge([line("bad", bad), line("good", guest("good", ""))]);

@@ -1,4 +1,4 @@
-/** Guests of the kinds that people have, on a real libvirt with QEMU: each comes up, and then there is nothing to do. */
+/** Tests common kinds of guests on a real libvirt with QEMU: each must start, and then need no further change. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -20,7 +20,7 @@ beforeAll(async () => {
 });
 afterAll(() => ground?.close());
 
-/** One pass over these guests, by name with their definitions. */
+/** Runs one convergence run over the given guests, which map names to definitions. */
 async function pass(state: string, guests: Readonly<Record<string, string>>) {
   const lines = Object.entries(guests).map(([name, xml]) => {
     const file = join(directory, `${name}.xml`);
@@ -34,7 +34,7 @@ async function pass(state: string, guests: Readonly<Record<string, string>>) {
 
 const quiet = { outcome: "kept", steps: [], pending: [] };
 
-test("UEFI with a TPM starts, and both keep what they know when the guest is deleted", async () => {
+test("starts a UEFI guest with a TPM, and keeps its variables and TPM state when the guest is deleted", async () => {
   const secure = `<domain type='qemu'><name>secure</name><memory unit='MiB'>64</memory>
     <os firmware='efi'><type arch='x86_64' machine='q35'>hvm</type></os><features><acpi/></features>
     <devices><tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm></devices></domain>`;
@@ -56,14 +56,14 @@ test("UEFI with a TPM starts, and both keep what they know when the guest is del
   expect(left).toBe(kept);
 });
 
-test("NUMA cells, whose memory is stated in another way than libvirt tells it", async () => {
+test("converges a guest with NUMA cells, whose memory libvirt reports differently from the definition", async () => {
   const cells = [0, 1].map((id) => `<cell id='${id}' cpus='${id}' memory='32' unit='MiB'/>`).join("");
   const numa = tinyGuestXml({ name: "numa", vcpus: 2, memoryMib: 100, extra: `<cpu><numa>${cells}</numa></cpu>` });
   expect(await pass("create", { numa })).toMatchObject([{ outcome: "repaired", pending: [] }]);
   expect(await pass("create", { numa })).toMatchObject([quiet]);
 });
 
-test("a PCI device that the host does not have fails its own guest alone, with libvirt's words", async () => {
+test("fails only the guest that needs a missing PCI device, with libvirt's message", async () => {
   const card =
     "<hostdev mode='subsystem' type='pci' managed='yes'><source><address domain='0' bus='0xfe' slot='0x1f' function='7'/></source></hostdev>";
   const lacking = tinyGuestXml({ name: "lacking", devices: card });
@@ -72,7 +72,7 @@ test("a PCI device that the host does not have fails its own guest alone, with l
   expect(second?.outcome).toBe("repaired");
 });
 
-test("a storage pool that is off fails the guests with disks in it, with libvirt's words, and no other one", async () => {
+test("fails only the guests with disks in an inactive storage pool, with libvirt's message", async () => {
   await libvirtd.virsh("pool-define-as", "vault", "dir", "--target", "/var/lib/libvirt/vault");
   const disk = "<disk type='volume'><source pool='vault' volume='a.img'/><target dev='vda' bus='virtio'/></disk>";
   const [first, second] = await pass("create", {
@@ -83,7 +83,7 @@ test("a storage pool that is off fails the guests with disks in it, with libvirt
   expect(second?.outcome).toBe("repaired");
 });
 
-test("a guest whose process hangs keeps no other one waiting", async () => {
+test("does not delay other guests while one guest's process hangs", async () => {
   const [hung, other] = ["hung", "busy"].map((name) => tinyGuestXml({ name, extra: "<title>a</title>" }));
   await pass("create", { hung: hung ?? "", busy: other ?? "" });
   await libvirtd.run("sh", "-c", "kill -STOP $(cat /run/libvirt/qemu/hung.pid)");
@@ -93,7 +93,7 @@ test("a guest whose process hangs keeps no other one waiting", async () => {
   await libvirtd.run("sh", "-c", "kill -CONT $(cat /run/libvirt/qemu/hung.pid)");
 });
 
-test("shares of the host's processors and memory change while the guest runs, where the host can limit them", async () => {
+test("changes CPU and memory limits of a running guest if the host has cgroups", async () => {
   const tuned = (shares: number, quota: number, mib: number) =>
     `<memtune><hard_limit unit='MiB'>${mib}</hard_limit></memtune><cputune><shares>${shares}</shares><quota>${quota}</quota></cputune>`;
   const guest = (extra: string) => ({ tuned: tinyGuestXml({ name: "tuned", extra }) });
@@ -115,7 +115,7 @@ test("shares of the host's processors and memory change while the guest runs, wh
   }
 });
 
-test("a place that policy states, and libvirt had given to another device, is made free", async () => {
+test("frees a PCI slot that the policy specifies and libvirt had assigned to another device", async () => {
   const card = (place = "") => `<rng model='virtio'><backend model='random'>/dev/urandom</backend>${place}</rng>`;
   const full = (device: string) =>
     `<domain type='qemu'><name>full</name><memory unit='MiB'>64</memory><os><type arch='x86_64' machine='pc'>hvm</type></os><devices>${device}</devices></domain>`;

@@ -1,4 +1,4 @@
-/** Pushed policy on three hosts with real folders, whose words go through the memory of this process. */
+/** Tests pushed policy on three hosts with real state directories and an in-memory network. */
 
 import {
   chmodSync,
@@ -103,7 +103,7 @@ function tickAll(): void {
   for (const [host, keeper] of keepers) if (!away.has(host)) keeper.tick();
 }
 
-/** Ticks all hosts until they follow these numbers. */
+/** Ticks all hosts until they follow the given policy numbers. */
 async function follows(...numbers: readonly (number | undefined)[]): Promise<void> {
   await expect
     .poll(() => {
@@ -113,7 +113,10 @@ async function follows(...numbers: readonly (number | undefined)[]): Promise<voi
     .toEqual(numbers);
 }
 
-/** A host asks for a newer policy once a second at most, and only a later tick makes up for a question that it left out. */
+/**
+ * Ticks all hosts until one has received the given policy. Requests are limited to one per second, and a skipped
+ * request is only made up by a later tick.
+ */
 async function receives(host: Name, number: number): Promise<void> {
   await expect
     .poll(() => {
@@ -134,7 +137,7 @@ function packed(guest: string) {
 const standing = (host: Name): RolloutStatus | undefined => keepers.get(host)?.view.hosts.get(host);
 
 describe("a pushed policy", () => {
-  it("is followed by every host, files below its folder included, and read in the place of the host's own", async () => {
+  it("replaces the local policy on every host, including files in subdirectories", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
     const config = { ...defaultConfig, stateDir: stateDir("h3"), policyPath: ownPolicy() };
@@ -142,7 +145,7 @@ describe("a pushed policy", () => {
     expect(readFileSync(join(policyPath, "..", "lib", "guests.cf"), "utf8")).toBe(policy("web1"));
   });
 
-  it("reaches a host that was away when it is back, from a host that did not sign it", async () => {
+  it("reaches a returning host from a peer that did not sign it", async () => {
     away.add("h3");
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, undefined);
@@ -151,7 +154,7 @@ describe("a pushed policy", () => {
     await follows(1, 1, 1);
   });
 
-  it("is tried by one host first where that is wanted, and by the others when it is given to the rest", async () => {
+  it("is applied on a trial host first, and on the others once it is pushed to all", async () => {
     const content = packed("web1");
     await pushPolicy(stateDir("h1"), ada, () => ({ ...content, first: "h2" }));
     await follows(undefined, 1, undefined);
@@ -178,7 +181,7 @@ describe("a pushed policy", () => {
     await follows(1, 2, 1);
   });
 
-  it("for all hosts is kept through more trials than the history holds", async () => {
+  it("for all hosts stays in the history even after more trials than the history holds", async () => {
     const content = packed("web1");
     await pushPolicy(stateDir("h1"), ada, () => content);
     for (let trial = 0; trial < 22; trial += 1)
@@ -199,7 +202,7 @@ describe("a pushed policy", () => {
     expect(standing("h2")?.inForce).toBe(2);
   });
 
-  it("is found in a state directory that has moved, and unpacked again where its files are lost", async () => {
+  it("is found after the state directory has moved, and unpacked again if its files are lost", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
     await keepers.get("h2")?.stop();
@@ -214,7 +217,7 @@ describe("a pushed policy", () => {
     expect(guests(stateDir("h2"))).toBe(policy("web1"));
   });
 
-  it("that a host finds an error in is not followed there, and every host knows why", async () => {
+  it("with an error is not followed, and each host's reason is visible to its peers", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
     const site = join(directory, "bad.cf");
@@ -239,7 +242,7 @@ describe("a pushed policy", () => {
     expect(notes.filter((note) => note.startsWith("h2 POLICY_REFUSED"))).toHaveLength(1);
   });
 
-  it("gives way to an earlier one, and to each host's own files, under a new number", async () => {
+  it("is rolled back to an earlier policy or to the hosts' own files under a new number", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await pushPolicy(stateDir("h1"), ada, () => packed("web2"));
     expect(earlierPolicy(stateDir("h1")).number).toBe(1);
@@ -251,7 +254,7 @@ describe("a pushed policy", () => {
     expect(withFollowedPolicy(config).policyPath).toBe(ownPolicy());
   });
 
-  it("is believed under the fleet's present key only", async () => {
+  it("is accepted and pushed only with the current fleet key", async () => {
     const document = await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     deliver(keepers.get("h2"), "h1", { kind: "policy", document: { ...document, number: 9 } });
     expect(reports).toEqual(["bad-proof"]);
@@ -263,7 +266,7 @@ describe("a pushed policy", () => {
 });
 
 describe("the files of a policy", () => {
-  it("come back byte by byte, and those outside of its folder are left out", async () => {
+  it("are unpacked byte for byte, without those outside the policy's directory", async () => {
     const site = join(directory, "bytes");
     mkdirSync(site, { recursive: true });
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, index) => index));
@@ -275,7 +278,7 @@ describe("the files of a policy", () => {
     expect(filesBelow(copy)).toEqual([path]);
   });
 
-  it("stay executable, in a bundle that is still a plain map of file names to texts", async () => {
+  it("keep their executable bit, while the bundle stays a plain map from names to contents", async () => {
     const site = mkdtempSync(join(directory, "scripts-"));
     for (const name of ["promises.cf", "prüfe.sh"]) writeFileSync(join(site, name), "");
     const pack = () => packPolicy(join(site, "promises.cf"), filesBelow(site));
@@ -294,7 +297,7 @@ describe("the files of a policy", () => {
   it.each([
     ["on disk", 8 * 1024],
     ["once encoded", 12],
-  ])("that exceed the receivers' limit %s are refused, with the largest one's name", (_, mib) => {
+  ])("that exceed the receivers' limit %s are refused, naming the largest file", (_, mib) => {
     const site = mkdtempSync(join(directory, "image-"));
     for (const name of ["promises.cf", "base.img"]) writeFileSync(join(site, name), "");
     truncateSync(join(site, "base.img"), mib * 1024 ** 2);
@@ -306,7 +309,7 @@ describe("the files of a policy", () => {
     );
   });
 
-  it("are unpacked while the event loop turns, and never missing when they replace themselves", async () => {
+  it("are unpacked without blocking the event loop, and are never missing while being replaced", async () => {
     const site = mkdtempSync(join(directory, "many-"));
     const count = 30;
     for (let part = 0; part < count; part += 1) writeFileSync(join(site, `${part}.cf`), "");
@@ -325,7 +328,7 @@ describe("the files of a policy", () => {
     expect(new Set(seen)).toEqual(new Set([count]));
   });
 
-  it("that would land outside of the policy's folder are refused", async () => {
+  it("that would be written outside the policy's directory are refused", async () => {
     const bundle = gzipSync(JSON.stringify({ "../outside.cf": "x" })).toString("base64");
     await expect(unpackPolicy({ entry: "../outside.cf", bundle, digest: "" }, join(directory, "x"))).rejects.toThrow(
       /not a valid relative file name/,

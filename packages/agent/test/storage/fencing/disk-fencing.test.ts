@@ -1,4 +1,4 @@
-/** When fence agents run, and with what. The agent here is a site's own; test/storage has Debian's. */
+/** Tests when fence agents run and with which arguments, using a custom agent. test/storage covers Debian's agents. */
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -47,7 +47,7 @@ function config(names: readonly string[], settings: object = {}, parameters: obj
 
 const breakDevice = (name: string) => writeFileSync(path(`${name}.broken`), "");
 
-test("one action serves all guests of a host, at once or later, until it fails as another incarnation", async () => {
+test("fences each incarnation of a host once for all its guests, whether concurrent or later", async () => {
   const { fencing } = fencingOwner(config(["bmc"]));
   await Promise.all(["a", "b", "c"].map((guest) => fencing.fence(lost, guest)));
   expect(await fencing.fence(lost, "d")).toContain("already switched off");
@@ -56,14 +56,14 @@ test("one action serves all guests of a host, at once or later, until it fails a
   expect(calls()).toEqual(["bmc off h1", "bmc off h1"]);
 });
 
-test("a host that is back as a new incarnation is left alone", async () => {
+test("does not fence a host that has returned as a new incarnation", async () => {
   const { fencing, state } = fencingOwner({ ...config(["bmc", "nfs"]), disk_fence: path("command") }, ["/nfs4/d"]);
   state.peer = { inc: 4, leased: false, isUp: false };
   await fencing.fence(lost, "a");
   expect(calls()).toEqual([]);
 });
 
-test.each([{ owns: false }, { leaseRemainingMs: 0 }])("no further level runs once %o", async (change) => {
+test.each([{ owns: false }, { leaseRemainingMs: 0 }])("runs no further fence level after %o", async (change) => {
   const { fencing, state } = fencingOwner(config(["bmc", "pdu"], { levels: ["bmc", "pdu"] }));
   breakDevice("bmc");
   const fenced = fencing.fence(lost, "a");
@@ -72,7 +72,7 @@ test.each([{ owns: false }, { leaseRemainingMs: 0 }])("no further level runs onc
   expect(calls()).toEqual(["bmc off h1"]);
 });
 
-test("a level needs all its devices, and the next one is tried when it fails", async () => {
+test("requires all devices of a level, and tries the next level if one fails", async () => {
   const { fencing } = fencingOwner(config(["bmc", "a", "b"], { levels: ["bmc", ["a", "b"]] }));
   breakDevice("bmc");
   breakDevice("b");
@@ -81,7 +81,7 @@ test("a level needs all its devices, and the next one is tried when it fails", a
   expect(await fencing.fence(lost, "db")).toBe("h1 fenced from the disks of db (a, b)");
 });
 
-test("owners that reboot a host at once, or later, switch everything off before anything on", async () => {
+test("completes all power-offs before any power-on when several owners reboot the same host", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   const settings = config(["a", "b"], { action: "reboot" });
   const [one, two, late] = [fencingOwner(settings), fencingOwner(settings), fencingOwner(settings)];
@@ -97,15 +97,15 @@ test("owners that reboot a host at once, or later, switch everything off before 
   expect(calls().map((call) => call.split(" ")[1])).toEqual([...Array(4).fill("off"), ...Array(4).fill("on")]);
 });
 
-test("by default a host stays off", async () => {
+test("leaves a fenced host off by default", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   await fencingOwner(config(["bmc"])).fencing.fence(lost, "a");
   await vi.advanceTimersByTimeAsync(50_000);
-  // A running agent would have a deadline.
+  // A running fence agent would have a deadline timer.
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("a level that does not cover a disk does not count for it", async () => {
+test("skips a fence level for disks that it does not cover", async () => {
   const settings = config(["scsi", "bmc"], { levels: ["scsi", "bmc"] });
   await fencingOwner(settings, ["/nfs3/d"]).fencing.fence(lost, "a");
   expect(calls()).toEqual(["bmc off h1"]);
@@ -113,12 +113,12 @@ test("a level that does not cover a disk does not count for it", async () => {
   expect(calls().slice(1)).toEqual(["scsi on h2", "scsi off h1", "bmc off h1"]);
 });
 
-test("a host that no device lists keeps its guests off", async () => {
+test("refuses to fence a host that no device lists", async () => {
   const { fencing } = fencingOwner(config(["bmc"]));
   await expect(fencing.fence({ host: "h3", inc: 1 }, "a")).rejects.toThrow("no fence device lists h3");
 });
 
-test("disk_fence follows when the devices fail or do not apply", async () => {
+test("falls back to disk_fence if the devices fail or do not apply", async () => {
   breakDevice("bmc");
   await fencingOwner({ ...config(["bmc"]), disk_fence: path("command") }).fencing.fence(lost, "a");
   await fencingOwner({ ...config(["nfs"]), disk_fence: path("command") }, ["/nfs4/d"]).fencing.fence(lost, "b");
@@ -127,7 +127,7 @@ test("disk_fence follows when the devices fail or do not apply", async () => {
   await expect(fencing.fence(lost, "a")).rejects.toThrow("berth confirm-dead h1");
 });
 
-test("NFS locks are freed only after the power is off, and a failure there keeps no guest off", async () => {
+test("releases NFS locks only after the power-off, and tolerates a failed release", async () => {
   const { fencing, codes } = fencingOwner(config(["nfs", "bmc"]), ["/nfs4/d"]);
   breakDevice("bmc");
   await expect(fencing.fence(lost, "a")).rejects.toThrow();
@@ -139,14 +139,14 @@ test("NFS locks are freed only after the power is off, and a failure there keeps
   expect(codes).toEqual(["DISK_FENCE_FAILED"]);
 });
 
-test("a host that still has its lease keeps its NFS locks, for its other guests", async () => {
+test("leaves the NFS locks of a host that still has its lease, since its other guests need them", async () => {
   const { fencing, state } = fencingOwner(config(["nfs"]), ["/nfs4/d"]);
   state.peer = { inc: 3, leased: true, isUp: true };
   expect(await fencing.fence(lost, "a")).toBe("no fence device stops writes of h1 to the disks of a");
   expect(calls()).toEqual([]);
 });
 
-test("a SAN fence admits this host under a lease, once per incarnation, and again if a peer has preempted it", async () => {
+test("unfences this host at a SAN fence only with a lease, once per incarnation and again after preemption", async () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   const { fencing, state } = fencingOwner(config(["scsi"]), ["/dev/lun"]);
   state.leaseRemainingMs = 0;
@@ -164,7 +164,7 @@ test("a SAN fence admits this host under a lease, once per incarnation, and agai
   expect(calls().slice(2)).toEqual(["scsi status h2", "scsi on h2"]);
 });
 
-test("a host is not admitted while it has a frozen copy that it gave up", async () => {
+test("does not unfence this host while it has a frozen copy of a guest that it no longer owns", async () => {
   const { fencing, state } = fencingOwner(config(["scsi"]), ["/dev/lun"]);
   state.owns = false;
   fencing.onFrozenGuests(["old"]);
@@ -181,7 +181,7 @@ test.each([
   expect(fencingOwner({ ...config([device]), disk_fence }, [disk]).fencing.needsOperator("a")).toBe(needs);
 });
 
-test("a secret reaches the agent's input, and not the error", async () => {
+test("passes a secret on the fence agent's standard input and masks it in errors", async () => {
   writeFileSync(path("secret"), "hunter2\n", { mode: 0o600 });
   breakDevice("bmc");
   const { fencing } = fencingOwner(config(["bmc"], {}, { password: { file: path("secret") } }));

@@ -15,12 +15,12 @@ describe("a start", () => {
   const judge = (here: InspectedDisk, starting = [written], recorded = written) =>
     dataObstacle({ record: record({ disks: [recorded] }), starting, disks: [here], firmware: [] });
 
-  it("is allowed on the disk that the guest last wrote, also where the agent may not look at it", () => {
+  it("is allowed on the disk that the guest last wrote, even if the agent is denied access to it", () => {
     expect(judge(present("a"))).toBeUndefined();
     expect(judge({ status: { is: "denied" }, shared: true, ids: ["a"] })).toBeUndefined();
   });
 
-  it("is refused on another file or none, with the name of the host that has the data", () => {
+  it("is refused on a different or missing file, naming the host that has the data", () => {
     expect(judge(present("b"))).toBe("/vm/db is not the disk that it last wrote; the data is on h1");
     expect(judge(missing)).toBe("its disk /vm/db is missing; the data is on h1");
     expect(judge(missing, [written], disk("/vm/db", { shared: true }))).toMatch(/on storage that h1 has$/);
@@ -28,7 +28,7 @@ describe("a start", () => {
     expect(judge({ ...missing, status: { is: "missing", why } })).toContain(`is missing (${why})`);
   });
 
-  it("is refused on another host's file also if the owner could not inspect its local disk", () => {
+  it("is refused on another host even if the owner could not inspect its local disk", () => {
     expect(judge(present("b"), [written], disk("/vm/db", { ids: [] }))).toBe("its disk /vm/db is on h1");
     expect(judge(present("b", true), [written], disk("/vm/db", { ids: [], shared: true }))).toBeUndefined();
   });
@@ -50,7 +50,7 @@ describe("a start", () => {
     expect(belowOverlay(snapshotted, snapshotted.disks)).toBeUndefined();
   });
 
-  it("needs the firmware state itself or a copy of it, and never gets a blank one", () => {
+  it("needs the original firmware state or a copy, and never uses a blank one", () => {
     const of = (firmware: ReturnType<typeof tpm>, here: InspectedDisk) =>
       dataObstacle({ record: record({ firmware: [firmware] }), starting: [], disks: [], firmware: [here] });
     expect(of(tpm({ files: {} }), missing)).toBeUndefined();
@@ -59,7 +59,7 @@ describe("a start", () => {
     expect(of(tpm({ shared: true }), missing)).toMatch(/storage that h1 has mounted/);
   });
 
-  it("needs the record that the voters name, or a newer one", () => {
+  it("needs the record version that the voters name, or a newer one", () => {
     const required = { epoch: 3, serial: 7, host: "h1" };
     const held = [
       undefined,

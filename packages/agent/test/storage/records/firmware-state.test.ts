@@ -28,7 +28,7 @@ async function obstacleAt(path: string, recorded: RecordedFirmware): Promise<str
   return dataObstacle({ record, starting: [], disks: [], firmware: await inspectFirmware(firmware, diskHost(), "h2") });
 }
 
-it("installs only a TPM's lasting state, in directories that swtpm's user can enter", async () => {
+it("installs only a TPM's persistent state, in directories that swtpm's user can enter", async () => {
   const transient = { ".lock": "", "TMP2-00.permall": "half", "tpm2-00.volatilestate": "PCRs" };
   const recorded = await recordTpm({ "tpm2-00.permall": "keys", ...transient });
   const path = join(root, "swtpm/uuid/tpm2");
@@ -42,7 +42,7 @@ it("installs only a TPM's lasting state, in directories that swtpm's user can en
   expect(modes).toEqual(["700", "711", "711", "700", "600"]);
 });
 
-it("replaces an older copy as a whole, and keeps it", async () => {
+it("replaces older firmware state completely, and keeps it as a backup", async () => {
   const path = join(root, "tpm2");
   mkdirSync(path);
   writeFileSync(join(path, "tpm2-00.savestate"), "older");
@@ -57,13 +57,13 @@ it("leaves the older copy in place if the record is damaged", async () => {
   expect(readFileSync(join(recorded.path, "tpm2-00.permall"), "utf8")).toBe("older");
 });
 
-it("names the host that has state too large for a record", async () => {
+it("names the host that has firmware state too large for a record", async () => {
   const recorded = await recordTpm({ "tpm2-00.permall": randomBytes(200_000) });
   expect(await obstacleAt(join(root, "tpm2"), recorded)).toMatch(/only on h1$/);
 });
 
-it("knows in advance that it cannot install into a read-only directory", async () => {
-  // Not even root has write access there.
+it("reports in advance that firmware state cannot be installed into a read-only directory", async () => {
+  // Not even root can write under /proc/sys.
   expect(await obstacleAt("/proc/sys/uuid/tpm2", await recordTpm({ "tpm2-00.permall": "keys" }))).toBe(
     "its TPM state from h1 cannot be restored until /proc/sys is in ReadWritePaths of berth-agent.service",
   );

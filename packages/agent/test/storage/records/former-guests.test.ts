@@ -13,7 +13,7 @@ import { disk, record, tpm, uuid } from "./records.ts";
 
 const dayMs = 86_400_000;
 
-/** h1, whose policy and hypervisor know no guest. */
+/** Creates host h1, with no guests in its policy or hypervisor. */
 function host() {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-former-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
@@ -43,7 +43,7 @@ function host() {
 
 type Host = ReturnType<typeof host>;
 
-test("a record is discarded a day after the guest's last disk has gone, and reported until then", async () => {
+test("discards a record one day after the guest's last disk is gone", async () => {
   const h = host();
   const path = h.file("disk");
   await h.records.offer(record({ disks: [disk(path), disk(h.gone)] }));
@@ -58,7 +58,7 @@ test("a record is discarded a day after the guest's last disk has gone, and repo
   expect(h.logged).toEqual([]);
 });
 
-test("the day starts again when the disk was back meanwhile", async () => {
+test("restarts the retention period if the disk reappears", async () => {
   const h = host();
   await h.records.offer(record({ disks: [disk(h.gone)] }));
   await h.pass(dayMs / 2);
@@ -74,17 +74,17 @@ const withDisk = (path: string) =>
 
 test.each<[string, (h: Host) => Partial<StoredRecord>]>([
   ["its TPM state exists", (h) => ({ firmware: [tpm({ path: h.file("tpm") })] })],
-  ["the image that policy named exists", (h) => ({ policy: { stated: withDisk(h.file("base")) } })],
+  ["the image that the policy named exists", (h) => ({ policy: { stated: withDisk(h.file("base")) } })],
   ["its share is not mounted", (h) => ({ disks: [disk(h.gone, { shared: true })] })],
   [
-    "its pool does not answer",
+    "its pool does not respond",
     () => ({ disks: [disk("", { source: { type: "volume", place: "pool/db1", servers: [] } })] }),
   ],
   [
     "only QEMU can see its disk",
     () => ({ disks: [disk("", { source: { type: "network", protocol: "rbd", place: "rbd/db1", servers: [] } })] }),
   ],
-])("a record stays while %s", async (_why, change) => {
+])("keeps a record while %s", async (_why, change) => {
   const h = host();
   await h.records.offer(record({ disks: [disk(h.gone)], ...change(h) }));
   await h.pass(400 * dayMs);
@@ -92,16 +92,16 @@ test.each<[string, (h: Host) => Partial<StoredRecord>]>([
 });
 
 test.each<[string, (h: Host) => unknown]>([
-  ["policy names the guest", (h) => Object.assign(h.policy, { guests: new Map([["db1", {} as PromisedGuest]]) })],
-  ["policy has an error", (h) => Object.assign(h.policy.inForce, { bad: true })],
+  ["the policy names the guest", (h) => Object.assign(h.policy, { guests: new Map([["db1", {} as PromisedGuest]]) })],
+  ["the policy has an error", (h) => Object.assign(h.policy.inForce, { bad: true })],
   ["the guest is defined", (h) => Object.assign(h.domains, { byName: new Map([["db1", {} as ObservedDomain]]) })],
-  ["the hypervisor does not answer", (h) => Object.assign(h.domains, { problem: "it hangs" })],
+  ["the hypervisor does not respond", (h) => Object.assign(h.domains, { problem: "it hangs" })],
   ["a member is down", (h) => h.peers.push(peer("h2", { state: "down" }))],
   [
     "a peer reports the guest",
     (h) => h.gossip.push({ entry: { body: { kind: "guest", guest: "db1" } } } as ReceivedEntry),
   ],
-])("even a record without disks stays while %s", async (_why, change) => {
+])("keeps even a record without disks while %s", async (_why, change) => {
   const h = host();
   await h.records.offer(record());
   change(h);
@@ -109,7 +109,7 @@ test.each<[string, (h: Host) => unknown]>([
   expect(h.stored()).toEqual(["db1"]);
 });
 
-test("a record that arrives while the one before is discarded stays", async () => {
+test("keeps a record that arrives while its predecessor is being discarded", async () => {
   const h = host();
   const old = record();
   await h.records.offer(old);
@@ -117,7 +117,7 @@ test("a record that arrives while the one before is discarded stays", async () =
   expect(new StateRecordStore(h).get("db1")?.serial).toBe(2);
 });
 
-test("the protocol learns of domains and records, and of nothing while the hypervisor does not answer", async () => {
+test("reports remaining domains and records to the protocol, but not while the hypervisor is unresponsive", async () => {
   const h = host();
   await h.records.offer(record());
   h.domains.byName = new Map([["web", { uuid } as ObservedDomain]]);
@@ -127,13 +127,13 @@ test("the protocol learns of domains and records, and of nothing while the hyper
   expect(h.handled).toEqual([{ kind: "remains", guests: ["web", "db1"] }]);
 });
 
-test("a damaged record counts as one", () => {
+test("lists the guest of a damaged record", () => {
   const h = host();
   h.file("definitions/db%2E1.definition");
   expect(h.stored()).toEqual(["db.1"]);
 });
 
-test("the applied definition of a guest that was undefined by hand goes after a day, unlike a network's", async () => {
+test("discards the applied definition of a manually undefined guest after a day, but not a network's", async () => {
   const h = host();
   const applied = new AppliedDefinitions(h);
   const put = (id: string, xml: string) => applied.put(id, { stated: xml, applied: xml });
@@ -147,7 +147,7 @@ test("the applied definition of a guest that was undefined by hand goes after a 
   );
 });
 
-test("retention is a day unless a test sets it in seconds", () => {
+test("retains records for a day unless BERTH_TEST_RETENTION sets a number of seconds", () => {
   expect([retentionMsOf({}), retentionMsOf({ BERTH_TEST_RETENTION: "2" })]).toEqual([dayMs, 2_000]);
   expect(() => retentionMsOf({ BERTH_TEST_RETENTION: "0" })).toThrow("BERTH_TEST_RETENTION");
 });

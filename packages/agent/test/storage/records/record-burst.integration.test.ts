@@ -1,4 +1,4 @@
-/** Definitions on their way over real links: more of them than may wait for a peer at once. */
+/** Tests the transfer of state records over real connections, with more records than fit into a peer's send queue. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,7 +16,7 @@ const promises: ReadonlyMap<string, GuestPromise> = new Map(
   guests.map((name) => [name, guestPromise(name, { state: "running" })]),
 );
 
-/** As long as the definition of a guest with a dozen devices. */
+/** Builds a record whose definition is as long as that of a guest with a dozen devices. */
 function definition(guest: string) {
   const index = guests.indexOf(guest);
   const uuid = `6ba7b810-9dad-41d1-80b4-${String(index).padStart(12, "0")}`;
@@ -24,7 +24,7 @@ function definition(guest: string) {
   return { guest, uuid, epoch: 1, serial: 1, host: "h0", xml, disks: [], firmware: [], applied: false };
 }
 
-/** A host's exchange over its network. */
+/** Creates a host's record exchange and store on its peer network. */
 function exchange({ network }: FleetHost) {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-travel-"));
   const store = new StateRecordStore({ stateDir });
@@ -43,7 +43,7 @@ function exchange({ network }: FleetHost) {
   return { parts, store };
 }
 
-test("a host that comes up is given all definitions, although they are more than may wait for it at once", async () => {
+test("sends all records to a new peer, even if they exceed its send queue", async () => {
   await using fleet = await startFleet(2);
   const [old, fresh] = [exchange(fleet.host(0)), exchange(fleet.host(1))];
   for (const guest of guests) void old.store.offer(definition(guest));

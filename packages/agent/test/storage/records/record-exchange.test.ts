@@ -11,7 +11,10 @@ import { deliver, hostContext, peer } from "../../core/host-context.ts";
 import { guestPromise } from "../../drivers/guest-promise.ts";
 import { disk, record, tpm, uuid } from "./records.ts";
 
-/** h2, whose policy names db1 without describing it. Its peers: the owner h1, a witness, and a host of an earlier release. */
+/**
+ * Creates host h2, whose policy names db1 without defining it. Its peers are the owner h1, a witness, and a host on an
+ * earlier release.
+ */
 function exchange() {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-exchange-"));
   onTestFinished(() => rmSync(stateDir, { recursive: true }));
@@ -49,7 +52,7 @@ function exchange() {
 
 const noticeOf = ({ applied: _, ...rest }: StoredRecord): AgentNotice => ({ kind: "state-record", record: rest });
 
-test("a record goes whole to hosts, without firmware state to witnesses, as a definition to earlier releases, and not to observers", () => {
+test("sends hosts the full record, witnesses one without firmware state, earlier releases the definition, and observers nothing", () => {
   const { service, to } = exchange();
   const made = record({ disks: [disk("/vm/db")], firmware: [tpm({ files: { permall: "c2VjcmV0" } })] });
   service.publish(made);
@@ -59,7 +62,7 @@ test("a record goes whole to hosts, without firmware state to witnesses, as a de
   expect(isNoticeAllowed("observer", noticeOf(made))).toBe(false);
 });
 
-test("a record is not kept for a guest that policy does not name, nor if it defines another guest", async () => {
+test("ignores a record for a guest that the policy does not name, or whose XML defines another guest", async () => {
   const { receive, records, logged } = exchange();
   await receive("h1", noticeOf(record({ guest: "made-up" })));
   await receive("h1", noticeOf(record({ xml: record({ guest: "other" }).xml })));
@@ -67,7 +70,7 @@ test("a record is not kept for a guest that policy does not name, nor if it defi
   expect(logged).toMatchObject([{ code: "DEFINITION", guest: "db1" }]);
 });
 
-test("a host asks the owner for what is newer than it has, and again for firmware state that a witness's copy lacks", async () => {
+test("requests newer records from the owner, and firmware state that a witness's copy lacks", async () => {
   const { service, receive, to } = exchange();
   await receive("witness", noticeOf(record({ firmware: [tpm()] })));
   service.tick();
@@ -79,7 +82,7 @@ test("a host asks the owner for what is newer than it has, and again for firmwar
   expect(to("old")).toEqual([{ kind: "definition-want", guests: ["db1"] }]);
 });
 
-test("a host answers only with a newer record", async () => {
+test("responds to a request only with a newer record", async () => {
   const { records, receive, to } = exchange();
   await records.offer(record({ serial: 2 }));
   for (const serial of [2, 1])
@@ -87,7 +90,7 @@ test("a host answers only with a newer record", async () => {
   expect(to("h1")).toEqual([noticeOf(record({ serial: 2 }))]);
 });
 
-test("a definition from an earlier release replaces one of an older epoch, and within an epoch only if its owner sends it", async () => {
+test("accepts a definition from an earlier release for a newer epoch, and for the same epoch only from the owner", async () => {
   const { records, receive, claim } = exchange();
   claim.owner = "old";
   const offer = async (from: string, epoch: number, mark: string) => {

@@ -16,13 +16,13 @@ const open = () => new StateRecordStore({ stateDir });
 const file = () => join(definitionsPath(stateDir), "db1.definition");
 
 describe("a state record", () => {
-  test("outlives the process, readable by its owner only", async () => {
+  test("is persisted in a file that only its owner can read", async () => {
     await open().offer(record());
     expect(open().get("db1")).toEqual(record());
     expect(statSync(file()).mode & 0o077).toBe(0);
   });
 
-  test("is replaced only by a newer one, or by the same one with its firmware state", async () => {
+  test("is replaced only by a newer version, or by the same version with its firmware state", async () => {
     const store = open();
     const offers = [
       record({ epoch: 3, serial: 5, firmware: [tpm()] }),
@@ -35,7 +35,7 @@ describe("a state record", () => {
     expect(await Promise.all(offers.map((each) => store.offer(each)))).toEqual([true, false, false, true, false, true]);
   });
 
-  test("is not marked as applied if a newer one came meanwhile", async () => {
+  test("is not marked as applied if a newer one arrived meanwhile", async () => {
     const store = open();
     const [first, second] = [record(), record({ serial: 2 })];
     for (const each of [first, second]) await store.offer(each);
@@ -45,7 +45,7 @@ describe("a state record", () => {
     expect(store.get("db1")?.applied).toBe(true);
   });
 
-  test("that is damaged is named and not used", async () => {
+  test("that is damaged is reported and not used", async () => {
     await open().offer(record());
     await open().offer(record({ guest: "db2" }));
     writeFileSync(file(), readFileSync(file(), "utf8").replace("h1", "h7"));
@@ -53,20 +53,20 @@ describe("a state record", () => {
     expect([open().get("db1"), open().get("db2")?.host]).toEqual([undefined, "h1"]);
   });
 
-  test("that cannot be written is reported, and still counts until the agent ends", async () => {
+  test("that cannot be written is reported, and kept in memory", async () => {
     const store = open();
     mkdirSync(`${file()}.new`);
     await expect(store.offer(record())).rejects.toMatchObject({ code: "STATE_FILE_UNAVAILABLE" });
     expect(store.get("db1")).toEqual(record());
   });
 
-  test("of a guest whose name looks like a path stays in its directory", async () => {
+  test("stays in its directory even if the guest's name looks like a path", async () => {
     await open().offer(record({ guest: "../../etc/passwd" }));
     expect(readdirSync(stateDir)).toEqual(["definitions"]);
     expect(open().get("../../etc/passwd")).toBeDefined();
   });
 
-  test("is made of a definition that an earlier release has stored", () => {
+  test("is built from a definition that an earlier release stored", () => {
     const stored = { guest: "db1", uuid, epoch: 4, xml: "<domain/>", applied: true };
     mkdirSync(definitionsPath(stateDir));
     writeFileSync(file(), `${checksummedLine(JSON.stringify(stored))}\n`);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { StateRecorder } from "../../../src/storage/records/state-recorder.ts";
 
-test("a failure to record a guest is reported once, and forgotten when the guest has left", async () => {
+test("logs a recording failure once, and again only after the guest has left and returned", async () => {
   const logged: unknown[] = [];
   let owned = true;
   const recorder = new StateRecorder({
