@@ -1,4 +1,6 @@
-/** `berth check` beside `cf-promises`: 1,000 promises, and CFEngine's own policy framework as Debian ships it. */
+/**
+ * Compares `berth check` with `cf-promises` on 1,000 promises and on CFEngine's policy framework as Debian ships it.
+ */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { loadPolicy } from "../../packages/agent/src/policy/policy-load.ts";
@@ -12,13 +14,12 @@ import { berthCheck, cfPromises } from "./programs.ts";
 const masterfiles = "/usr/share/cfengine3/masterfiles";
 const framework = "CFEngine's framework";
 
-/** What the checks gave. */
 export interface CheckBench {
   readonly figures: readonly Figure[];
   readonly targets: readonly Target[];
 }
 
-/** @param usualRuns of each program */
+/** @param defaultRuns number of runs of each program, unless a comparison overrides it */
 export async function benchChecks(
   directory: string,
   usualRuns: number,
@@ -61,7 +62,7 @@ export async function benchChecks(
   cpSync(masterfiles, join(directory, "framework"), { recursive: true });
   const entry = join(directory, "framework", "promises.cf");
   const { ours } = await compare(framework, 0, entry);
-  // No folder can be made there, so each run is like the first after an installation.
+  // A compile cache cannot be created in /dev/null, so each run is as cold as the first after an installation.
   await compare(`${framework}, no compiled code`, 0, entry, 5, { NODE_COMPILE_CACHE: "/dev/null" });
   const unchanged = await secondsUnchanged(entry, directory, usualRuns);
   const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs: usualRuns };
@@ -75,7 +76,7 @@ export async function benchChecks(
   return { figures, targets };
 }
 
-/** What an agent takes to see that a policy is as it was: the median. */
+/** Returns the median time that an agent takes to determine that a policy is unchanged. */
 async function secondsUnchanged(policy: string, directory: string, runs: number): Promise<number> {
   const memo = new PolicyMemo();
   const init = { files: [policy], config: { ...defaultConfig, stateDir: join(directory, "state") } };

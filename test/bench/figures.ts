@@ -1,19 +1,19 @@
-/** What the bench measured, the targets, and how both are shown. */
+/** Benchmark results and targets, and their rendering as tables. */
 import { renderTable } from "../../packages/cli/src/output/table.ts";
 import type { Sample } from "./process.ts";
 
-/** One program on one fleet. */
+/** The measurement of one program on one fleet. */
 export interface Figure extends Sample {
   readonly program: string;
   /** Such as `1000 running`. */
   readonly fleet: string;
   readonly guests: number;
-  /** Calls to libvirt in one run, connecting included; undefined where the program makes none. */
+  /** libvirt calls in one run, including connection setup. Undefined if the program makes none. */
   readonly calls?: number;
   readonly runs: number;
 }
 
-/** One promise of the project about speed, and what was seen. */
+/** A performance target with its upper `limit` and the measured value (`seen`). */
 export interface Target {
   readonly what: string;
   readonly limit: number;
@@ -22,14 +22,13 @@ export interface Target {
   readonly unit: string;
 }
 
-/** Whether a target was met in this run. */
 export function isMet({ limit, seen }: Target): boolean {
   return seen <= limit;
 }
 
 const options = { wide: false, headers: true, paint: (_colour: unknown, text: string) => text };
 
-/** Both tables as one text. */
+/** Renders the table of measurements and the table of targets. */
 export function renderFigures(figures: readonly Figure[], targets: readonly Target[]): string {
   const measured = renderTable<Figure>(
     [
@@ -47,7 +46,6 @@ export function renderFigures(figures: readonly Figure[], targets: readonly Targ
   return `${measured}\n${renderTargets(targets)}`;
 }
 
-/** The promises, and what was seen of each. */
 export function renderTargets(targets: readonly Target[]): string {
   return renderTable<Target>(
     [

@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- --case first-write [--storage NAME ...] [--quick]`: from a power cut to the guest's first acknowledged write on the
- * other host. User-mode Linux is slow, so each storage is compared with a shared directory on the same kind of host.
+ * `npm run bench -- --case first-write [--storage NAME ...] [--quick]` measures the time from a power cut to the
+ * guest's first acknowledged write on another host. User-mode Linux is slow, so each storage type is compared with a
+ * shared directory on the same kind of host.
  */
 import { renderTable } from "../../packages/cli/src/output/table.ts";
 import { unmet } from "../repo/setup/prerequisites.ts";
@@ -15,7 +16,7 @@ import { isMet, renderTargets, type Target } from "./figures.ts";
 interface Contender {
   readonly storage: Storage;
   readonly baseline: Storage;
-  /** Of the median. Without one it is measured only when it is named. */
+  /** Limit on the median. A storage type without a limit is measured only if `--storage` names it. */
   readonly limit?: { readonly ratio: number } | { readonly seconds: number };
 }
 
@@ -68,7 +69,7 @@ function contenderNamed(name: string): Contender {
   throw new Error(`--storage is one of ${contenders.map(({ storage }) => storage.name).join(", ")}, not ${name}`);
 }
 
-/** Seconds for each cut. A cut that damages the guest's data ends the run. */
+/** Returns the failover time in seconds for each power cut. Throws if a cut damages the guest's data. */
 async function measure(storage: Storage, cuts: number): Promise<number[]> {
   await using bed = await storage.start();
   const seconds: number[] = [];

@@ -1,7 +1,7 @@
 /**
- * One case of the fleet's bench as a process of its own: `node fleet-case.ts NAME FOLDER [--quick]`. What it has measured
- * so far is always in FOLDER/result.json. It is ended by its end or by being killed; the hosts that it started hang on its
- * pipes and end with it.
+ * Runs one case of the fleet benchmark in its own process: `node fleet-case.ts NAME FOLDER [--quick]`. The results so
+ * far are always in FOLDER/result.json. The hosts that the case starts wait on its pipes, so they exit with it even if
+ * it is killed.
  */
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

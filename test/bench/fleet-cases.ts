@@ -1,6 +1,6 @@
 /**
- * What the fleet's part of the bench measures, one case after the other. A case yields everything it has so far whenever
- * it has more, so that what was measured before a failure or the end of its time is kept.
+ * The cases of the fleet benchmark. Each case yields its cumulative results after every measurement, so that they
+ * survive a failure or a timeout.
  */
 import { installReleasedCheckout, releases } from "../support/released-checkout.ts";
 import type { Target } from "./figures.ts";
@@ -10,31 +10,29 @@ import { type FleetFigure, middle } from "./fleet-figures.ts";
 import { type IdleCase, type IdleCost, measureAsking, measureGrowth, measureIdle } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
 
-/** What a case has measured so far. */
+/** The cumulative results of a case. Passed between processes as JSON. */
 export interface CaseResult {
   readonly figures?: readonly FleetFigure[];
   readonly costs?: readonly IdleCost[];
   readonly targets?: readonly Target[];
 }
 
-/** How a case is to be measured. */
 export interface CaseInit {
-  /** For data and logs of this case. */
+  /** Directory for the case's data and logs. */
   readonly folder: string;
-  /** Fewer rounds, less to be believed. */
+  /** Runs fewer rounds, which gives less reliable results. */
   readonly quick: boolean;
 }
 
-/** One case. */
 export interface FleetCase {
-  /** As `--case` takes it. */
+  /** The value for `--case`. */
   readonly name: string;
-  /** It is ended after so long. About three times what it takes on two idle cores. */
+  /** Timeout of the case, about three times its duration on two idle cores. */
   readonly limitSeconds: number;
   readonly measure: (init: CaseInit) => AsyncGenerator<CaseResult>;
 }
 
-/** The size of fleet that has targets. */
+/** The fleet size to which the idle cost targets apply. */
 export const judged: IdleCase = { peers: 10, guests: 1000 };
 
 const idleSizes: readonly (IdleCase & Pick<FleetCase, "limitSeconds">)[] = [
@@ -46,7 +44,7 @@ const idleSizes: readonly (IdleCase & Pick<FleetCase, "limitSeconds">)[] = [
   { peers: 30, guests: 1000, limitSeconds: 600 },
 ];
 
-/** All cases, those with a target first: if the time is not enough, the others are left out. */
+/** The default cases. Those with a target come first, because later ones are skipped when time runs out. */
 export const fleetCases: readonly FleetCase[] = [
   { name: "claim", limitSeconds: 90, measure: claimCase },
   { name: "duplicate", limitSeconds: 240, measure: duplicateCase },
@@ -60,7 +58,7 @@ export const fleetCases: readonly FleetCase[] = [
   ...idleSizes.slice(1).map(idleCase),
 ];
 
-/** Measured only where they are named. */
+/** Cases that run only if `--case` names them. */
 export const longCases: readonly FleetCase[] = [
   sizedCase("status", 3, 200, measureAsking),
   sizedCase("status", 50, 2000, measureAsking),
@@ -95,7 +93,7 @@ async function* duplicateCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
   }
 }
 
-/** The paused copy is there, with its disk: its lock must not cost the takeover more than this. */
+/** The most that the disk lock of the partitioned host's paused copy may add to a failover. */
 const diskCostMs = 2_000;
 
 async function* isolationCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
@@ -112,8 +110,9 @@ async function* isolationCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
 }
 
 /**
- * From a power cut to the moment at which the guest may start: on average the lease that a voter grants (`grantMs`) less half a
- * renewal, and what fence and claim take. How long the start itself lasts is the hypervisor's affair, and the machine's.
+ * Target time from a power cut until the guest may start. On average this is the lease that a voter grants (`grantMs`),
+ * minus half a renewal period, plus fencing and claiming. The start itself is excluded, because it depends on the
+ * hypervisor and the machine.
  */
 const judgedSeconds = { lan: 5.1, fast: 3 } as const;
 
@@ -144,7 +143,7 @@ function failoverCase(profile: "lan" | "fast"): FleetCase {
   };
 }
 
-/** Medians of two runs of one program differ by about as much. */
+/** The medians of two runs of the same program differ by about this factor. */
 const noise = 1.03;
 
 async function* releaseCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {

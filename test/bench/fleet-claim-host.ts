@@ -1,9 +1,9 @@
 /**
- * One host of the claim bench: `node fleet-claim-host.ts STATE_DIR COUNT`. The protocol with its real parts - libp2p, the
- * store with its synced writes, both clocks, the dead-man's file - and none of the rest of an agent, so that no pass over
- * a policy stands in the way of what is measured. It claims COUNT guests, one after the other, and writes the times to
- * STATE_DIR/times.json: from the moment in which PREPARE leaves for the voters until a majority has the claim on its disks
- * and this host knows it.
+ * One host of the claim benchmark: `node fleet-claim-host.ts STATE_DIR COUNT`. It runs the protocol with real libp2p,
+ * synced store writes, both clocks and the dead-man's file, but without the rest of the agent, so that policy
+ * evaluation cannot disturb the measurement. It claims COUNT guests sequentially and writes the times to
+ * STATE_DIR/times.json. A claim is timed from sending PREPARE until this host learns that a majority has persisted the
+ * claim.
  */
 
 import { randomBytes } from "node:crypto";
@@ -44,7 +44,7 @@ const noteFirst = (moments: Map<string, number>, guest: string) => {
 };
 const send = network.send.bind(network);
 network.send = (host, message) => {
-  // The one to the voter on this host goes another way, at the same moment.
+  // The message to the local voter bypasses the network, but is sent at the same time.
   if (message.kind === "prepare") for (const guest of message.guests) noteFirst(prepared, guest);
   if (message.kind === "accept") for (const { guest } of message.values) noteFirst(promisedMs, guest);
   return send(host, message);
@@ -61,10 +61,10 @@ const claimed = new Map<string, number>();
 const observed = new Map<string, GuestObservation>();
 const events = new EventEmitter<HostEvents>();
 const link = openDeadManLink("/run/berth", bootId);
-// This benchmark counts the leases that ordinary renewals lose.
+// The lease extender is stubbed out, so that only ordinary renewals keep the lease.
 const keeper = { order: () => {}, takeReports: () => [], stop: async () => {} };
 const loop = new ProtocolLoop({ machine, clock, store: timedStore, link, keeper, network, events });
-// A hypervisor that completes every action at once.
+// A fake hypervisor that completes every action immediately.
 events.on("action", (act) => setImmediate(() => carryOut(act)));
 events.on("protocol-note", ({ code, guest, text }) => {
   if (code === "CLAIMED" && guest !== undefined) claimed.set(guest, performance.now());
@@ -110,7 +110,7 @@ if (Number(count) > 0) {
     () => machine.view(clock.now()).votersHeard === home.founding.voters.length,
     60_000,
   );
-  // A founded voter grants and promises nothing before its quarantine is over.
+  // A newly bootstrapped voter grants no lease and answers no PREPARE until its quarantine ends.
   await until("this host holds a lease", () => machine.view(clock.now()).leaseRemainingMs > 0, 60_000);
   const guests: PromisedGuest[] = [];
   const claims: ClaimTimes[] = [];

@@ -1,6 +1,7 @@
 /**
- * What a claim costs Berth: two rounds to the voters, each durable at a majority before it is answered, over a network of
- * namespaces. `npm run bench` runs it; alone, with the parts of the time: `node test/bench/fleet-claim.ts [--count N]`.
+ * Measures the latency of a claim: two round trips to the voters across network namespaces, each persisted at a
+ * majority before the response. It is part of `npm run bench`. For a breakdown by phase, run `node
+ * test/bench/fleet-claim.ts [--count N]`.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,28 +14,28 @@ import { PeerRack, until } from "./fleet-peer-hosts.ts";
 
 const program = fileURLToPath(new URL("./fleet-claim-host.ts", import.meta.url));
 
-/** One claim, in milliseconds. */
+/** The duration of each phase of a claim, in milliseconds. */
 export interface ClaimTimes {
-  /** From PREPARE leaving to a majority's promises, durable there. */
+  /** From sending PREPARE until a majority has persisted and returned its promises. */
   readonly promiseMs: number;
-  /** From ACCEPT leaving to a majority having the claim on its disks and this host knowing it. */
+  /** From sending ACCEPT until this host learns that a majority has persisted the claim. */
   readonly acceptMs: number;
 }
 
-/** What the claiming host measured. */
+/** The measurements of the claiming host, which it writes as JSON. */
 export interface ClaimRun {
   readonly claims: readonly ClaimTimes[];
-  /** Milliseconds of each synced write of this host's own store. */
+  /** Duration in milliseconds of each synced write to this host's store. */
   readonly writes: readonly number[];
-  /** Processor time of this host's process over all of it. */
+  /** CPU time of this host's process for all claims. */
   readonly cpuMs: number;
 }
 
-/** Three voters, one of which claims `count` guests one after the other. */
+/** Starts three voters, one of which claims `count` guests sequentially. */
 export async function measureClaims(directory: string, count: number): Promise<ClaimRun> {
   await using rack = await PeerRack.start(directory);
   const hosts = rack.hosts.map(({ name, address }) => {
-    // On the disk, where the writes of a voter cost something.
+    // The state directory is on a real disk, so that the voter's synced writes have a realistic cost.
     const stateDir = join(directory, `claim-${name}`);
     mkdirSync(stateDir, { mode: 0o700 });
     return { host: name, stateDir, listen: [`/ip4/${address}/tcp/7946`] };
@@ -43,7 +44,7 @@ export async function measureClaims(directory: string, count: number): Promise<C
   const [first, ...others] = hosts;
   if (first === undefined) throw new Error("the rack has no host");
   for (const [index, { stateDir }] of others.entries()) {
-    // They take no policy with guests in it, so they vote and claim nothing.
+    // The other hosts get no guests, so they only vote.
     rack.hosts[index + 1]?.start(process.execPath, program, stateDir, "0");
   }
   rack.hosts[0]?.start(process.execPath, program, first.stateDir, String(count));
@@ -52,7 +53,7 @@ export async function measureClaims(directory: string, count: number): Promise<C
   return JSON.parse(read(timesFile) ?? "") as ClaimRun;
 }
 
-/** From PREPARE leaving to the claim being known, sorted. */
+/** Returns the total duration of each claim, sorted. */
 export function claimMs({ claims }: ClaimRun): readonly number[] {
   return claims.map(({ promiseMs, acceptMs }) => promiseMs + acceptMs).sort((a, b) => a - b);
 }

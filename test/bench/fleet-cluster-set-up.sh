@@ -1,5 +1,6 @@
 #!/bin/bash
-# Runs inside a private host that has its own /run: gives Corosync and Pacemaker their own directories, and a fence device.
+# Runs inside a private host that has its own /run. Gives Corosync and Pacemaker private directories and a fake fence
+# device.
 set -e
 for folder in /dev/shm /var/lib/pacemaker /var/lib/corosync /var/log/pacemaker /var/log/corosync /etc/corosync; do
   mkdir -p "$folder"
@@ -11,7 +12,7 @@ if getent passwd hacluster >/dev/null; then
   mkdir -p /var/lib/pacemaker/{blackbox,cib,cores,pengine}
   chown -R hacluster:haclient /var/lib/pacemaker /var/log/pacemaker /run/crm
 fi
-# A fence device like the ones in a rack: it answers once the other host has no power. The bench cuts it at its word.
+# The fake fence agent writes its target to fence-wanted, and succeeds once the benchmark has created fence-done.
 mkdir -p /run/bench/sbin /run/bench/work
 mount -t overlay overlay -o lowerdir=/usr/sbin,upperdir=/run/bench/sbin,workdir=/run/bench/work /usr/sbin
 cat > /usr/sbin/fence_bench <<'FENCE'

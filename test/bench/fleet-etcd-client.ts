@@ -1,8 +1,11 @@
-/** Runs inside a host of the bench: `node fleet-etcd-client.ts URL COUNT`, times in milliseconds as JSON on stdout. */
+/**
+ * Times etcd writes and locks from inside a benchmark host: `node fleet-etcd-client.ts URL COUNT`. Prints the times in
+ * milliseconds as JSON.
+ */
 import { Agent, request } from "node:http";
 
 const [url = "", count = "100"] = process.argv.slice(2);
-// One connection that stays, as a client library has it.
+// Use one persistent connection, as a client library would.
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
 function ask(path: string, body: object): Promise<Record<string, unknown>> {

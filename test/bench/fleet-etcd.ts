@@ -1,4 +1,7 @@
-/** etcd: how soon a lock is another's when its holder's host is gone, and what taking one costs. Its data lies on a disk. */
+/**
+ * Benchmarks etcd: how soon a lock fails over when its holder's host dies, and how long taking a lock takes. etcd's
+ * data is on a real disk.
+ */
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -6,17 +9,17 @@ import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs, until } from
 
 const client = fileURLToPath(new URL("./fleet-etcd-client.ts", import.meta.url));
 
-/** Milliseconds. */
+/** All times are in milliseconds. */
 export interface EtcdTimes {
-  /** From power cut to the lock being another's; holder's lease of 2 s. */
+  /** Time from a power cut until another host holds the lock, with a lease of 2 s. */
   readonly takeovers: readonly number[];
-  /** One write that a majority has on disk, one after the other, sorted. */
+  /** Sorted durations of sequential writes, each persisted at a majority. */
   readonly writes: readonly number[];
-  /** Taking a free lock with a lease that is there already, sorted. */
+  /** Sorted durations of acquiring a free lock with an existing lease. */
   readonly locks: readonly number[];
 }
 
-/** Measures both on one cluster of three; yields after the writes and after each takeover. */
+/** Measures a cluster of three members. Yields after the writes and after each failover. */
 export async function* measureEtcd(directory: string, runs: number): AsyncGenerator<EtcdTimes> {
   await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startEtcd(directory, host, "new");
@@ -37,7 +40,7 @@ async function oneTakeover(directory: string, rack: PeerRack, round: number): Pr
   const holder = rack.hosts[round % rack.hosts.length] as PeerHost;
   const name = `guest-${round}`;
   const lock = (host: PeerHost) => {
-    // etcdctl would take options of the command for its own.
+    // Use a script, because etcdctl would parse the command's options as its own.
     host.write("/run/bench/hold.sh", `#!/bin/sh\ntouch ${takenFile}\nexec sleep 600\n`, 0o755);
     host.start("etcdctl", "--endpoints", `${host.address}:2379`, "lock", "--ttl", "2", name, "/run/bench/hold.sh");
   };
@@ -52,7 +55,7 @@ async function oneTakeover(directory: string, rack: PeerRack, round: number): Pr
   return ms;
 }
 
-/** Each waiter has a key of its own under the lock's name. */
+/** Whether `count` hosts hold or wait for the lock. Each has its own key under the lock's name. */
 async function waiting(host: PeerHost, name: string, count: number): Promise<boolean> {
   const keys = await host.run("etcdctl", "--endpoints", `${host.address}:2379`, "get", "--prefix", "--keys-only", name);
   return keys.split("\n").filter((line) => line !== "").length === count;

@@ -1,25 +1,26 @@
 /**
- * Berth on three real hosts of this machine: from power cut to the guest executing elsewhere, told by the guest itself, and
- * from a heal to one copy where a partition let each side run one.
+ * Benchmarks Berth on three private hosts: the time from a power cut until the guest ticks on another host, and the
+ * time from healing a partition with a copy on each side until one copy remains.
  */
 import { writeFileSync } from "node:fs";
 import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { executingOn, overlapsOf, type RunRecord, timeToExactlyOne } from "../support/fleet/run-record.ts";
 
-/** What was measured with one profile. */
 export interface FailoverTimes {
-  /** Milliseconds, one for each power cut. */
+  /** Failover time in milliseconds for each power cut. */
   readonly takeovers: readonly number[];
   /** Milliseconds in which a guest executed on two hosts; must be 0. */
   readonly overlapMs: number;
-  /** What libvirt alone takes to start such a guest, on the same hosts: no takeover can be faster by more than the rest. */
+  /**
+   * Times that libvirt alone takes to start the same guest on the same hosts. They are a lower bound for a failover.
+   */
   readonly startsAlone: readonly number[];
 }
 
 const guests = ["web1", "web2", "db1"];
 
-/** Cuts the power of the host that executes a guest, `runs` times; each host is booted again afterwards. Yields after each run. */
+/** Cuts the power of a guest's host `runs` times, and reboots the host each time. Yields after each run. */
 export async function* measureFailover(profile: "fast" | "lan", runs: number): AsyncGenerator<FailoverTimes> {
   await using fleet = await Fleet.start({ profile, guests: guests.map((name) => ({ name })) });
   await fleet.settled(guests, { withinMs: 60_000 });
@@ -32,7 +33,7 @@ export async function* measureFailover(profile: "fast" | "lan", runs: number): A
   }
 }
 
-/** The same power cuts in a fleet of this checkout and in one of another, in turns. Yields after each pair. */
+/** Alternates the same power cuts between a fleet of this checkout and a fleet of another. Yields after each pair. */
 export async function* compareFailover(
   checkout: string,
   runs: number,
@@ -50,8 +51,8 @@ export async function* compareFailover(
 }
 
 /**
- * Leases are renewed on whole periods of the wall clock, so a cut that simply follows the previous failover always falls into the same part
- * of the period. That would shift the result by up to half a period.
+ * Times one failover. Lease renewals are aligned to the wall clock, so a cut that directly follows the previous
+ * failover would always fall in the same part of the renewal period and bias the result by up to half a period.
  *
  * @param phase where in the renewal period the power is cut, from 0 to 1
  */
@@ -69,7 +70,7 @@ async function timeFailover(fleet: Fleet, phase: number): Promise<number> {
   return Math.min(...first.map(({ fromMs }) => fromMs)) - cutMs;
 }
 
-/** Starts a twin of the guest under another name and without Berth's hook in the way, and destroys it, five times. */
+/** Times five starts of a renamed clone of the guest, with Berth's hook removed. */
 async function timeStarts(host: FleetHost, guest: string): Promise<readonly number[]> {
   const definition = await host.libvirtd.virsh("dumpxml", "--inactive", guest);
   const twin = definition
@@ -89,13 +90,16 @@ async function timeStarts(host: FleetHost, guest: string): Promise<readonly numb
   return times;
 }
 
-/** Times of takeovers from a host that lives on, cut off. */
+/** Times of failovers from a host that is partitioned but still running. */
 export interface IsolationTimes {
   readonly withDisk: readonly number[];
   readonly without: readonly number[];
 }
 
-/** Cuts the owner of a guest off from the other hosts, `runs` times each for one with a shared disk and one without. Yields after each pair. */
+/**
+ * Partitions a guest's owner from the other hosts, `runs` times each for a guest with a shared disk and one without.
+ * Yields after each pair.
+ */
 export async function* measureIsolation(profile: "fast" | "lan", runs: number): AsyncGenerator<IsolationTimes> {
   await using fleet = await Fleet.start({ profile, guests: [{ name: "db1", disk: "locked" }, { name: "web1" }] });
   const times = { withDisk: [] as number[], without: [] as number[] };
@@ -120,15 +124,18 @@ async function isolate(fleet: Fleet, guest: string): Promise<number> {
 }
 
 /**
- * Whether every voter may fence: one that has just started may not yet. Without this wait a cut that follows within a second of
- * another host's return takes up to a second longer.
+ * Whether every voter is past its quarantine and may therefore fence. Without waiting for this, a failover within a
+ * second of another host's return takes up to a second longer.
  */
 async function isWhole(fleet: Fleet): Promise<boolean> {
   const snapshots = await Promise.all(fleet.hosts.map((host) => host.snapshot()));
   return snapshots.every(({ claims: { voter } }) => voter !== undefined && voter.quarantineMs <= 0);
 }
 
-/** A guest in gossip mode runs on both sides of a partition. Yields the milliseconds from each heal to one copy, after each run. */
+/**
+ * Makes a gossip-mode guest run on both sides of a partition. After each run, yields the milliseconds from each heal
+ * until one copy remained.
+ */
 export async function* measureDuplicate(profile: "fast" | "lan", runs: number): AsyncGenerator<readonly number[]> {
   const meta = ["mode=gossip", "on_isolated=run"];
   await using fleet = await Fleet.start({ profile, guests: [{ name: "web1", meta }] });
@@ -141,7 +148,7 @@ export async function* measureDuplicate(profile: "fast" | "lan", runs: number): 
     const isTwice = (record: RunRecord) => executingOn(record, "web1").length === 2;
     await fleet.until("each side executes web1", isTwice, { withinMs: 60_000 });
     const healMs = await fleet.heal();
-    // Looked at when it is over for good: on a busy machine a copy may be silent for a moment and go on.
+    // Wait until the guest has settled, because on a busy machine a copy may miss ticks briefly and then continue.
     const record = await fleet.settled(["web1"], { withinMs: 60_000 });
     times.push(timeToExactlyOne(record, "web1", healMs) ?? Number.NaN);
     yield times;

@@ -1,11 +1,11 @@
-/** Times of the fleet bench, ours and the peers', as Markdown that can stand in the README. */
+/** Renders the times of the fleet benchmark, for Berth and for comparable systems, as Markdown. */
 import { isMet, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
 
-/** What is compared with what. */
+/** Figures of the same group are compared in one table. */
 export type FigureGroup = "failover" | "release" | "start" | "isolated" | "claim" | "duplicate";
 
-/** One program's times for one thing. */
+/** One program's samples for one measurement. */
 export interface FleetFigure {
   readonly group: FigureGroup;
   readonly program: string;
@@ -21,7 +21,7 @@ const titles: Readonly<Record<FigureGroup, string>> = {
   duplicate: "heal to one copy",
 };
 
-/** One table for each group, its programs by their median. */
+/** Renders one table per group, sorted by median. */
 export function renderFleetFigures(figures: readonly FleetFigure[]): string {
   const groups = (Object.keys(titles) as FigureGroup[]).map((group) => {
     const rows = figures
@@ -37,7 +37,6 @@ export function renderFleetFigures(figures: readonly FleetFigure[]): string {
   return groups.filter((table) => table !== "").join("\n");
 }
 
-/** The promises, and what was seen of each. */
 export function renderFleetTargets(targets: readonly Target[]): string {
   const rows = targets.map((target) => {
     const { what, limit, seen, unit } = target;
@@ -46,13 +45,13 @@ export function renderFleetTargets(targets: readonly Target[]): string {
   return rows.length === 0 ? "" : markdown(["target", "limit", "seen", "met"], rows);
 }
 
-/** Median, both ends and number in one line. */
+/** Formats the median, the range and the number of samples in one line. */
 export function rangeOf(ms: readonly number[]): string {
   const runs = ms.length === 1 ? "1 run" : `${ms.length} runs`;
   return `${duration(middle(ms))} (${duration(Math.min(...ms))} to ${duration(Math.max(...ms))}, ${runs})`;
 }
 
-/** The middle value; not a number for none. */
+/** Returns the median, or NaN for an empty list. */
 export function middle(ms: readonly number[]): number {
   return [...ms].sort((a, b) => a - b)[Math.floor(ms.length / 2)] ?? Number.NaN;
 }

@@ -1,7 +1,8 @@
 /**
- * One host of the idle bench: libvirtd with its test driver and `berth agent`, each a process of its own as on a real host. The guests are not
- * real: a thousand QEMUs would be what is measured. Such guests have no process that could be killed, so a dead-man whose host loses its lease
- * while the fleet starts would try to for ever; one host has a real one, to see what it costs, and the others its heartbeat.
+ * One host of the idle benchmark: a libvirtd with the test driver and `berth agent`, as separate processes. The guests
+ * are fake, because a thousand QEMU processes would dominate the measurement. Fake guests have no process, so a
+ * dead-man whose host loses its lease during startup would try to kill them forever. Only one host therefore runs a
+ * real dead-man, to measure its cost, and the others run a fake heartbeat.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import {
@@ -25,8 +26,8 @@ import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvir
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
 
 /**
- * The command with a Node of its own, as it lies on a host. Only agent and dead-man of one host have its code in memory then, so the kernel
- * can say what both take together.
+ * Installs a private copy of the CLI and of Node, and returns the launcher. Only this host's agent and dead-man map
+ * these files, so the kernel can report their combined memory.
  */
 function ownCommand(directory: string): string {
   const cli = join(directory, "packages/cli");
@@ -38,24 +39,22 @@ function ownCommand(directory: string): string {
   return join(cli, "bin/berth.js");
 }
 
-/** What one of Berth's processes has used and has. */
+/** CPU and memory usage of one of Berth's processes. */
 export interface ProcessUse {
-  /** User and system time since its start, s. */
+  /** User plus system time since the process started. */
   readonly cpuSeconds: number;
   readonly memoryMib: number;
 }
 
-/** How a host is booted. */
 export interface IdleHostInit {
   readonly stateDir: string;
-  /** On a host it is memory; on a disk the dead-man would write there several times a second. */
+  /** Must be on tmpfs, as on a real host, because the dead-man writes to it several times a second. */
   readonly runFolder: string;
   readonly policy: string;
-  /** Whether it has a real dead-man. */
+  /** Whether the host runs a real dead-man. */
   readonly deadMan: boolean;
 }
 
-/** A host that is up. */
 export class IdleHost {
   readonly socketPath: string;
   readonly #stateDir: string;
@@ -86,7 +85,7 @@ export class IdleHost {
     const { stateDir, runFolder, policy, deadMan } = init;
     const libvirtd = await startTestDriverLibvirtd({ hostname: basename(stateDir) });
     const connection = await connect(libvirtd.testUri());
-    // The driver begins with a guest of its own, of one UUID everywhere: a duplicate in any fleet.
+    // Remove the test driver's built-in guest. It has the same UUID on every host and would count as a duplicate.
     for (const domain of await connection.domains.list()) {
       await connection.domains.destroy(domain);
       await connection.domains.undefine(domain);
@@ -114,13 +113,13 @@ export class IdleHost {
 
   #start(daemon: string): void {
     const log = openSync(join(this.#stateDir, `${daemon}.log`), "a");
-    // It ends with the bench, however that ends.
+    // The parent-death signal kills the daemon however the benchmark exits.
     const command = ["--pdeathsig", "KILL", this.#launcher, daemon, "--config", join(this.#stateDir, "config.yaml")];
     this.#daemons.set(daemon, spawn("setpriv", command, { stdio: ["ignore", log, log] }));
     closeSync(log);
   }
 
-  /** In one move, because the agent watches the file. */
+  /** Replaces the policy atomically, because the agent watches the file. */
   putPolicy(text: string): void {
     writeFileSync(`${this.#policy}.new`, text, { mode: 0o600 });
     renameSync(`${this.#policy}.new`, this.#policy);
@@ -138,7 +137,7 @@ export class IdleHost {
     return this.#count("PEER_UP") - this.#count("PEER_DOWN");
   }
 
-  /** Counted by the hypervisor, so that it costs the agent nothing. */
+  /** Queries libvirt rather than the agent, so that it adds no load to the agent. */
   async runningGuests(): Promise<number> {
     return (await this.#connection.domains.list({ running: true })).length;
   }
@@ -147,25 +146,25 @@ export class IdleHost {
     return this.#count("LEASE_LOST");
   }
 
-  /** In the agent's journal, since its start: to read that costs the agent nothing. */
+  /** Counts events with this code by reading the agent's event log, which adds no load to the agent. */
   #count(code: string): number {
     const journal = join(this.#stateDir, "events.jsonl");
     return existsSync(journal) ? readFileSync(journal, "utf8").split(`"${code}"`).length - 1 : 0;
   }
 
-  /** Undefined where the host has no such daemon. */
+  /** Returns undefined if the host does not run this daemon. */
   use(daemon: "agent" | "dead-man"): ProcessUse | undefined {
     const pid = this.#daemons.get(daemon)?.pid;
     return pid === undefined ? undefined : { cpuSeconds: cpuSeconds(pid), memoryMib: memoryMib(pid) };
   }
 
-  /** Memory of all its daemons, MiB, a page that several of them have counted once. */
+  /** Combined memory (PSS) of the host's daemons in MiB. Shared pages count once. */
   get memoryTogether(): number {
     const pids = [...this.#daemons.values()].flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
     return pids.reduce((sum, pid) => sum + mibIn(`/proc/${pid}/smaps_rollup`, "Pss"), 0);
   }
 
-  /** The last words of a daemon that has ended; undefined while both run. */
+  /** The last log lines of a daemon that has exited, or undefined while all are running. */
   get lastWords(): string | undefined {
     for (const [name, { exitCode }] of this.#daemons) {
       if (exitCode === null) continue;
@@ -195,11 +194,11 @@ async function killed(daemon: ChildProcess): Promise<void> {
 function cpuSeconds(pid: number): number {
   const text = readFileSync(`/proc/${pid}/stat`, "utf8");
   const fields = text.slice(text.lastIndexOf(")") + 2).split(" ");
-  // Hundredths of a second: utime and stime are the 14th and 15th field, proc(5).
+  // utime and stime are fields 14 and 15, in hundredths of a second. See proc(5).
   return (Number(fields[11]) + Number(fields[12])) / 100;
 }
 
-/** What is in memory of the process, its share of files that others map too included. */
+/** Returns the resident set size, which includes shared file mappings. */
 function memoryMib(pid: number): number {
   return mibIn(`/proc/${pid}/status`, "VmRSS");
 }

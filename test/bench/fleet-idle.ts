@@ -1,6 +1,4 @@
-/**
- * What Berth costs a host while nothing happens: memory and processor time of agent and dead-man, with many peers and many guests.
- */
+/** Measures the memory and CPU time that an idle agent and dead-man use, with many peers and many guests. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -12,43 +10,45 @@ import { middle } from "./fleet-figures.ts";
 import { IdleHost } from "./fleet-idle-host.ts";
 import { viewTargetsOf } from "./views.ts";
 
-/** Hosts that are booted at the same time. */
+/** Number of hosts that are booted concurrently. */
 const hostsAtOnce = 3;
 
-/** The more hosts share one machine, the longer each waits for its turn, and the longer their leases have to be. */
+/**
+ * Chooses the timing profile. The more hosts share the machine, the longer each waits for a CPU, so leases must be
+ * longer.
+ */
 function profileFor(hosts: number) {
   if (hosts > 40) return profiles.wan;
   return hosts > 20 ? profiles.standard : profiles.lan;
 }
 
-/** One size of fleet. */
 export interface IdleCase {
-  /** Hosts beside the one that is looked at. */
+  /** Number of peers of each host, which is the fleet size minus one. */
   readonly peers: number;
-  /** Of the whole fleet. */
+  /** Number of guests in the whole fleet. */
   readonly guests: number;
 }
 
-/** What one host pays; medians over the hosts, and the dearest one. */
+/** Resource usage of an idle host: medians and maxima over all hosts. Written to the benchmark's JSON output. */
 export interface IdleCost extends IdleCase {
-  /** Of the agent. */
+  /** The agent's resident memory. */
   readonly memoryMib: number;
   readonly memoryMaxMib: number;
-  /** Share of one core, 0.02 for 2 %. Of the agent. */
+  /** The agent's CPU usage as a fraction of one core (0.02 is 2%). */
   readonly core: number;
   readonly coreMax: number;
-  /** Of the dead-man, a process of its own; of one host. */
+  /** The dead-man's resident memory, measured on the one host that runs it. */
   readonly deadManMib: number;
   readonly deadManCore: number;
-  /** Of agent and dead-man of that host, the code that both have in memory counted once. */
+  /** Combined memory of the agent and the dead-man on that host. Shared pages count once. */
   readonly togetherMib: number;
-  /** From the first promise of a guest until every guest runs. */
+  /** Time from deploying the policy until every guest runs. */
   readonly settledSeconds: number;
 }
 
 /**
- * Starts the fleet, waits until every guest runs and nothing moves, and looks at all hosts for `windowSeconds`. The hosts' disks and logs are left
- * in `directory`.
+ * Starts a fleet, waits until every guest runs and CPU usage is steady, and measures all hosts for `windowSeconds`. The
+ * hosts' state and logs remain in `directory`.
  */
 export async function measureIdle(directory: string, one: IdleCase, windowSeconds: number): Promise<IdleCost> {
   await using fleet = await IdleFleet.start(directory, one.peers);
@@ -69,7 +69,7 @@ export async function measureIdle(directory: string, one: IdleCase, windowSecond
   };
 }
 
-/** Starts the same fleet, and asks its first host for status and page. */
+/** Starts an idle fleet and times requests for the status and the status page on its first host. */
 export async function measureAsking(directory: string, one: IdleCase): Promise<readonly Target[]> {
   await using fleet = await IdleFleet.start(directory, one.peers);
   await fleet.promise(one.guests);
@@ -77,7 +77,7 @@ export async function measureAsking(directory: string, one: IdleCase): Promise<r
   return await viewTargetsOf(fleet.firstSocket, `${one.peers + 1} real agents and ${one.guests} guests`);
 }
 
-/** Starts the same fleet without guests, and promises all of them in one step. */
+/** Starts a fleet without guests and then promises all guests at once. */
 export async function measureGrowth(directory: string, { peers, guests }: IdleCase): Promise<readonly Target[]> {
   await using fleet = await IdleFleet.start(directory, peers);
   await fleet.untilQuiet();
@@ -129,7 +129,7 @@ class IdleFleet {
     await this.#allLinked();
   }
 
-  /** Gives all hosts the policy at one moment, and waits until its guests run. @returns how long that took, s */
+  /** Deploys a policy with this many guests to all hosts at once, and returns the seconds until all guests run. */
   async promise(guests: number): Promise<number> {
     const text = policyOf(guests);
     const began = performance.now();
@@ -142,12 +142,12 @@ class IdleFleet {
     return this.#hosts.reduce((sum, host) => sum + host.leasesLost, 0);
   }
 
-  /** Running guests by host. */
+  /** Returns the number of running guests on each host. */
   loads(): Promise<number[]> {
     return Promise.all(this.#hosts.map((host) => host.runningGuests()));
   }
 
-  /** Every agent hears all others. */
+  /** Waits until every agent holds a lease and reaches all others. */
   async #allLinked(): Promise<void> {
     const { length } = this.#hosts;
     const linked = async () => this.#hosts.every((host) => host.isLeased && host.peersUp === length - 1);
@@ -163,7 +163,10 @@ class IdleFleet {
     await this.#until(`${guests} guests run`, withinMs, allRun, () => counts.join(" "), 2_000);
   }
 
-  /** Quiet is when the dearest agent's last five seconds were not a third dearer than the five before. */
+  /**
+   * Waits, for at most a minute, until the busiest agent's CPU usage differs by less than a factor of 1.5 between two
+   * consecutive five-second windows.
+   */
   async untilQuiet(): Promise<void> {
     let last = Number.POSITIVE_INFINITY;
     for (let round = 0; round < 12; round += 1) {
@@ -173,7 +176,7 @@ class IdleFleet {
     }
   }
 
-  /** What the same daemon of every host takes of a core in so many seconds, and its memory at their end. */
+  /** Measures the daemon on every host: its share of a core over `seconds`, and its memory at the end. */
   async watch(daemon: "agent" | "dead-man", seconds: number) {
     const before = this.#hosts.flatMap((host) => host.use(daemon)?.cpuSeconds ?? []);
     const fromMs = performance.now();
@@ -190,7 +193,7 @@ class IdleFleet {
     return this.#hosts[0]?.socketPath ?? "";
   }
 
-  /** Of the one host that has both daemons. */
+  /** Combined memory in MiB on the one host that runs both daemons. */
   get memoryTogether(): number {
     return this.#hosts[0]?.memoryTogether ?? Number.NaN;
   }

@@ -1,13 +1,16 @@
-/** Keepalived: three hosts, one address, VRRP. No host asks a majority, so in a partition each side has the address. */
+/**
+ * Benchmarks Keepalived with three hosts and one VRRP address. VRRP has no quorum, so in a partition each side takes
+ * the address.
+ */
 import { type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
-/** Yields the takeover times, milliseconds, after each run. */
+/** Yields the failover times in milliseconds after each run. */
 export async function* measureKeepalived(directory: string, runs: number): AsyncGenerator<readonly number[]> {
   await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startKeepalived(host);
   const times: number[] = [];
   for (let round = 0; round < runs; round += 1) {
-    // The highest priority takes the address back when it is there again.
+    // The host with the highest priority takes the address back when it returns.
     const [first] = rack.hosts as [PeerHost];
     await until("p1 has the address", () => hasAddress(first), 30_000, 100);
     times.push(await takeoverMs(rack, first));

@@ -1,7 +1,9 @@
 /**
- * The fleet's part of `npm run bench`: Berth and its peers on hosts of this one machine, in the same run, so that ratios mean
- * something. Alone: `npm run bench -- --only fleet [--case NAME ...]`. Each case is a process of its own with a time limit:
- * what fails, hangs or cannot be installed is named, what it had measured till then is kept, and the next case begins.
+ * The fleet section of `npm run bench`. It measures Berth and comparable systems on the same machine in the same run,
+ * so that ratios are meaningful. To run it alone: `npm run bench -- --only fleet [--case NAME ...]`.
+ *
+ * Each case is a separate process with a timeout. A case that fails, hangs or cannot be installed is reported, its
+ * partial results are kept, and the next case runs.
  */
 import { spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -16,23 +18,22 @@ import { markdown } from "./markdown.ts";
 
 const program = fileURLToPath(new URL("./fleet-case.ts", import.meta.url));
 
-/** Everything that was measured of fleets. */
+/** All results of the fleet benchmark. Written to the `--json` file. */
 export interface FleetBench {
   readonly figures: readonly FleetFigure[];
   readonly costs: readonly IdleCost[];
   readonly targets: readonly Target[];
-  /** What was not measured, or not as often as it should, each with its reason. */
+  /** One message for each skipped or incomplete case, with the reason. */
   readonly skipped: readonly string[];
 }
 
-/** What is to be measured. */
 export interface FleetBenchInit {
   readonly quick: boolean;
-  /** Names of cases; all of them when there are none. */
+  /** Names of the cases to run. An empty list selects the default cases. */
   readonly cases: readonly string[];
-  /** No case begins after so many minutes, and none goes on. */
+  /** Total time limit. A case still running at the limit is killed, and later cases are skipped. */
   readonly minutes: number;
-  /** Called after each case with everything so far. */
+  /** Called after each case with the cumulative results. */
   readonly onProgress: (bench: FleetBench) => void;
 }
 
@@ -45,7 +46,7 @@ export function casesNamed(names: readonly string[]): readonly FleetCase[] {
   throw new Error(`no case ${unknown}; there are ${all.map(({ name }) => name).join(", ")}`);
 }
 
-/** Measures the cases one after the other. */
+/** Runs the cases sequentially. */
 export async function benchFleet(init: FleetBenchInit): Promise<FleetBench> {
   const endMs = performance.now() + init.minutes * 60_000;
   const results: CaseResult[] = [];
@@ -93,7 +94,7 @@ async function runCase(one: FleetCase, quick: boolean, limitMs: number): Promise
     isLate = true;
     child.kill("SIGKILL");
   }, limitMs);
-  // Not `close`: what the case started may hold the pipe for a moment longer.
+  // Wait for `exit` rather than `close`, because the case's children may hold the pipe open a little longer.
   const status = await new Promise<number | null>((resolve) => child.once("exit", resolve));
   clearTimeout(limit);
   const result = resultIn(directory);
@@ -144,7 +145,7 @@ function judgeCosts(costs: readonly IdleCost[]): readonly Target[] {
   ];
 }
 
-/** What idle agents cost. */
+/** Renders the resource usage of idle hosts as a table. */
 export function renderCosts(costs: readonly IdleCost[]): string {
   if (costs.length === 0) return "";
   const agents = ["agent's memory, median", "most", "of a core, median", "most"];
@@ -166,7 +167,7 @@ export function renderCosts(costs: readonly IdleCost[]): string {
   return markdown(titlesOf, rows);
 }
 
-/** What the tables do not say. */
+/** Notes on the method, printed below the tables. */
 export const fleetNotes = `Three hosts in namespaces on one bridge; a power cut takes the cable first and then every process. Berth's guests are real QEMU
 guests that tell by themselves when they execute, and are timed from the cut to the first sign of life elsewhere. The others are
 flattered: Pacemaker moves an empty resource and its fence device answers at once, Keepalived moves an address and has two

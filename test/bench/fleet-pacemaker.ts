@@ -1,18 +1,21 @@
-/** Pacemaker on Corosync: three hosts, one resource, as Debian's packages make it. */
+/** Benchmarks Pacemaker on Corosync with three hosts and one resource, using Debian's packages. */
 import { addressOf, type PeerHost, PeerRack, takenFile, takeoverMs, until } from "./fleet-peer-hosts.ts";
 
-/** The settings that are measured one after the other on one cluster. */
+/** One Pacemaker configuration. All configurations are measured in sequence on the same cluster. */
 export interface PacemakerCase {
   readonly name: string;
-  /** Corosync's `token`: how long a silent host is waited for. */
+  /** Corosync's `token`: the timeout after which an unresponsive node is considered failed. */
   readonly tokenMs: number;
-  /** Power is cut by a fence device before a takeover; ours answers at once, those in racks take seconds. */
+  /**
+   * Whether a fence device must confirm a power-off before failover. The fake device responds immediately; real ones
+   * take seconds.
+   */
   readonly stonith: boolean;
 }
 
 export const debianTokenMs = 3000;
 
-/** Debian's packages, each with a file that proves it is installed. */
+/** The required Debian packages, each with a file that shows that it is installed. */
 export const pacemakerPackages = {
   pacemaker: "/usr/sbin/pacemakerd",
   "pacemaker-cli-utils": "/usr/sbin/crm_mon",
@@ -22,7 +25,7 @@ export const pacemakerPackages = {
 
 export const clusterDaemons: readonly (readonly [string, ...string[]])[] = [
   ["corosync", "-f"],
-  // pacemakerd ends at once where corosync does not answer yet.
+  // pacemakerd exits immediately if corosync is not responding yet.
   ["sh", "-c", "until corosync-cmapctl runtime.members >/dev/null 2>&1; do sleep 0.1; done; exec pacemakerd"],
 ];
 
@@ -35,7 +38,7 @@ export function fenceResource(hosts: readonly string[]): string {
       <nvpair id="fence-a-hosts" name="pcmk_host_list" value="${hosts.join(" ")}"/></instance_attributes></primitive>`;
 }
 
-/** Yields the takeover times per case, milliseconds, after each run. */
+/** After each run, yields the failover times in milliseconds for each case. */
 export async function* measurePacemaker(
   directory: string,
   cases: readonly PacemakerCase[],
@@ -100,7 +103,7 @@ async function allOnline(rack: PeerRack): Promise<void> {
 
 async function createResource(rack: PeerRack): Promise<void> {
   const [host] = rack.hosts as [PeerHost];
-  // A host that was never seen is fenced at the start; here all are simply slow to boot.
+  // Pacemaker fences unseen nodes at startup, but here they are only slow to boot.
   await host.run("crm_attribute", "--name", "startup-fencing", "--update", "false");
   await host.run("crm_attribute", "--name", "stonith-enabled", "--update", "false");
   await host.run("crm_attribute", "--type", "rsc_defaults", "--name", "resource-stickiness", "--update", "1000");
@@ -134,7 +137,7 @@ async function oneTakeover(rack: PeerRack, { tokenMs }: PacemakerCase): Promise<
   const active = () => rack.hosts.filter((host) => host.has(takenFile));
   await until("the resource runs on one host", () => active().length === 1, 60_000, 50);
   const [victim] = active() as [PeerHost];
-  // The power switch: the victim is dead already when the device is asked, so it says yes at once.
+  // The fake fence device confirms immediately, because the victim is already dead.
   const answerFence = () => {
     for (const host of rack.others(victim)) {
       if (!host.has("/run/bench/fence-wanted")) continue;

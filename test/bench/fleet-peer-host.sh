@@ -1,7 +1,7 @@
 #!/bin/bash
-# Becomes pid 1 of a bare host for the peers that the bench measures: called by fleet-peer-hosts.ts inside fresh mount,
-# net, uts, ipc and pid namespaces. Every folder that a daemon of theirs writes to is an own tmpfs. Prints its pid as the
-# machine outside sees it, then waits on stdin: when the bench ends, for whatever reason, all of the host ends with it.
+# The init process of a bare host for benchmarking other HA systems. fleet-peer-hosts.ts runs it in new mount, net, uts,
+# ipc and pid namespaces. Every directory that their daemons write to is a private tmpfs. The script prints its pid in
+# the outer namespace and then waits on stdin, so the whole host is killed when the benchmark exits.
 #   fleet-peer-host.sh HOSTNAME
 set -e
 read -r outer_pid _ < /proc/self/stat

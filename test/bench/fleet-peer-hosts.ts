@@ -1,6 +1,6 @@
 /**
- * Bare hosts for the peers that the bench measures: namespaces of their own on one bridge, no libvirt. A host's power is cut
- * as everywhere in the tests: the cable first, so that nothing says farewell, then every process at once.
+ * Bare hosts for benchmarking other HA systems: namespaces on one bridge, without libvirt. As in the other tests, a
+ * power cut first removes the link, so that no goodbye is sent, and then kills all processes.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, rmSync, writeFileSync } from "node:fs";
@@ -13,10 +13,10 @@ import { Fabric } from "../support/fleet/fabric.ts";
 const run = promisify(execFile);
 const script = fileURLToPath(new URL("./fleet-peer-host.sh", import.meta.url));
 
-/** The file that a peer's own action makes on the host that takes over, inside that host. */
+/** Path inside a host of the file that the measured system creates when it takes over. */
 export const takenFile = "/run/bench/taken";
 
-/** One bare host while it has power. */
+/** A running bare host. */
 export class PeerHost {
   readonly name: string;
   readonly number: number;
@@ -36,7 +36,7 @@ export class PeerHost {
     return addressOf(this.number);
   }
 
-  /** A path of the host as the machine outside reaches it. */
+  /** Translates a path in the host to a path usable from outside. */
   outside(path: string): string {
     return `/proc/${this.pid}/root${path}`;
   }
@@ -53,20 +53,20 @@ export class PeerHost {
     rmSync(this.outside(path), { force: true });
   }
 
-  /** Runs a command inside and hands back what it printed. Rejects when its exit code is not 0. */
+  /** Runs a command in the host and returns its standard output. Rejects if the exit code is not 0. */
   async run(command: string, ...args: readonly string[]): Promise<string> {
     const { stdout } = await run("nsenter", [...this.#entering, command, ...args], { encoding: "utf8" });
     return stdout;
   }
 
-  /** Starts a daemon inside; what it says goes to a log in the rack's folder. It ends with the host. */
+  /** Starts a daemon in the host, with its output in a log in the rack's directory. The daemon exits with the host. */
   start(command: string, ...args: readonly string[]): void {
     const log = openSync(join(this.#rack.folder, `${this.name}.log`), "a");
     spawn("nsenter", [...this.#entering, command, ...args], { stdio: ["ignore", log, log] }).on("error", () => {});
     closeSync(log);
   }
 
-  /** @returns the moment at which the cable was out, by `performance.now()` */
+  /** @returns the `performance.now()` time at which the link was removed */
   async cutPower(): Promise<number> {
     await this.#rack.fabric.disconnect(this.name);
     const atMs = performance.now();
@@ -86,7 +86,7 @@ export class PeerHost {
   }
 }
 
-/** Three hosts on one bridge. `await using` takes them down. */
+/** A set of bare hosts on one bridge, three by default. `await using` stops them. */
 export class PeerRack {
   readonly fabric: Fabric;
   readonly folder: string;
@@ -97,14 +97,14 @@ export class PeerRack {
     this.folder = directory;
   }
 
-  /** @param folder where logs and data go */
+  /** @param directory where logs and data are written */
   static async start(directory: string, count = 3): Promise<PeerRack> {
     const rack = new PeerRack(await Fabric.start(), directory);
     for (let number = 1; number <= count; number += 1) await rack.boot(number);
     return rack;
   }
 
-  /** Gives the host of this number power, in place of the one that had none. */
+  /** Boots the host with this number, replacing one whose power was cut. */
   async boot(number: number): Promise<PeerHost> {
     const name = `p${number}`;
     const unshare = ["-m", "-n", "-u", "-i", "-p", "--fork", "--kill-child", "--propagation", "private"];
@@ -115,7 +115,6 @@ export class PeerRack {
     return host;
   }
 
-  /** Every host but one. */
   others(host: PeerHost): readonly PeerHost[] {
     return this.hosts.filter(({ name }) => name !== host.name);
   }
@@ -126,7 +125,6 @@ export class PeerRack {
   }
 }
 
-/** Address of the host with this number. */
 export function addressOf(number: number): string {
   return `10.79.0.${number}`;
 }
@@ -142,7 +140,7 @@ function readyPid(child: ChildProcess): Promise<number> {
   });
 }
 
-/** Asks until it holds. @throws Error after `withinMs`, with `what` */
+/** Polls until `holds` is true. @throws Error after `withinMs`, with `what` */
 export async function until(
   what: string,
   holds: () => boolean | Promise<boolean>,
@@ -156,7 +154,7 @@ export async function until(
   }
 }
 
-/** Cuts the power of `victim` and waits until another host has made {@link takenFile}. @returns milliseconds between the two */
+/** Cuts the power of `victim` and returns the milliseconds until another host creates {@link takenFile}. */
 export async function takeoverMs(rack: PeerRack, victim: PeerHost, meanwhile: () => void = () => {}): Promise<number> {
   const others = rack.others(victim);
   for (const host of others) host.remove(takenFile);

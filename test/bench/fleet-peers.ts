@@ -1,7 +1,7 @@
 /**
- * The peers to beat, from Debian's packages, on three hosts in namespaces of this machine: time from power cut to
- * takeover, and what a durable write costs. Each needs its own packages only, so one that cannot be installed keeps none
- * of the others from being measured.
+ * The systems that Berth is compared with. Each is installed from Debian's packages and runs on three bare hosts. The
+ * benchmark measures the time from a power cut to failover, and the latency of a durable write. Each system installs
+ * only its own packages, so a failed installation does not affect the others.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
@@ -11,10 +11,10 @@ import { measureKeepalived } from "./fleet-keepalived.ts";
 import { debianTokenMs, measurePacemaker, type PacemakerCase, pacemakerPackages } from "./fleet-pacemaker.ts";
 import { measureSerf } from "./fleet-serf.ts";
 
-/** One program that is measured beside Berth. */
+/** A system that Berth is compared with. */
 export interface Peer {
   readonly name: string;
-  /** A file that proves each Debian package is there. */
+  /** The required Debian packages, each with a file that shows that it is installed. */
   readonly packages: Readonly<Record<string, string>>;
   /** Yields all figures so far after each run. `directory` is for data and logs. */
   readonly measure: (directory: string, runs: number) => AsyncGenerator<readonly FleetFigure[]>;
@@ -28,7 +28,6 @@ const pacemakerCases: readonly PacemakerCase[] = [
   { name: "pacemaker + corosync, stonith", tokenMs: debianTokenMs, stonith: true },
 ];
 
-/** All of them. */
 export const peers: readonly Peer[] = [
   {
     name: "pacemaker",
@@ -73,9 +72,9 @@ function takeovers(program: string, ms: readonly number[]): readonly FleetFigure
 }
 
 /**
- * Installs what is missing of a peer.
+ * Installs the missing packages of a system.
  *
- * @throws Error with the sentence that says why it cannot be measured here
+ * @throws Error that explains why the system cannot be measured on this machine
  */
 export function install({ packages }: Pick<Peer, "packages">): void {
   const missing = Object.entries(packages).flatMap(([name, file]) => (existsSync(file) ? [] : [name]));
@@ -93,7 +92,7 @@ export function install({ packages }: Pick<Peer, "packages">): void {
   });
 }
 
-/** The packages must not start their daemons on this machine: policy-rc.d is Debian's way to say so. */
+/** Runs `work` with a policy-rc.d in place, which keeps Debian packages from starting their daemons on this machine. */
 function withoutServices(work: () => void): void {
   const file = "/usr/sbin/policy-rc.d";
   if (existsSync(file)) {

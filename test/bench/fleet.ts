@@ -1,28 +1,31 @@
-/** A private libvirtd with N small guests on libvirt's test driver, and the policies that promise exactly what is there. */
+/** A private libvirtd with N small guests on libvirt's test driver, and policies that promise exactly these guests. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Connection, connect } from "node-libvirt";
 import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvirtd.ts";
 import { type RecordingProxy, startRecordingProxy } from "../support/recording-proxy.ts";
 
-/** How the guests stand, and so what their promises ask for. */
+/** The state of all guests, which their promises also request. */
 export type Condition = "running" | "down";
 
-/** Guests of one number and condition behind one daemon. `await using` takes all of it down. */
+/** A libvirtd with `count` guests in the same state. `await using` stops it. */
 export interface Fleet {
   readonly count: number;
   readonly condition: Condition;
-  /** Straight to the daemon, in libvirt's long form that virsh and cf-agent need too. */
+  /** Direct URI of the daemon, in the long form that virsh and cf-agent also accept. */
   readonly uri: string;
-  /** The same daemon through a proxy that counts calls. */
+  /** URI of the same daemon through a proxy that counts calls. */
   readonly countedUri: string;
   readonly proxy: RecordingProxy;
-  /** Keeps the test driver's state: it lasts while one connection is open. */
+  /** Kept open because the test driver loses its state when its last connection closes. */
   readonly connection: Connection;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** Starts a daemon and fills it; an empty one (`fill: false`) is for passes that create everything. */
+/**
+ * Starts a daemon and defines its guests. With `fill` false it stays empty, for convergence runs that create all
+ * guests.
+ */
 export async function startFleet(count: number, condition: Condition, fill = true): Promise<Fleet> {
   const host = await startTestDriverLibvirtd();
   try {
@@ -60,7 +63,6 @@ function fleetOf({ host, connection, proxy, count, condition }: FleetDependencie
   };
 }
 
-/** Name of the guest with this number. */
 export function guestName(index: number): string {
   return `guest-${index}`;
 }
@@ -74,7 +76,7 @@ function guestXml(name: string): string {
 </domain>`;
 }
 
-/** Two lanes: the daemon serves one client's calls side by side, and filling is not what is measured. */
+/** Defines the guests in two concurrent loops to shorten the setup, which is not measured. */
 async function fillDaemon(connection: Connection, count: number, condition: Condition): Promise<void> {
   const fillLane = async (first: number): Promise<void> => {
     for (let index = first; index < count; index += 2) {
@@ -85,15 +87,15 @@ async function fillDaemon(connection: Connection, count: number, condition: Cond
   await Promise.all([fillLane(0), fillLane(1)]);
 }
 
-/** What the promises of a policy say beside name, type and state. */
 export interface PolicyInit {
   readonly state: string;
-  /** Promise the definition too, as XML in the policy: Berth then compares it with libvirt's. */
+  /** Whether promises include the domain XML, which Berth then compares with libvirt's definition. */
   readonly withSpec: boolean;
 }
 
 /**
- * Writes one policy that cf-agent and Berth both read, each guest written out, as an inventory or an import makes it.
+ * Writes a policy that both cf-agent and Berth accept, with one promise per guest, as an inventory or an import would
+ * generate.
  *
  * @returns its path
  */
@@ -112,7 +114,7 @@ bundle agent fleet
 guest_environments:
 ${promises}}
 ${bodies}`;
-  // cf-agent refuses a policy that others may write.
+  // cf-agent refuses a policy that other users can write.
   writeFileSync(path, text, { mode: 0o600 });
   return path;
 }
@@ -138,7 +140,7 @@ function bodyName(name: string): string {
   return name.replaceAll("-", "_");
 }
 
-/** Writes the shortest policy for the same guests: one promise that iterates over a list, one body. @returns its path */
+/** Writes the shortest policy for the same guests, with one promise that iterates over a list, and returns its path. */
 export function writeIteratedPolicy(directory: string, count: number): string {
   const path = join(directory, `iterated-${count}.cf`);
   const names = Array.from({ length: count }, (_, index) => `"${guestName(index)}"`).join(", ");

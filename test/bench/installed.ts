@@ -1,6 +1,6 @@
 /**
- * What a host gets, measured as it lies there after `dpkg -i`: how much of the processor short commands need beside a bare start of the
- * Node that comes with them, and how much of the disk it all needs beside that Node.
+ * Measures the installed Debian package: the CPU time of short commands relative to a bare start of the bundled Node,
+ * and the installed size relative to the size of that Node.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
@@ -9,10 +9,10 @@ import { buildDebianPackage } from "../support/debian-package.ts";
 import type { Figure, Target } from "./figures.ts";
 import { measureInTurns, type Program } from "./process.ts";
 
-/** One program's start is too short for the kernel's clock of 10 ms. */
+/** Each command is run this many times per sample, because one run is too short for the kernel's 10 ms accounting. */
 const starts = 10;
 
-/** Figures and targets of the installed package. @param folder for the package, and for a fleet that the status can tell of */
+/** @param directory receives the package and a simulated fleet for `berth status` to report on */
 export async function measureInstalled(
   directory: string,
   runs: number,
@@ -30,7 +30,7 @@ export async function measureInstalled(
     ["berth --help", 2, ["--help"]],
     ["berth status", 1.8, ["status"]],
   ];
-  // A host's own configuration, as the set-up leaves it, but for the place of the agent.
+  // Use the packaged configuration, and override only the directory of the agent's socket.
   const { run_dir: runDir } = JSON.parse(readFileSync(join(simulation, "h1/config.yaml"), "utf8")) as {
     run_dir: string;
   };
@@ -65,7 +65,7 @@ export async function measureInstalled(
   }
 }
 
-/** The same command line again and again, as a script would. */
+/** Wraps a command in a shell loop that runs it `starts` times. */
 function repeated(command: string, args: readonly string[]): Program {
   const loop = `i=0; while [ $i -lt ${starts} ]; do "$0" "$@" > /dev/null || exit; i=$((i + 1)); done`;
   return { command: "/bin/sh", args: ["-c", loop, command, ...args] };

@@ -1,4 +1,7 @@
-/** What a host with nothing but KVM pays for the other hypervisors: this checkout beside the release that had no adapters for them. */
+/**
+ * Measures the overhead of the other hypervisors' adapters on a KVM-only host, by comparing this checkout with the
+ * first release, which had none.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -12,10 +15,10 @@ import type { Figure, Target } from "./figures.ts";
 import { measureInTurns, type Program } from "./process.ts";
 
 const guests = 10;
-/** Two runs of one program differ by about as much. */
+/** Two runs of the same program differ by about this factor. */
 const limit = 1.1;
 
-/** A cold pass over guests that are as promised, and the memory of a dead-man that has begun to watch. */
+/** Measures a cold convergence run with nothing to change, and the memory of a dead-man after startup. */
 export async function measureKvmOnly(
   directory: string,
   runs: number,

@@ -1,7 +1,9 @@
 /**
- * `npm run bench [-- --json FILE] [--quick] [--only host|checks|kvm|installed|views|readiness|fleet] [--case NAME ...] [--minutes 25]`: Berth beside cf-agent and virsh on one host, then a
- * fleet beside Pacemaker, Keepalived, Serf and etcd, in one run on one machine. Quote the ratios; the times belong to the
- * machine.
+ * `npm run bench [-- --json FILE] [--quick] [--only host|checks|kvm|installed|views|readiness|fleet] [--case NAME ...]
+ * [--minutes 25]`
+ *
+ * Compares Berth with cf-agent and virsh on one host, and a fleet with Pacemaker, Keepalived, Serf and etcd, in one run
+ * on one machine. Quote the ratios, because absolute times depend on the machine.
  */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -33,13 +35,13 @@ const { values } = parseArgs({
     json: { type: "string" },
     quick: { type: "boolean", default: false },
     only: { type: "string", default: "host installed views readiness fleet" },
-    // Of the fleet only; may be given more than once.
+    // Selects cases. May be repeated.
     case: { type: "string", multiple: true, default: [] },
-    // Of the case first-write.
+    // Applies to the case first-write.
     storage: { type: "string", multiple: true, default: [] },
-    // Of the case mass-failover.
+    // Applies to the case mass-failover.
     guests: { type: "string", default: "50" },
-    // Of `--only host` and the cases definitions, mass-failover, move and move-speed.
+    // Applies to `--only host` and to the cases definitions, mass-failover, move and move-speed.
     rounds: { type: "string" },
     minutes: { type: "string", default: "25" },
   },
@@ -47,7 +49,7 @@ const { values } = parseArgs({
 if (!/^(host|checks|kvm|installed|views|readiness|fleet|host installed views readiness fleet)$/.test(values.only)) {
   throw new Error(`--only is host, checks, kvm, installed, views, readiness or fleet, not ${values.only}`);
 }
-// These have tables of their own, and run alone.
+// These cases print their own tables and run alone.
 if (
   ["definitions", "first-write", "mass-failover", "move", "move-speed", "record-window", "soak"].includes(
     values.case.join(),
@@ -60,7 +62,7 @@ const figures: Figure[] = [];
 const targets: Target[] = [];
 const runs = values.quick ? 3 : 7;
 
-/** Figures belong to the machine that they were measured on. */
+/** Printed with the results, which are valid only for this machine. */
 const machine = `${cpus().length} cores (${cpus()[0]?.model.trim()}), Node ${process.versions.node}`;
 const notes = `Medians of whole processes that took turns on ${machine}.
 All programs talk to the same libvirtd and its test driver, whose guests are as the policy promises. "down" guests are
@@ -72,7 +74,7 @@ differs. CALLS were counted in a run of their own through a proxy.
 
 try {
   if (values.only.includes("fleet")) casesNamed(values.case);
-  // As npm ci leaves it: sources may have been edited since.
+  // Rebuild the bundle that `npm ci` built, because the sources may have changed since.
   await buildBundle(fileURLToPath(new URL("../../packages/cli/dist", import.meta.url)));
   if (values.only.includes("host")) await benchHost();
   if (values.only.includes("installed")) await benchPart("what a host gets", measureInstalled);
@@ -105,7 +107,7 @@ function countOf(option: "guests" | "rounds"): number | undefined {
   return Number(text);
 }
 
-/** What there is so far, in the file of `--json`. */
+/** Writes the results so far to the `--json` file. */
 function keep(fleet?: FleetBench): void {
   if (values.json === undefined) return;
   const measured = { figures, targets: [...targets, ...(fleet?.targets ?? [])], ...(fleet && { fleet }) };
@@ -142,7 +144,7 @@ async function benchHost(): Promise<void> {
   process.stdout.write(`${renderFigures(figures, targets)}\n${notes}\n`);
 }
 
-/** Of `--only host`, only the pass with XML compared beside the one without. */
+/** The subset of `--only host` that compares convergence runs with and without XML comparison. */
 async function benchDefinitions(): Promise<void> {
   requireTools();
   for (const condition of ["down", "running"] as const) await compareOnFleet(1000, condition, true);
@@ -162,7 +164,7 @@ async function benchPolicyChecks(): Promise<void> {
   targets.push(...checks.targets);
 }
 
-/** All programs on one fleet that is as its policy promises. */
+/** Measures all programs on guests that already match their policy. */
 async function compareOnFleet(count: number, condition: Condition, onlyPasses = false): Promise<void> {
   await using fleet = await startFleet(count, condition);
   const policy = writePolicy(directory, count, { state: condition, withSpec: false });
@@ -217,7 +219,7 @@ async function compareWarm(fleet: Fleet, policy: string, name: string): Promise<
   });
 }
 
-/** From nothing to ten thousand running guests in one pass, then a pass with nothing to do. */
+/** Measures a convergence run that creates 10,000 guests, and then one with nothing to do. */
 async function passOverTenThousand(): Promise<void> {
   const count = 10_000;
   await using fleet = await startFleet(count, "running", false);
@@ -243,7 +245,7 @@ function judge(): void {
       unit: "x cf-agent",
     });
   }
-  // In CPU time: waiting for libvirtd is the same for every call, and for every program.
+  // Compare CPU time, because the wait for libvirtd is the same for every call and every program.
   const program = "berth converge, XML compared";
   const early = (cpuOf("1000 running", program) - cpuOf("10 running", program)) / 990;
   const late = (cpuOf("10000 running", program) - cpuOf("1000 running", program)) / 9000;

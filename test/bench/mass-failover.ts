@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- --case mass-failover [--guests 50] [--rounds 3]`: a host with many QEMU guests loses its power. The time until the last one
- * executes elsewhere, beside Pacemaker's VirtualDomain agent with the same guests on the same kind of hosts. Each round has new hosts.
+ * `npm run bench -- --case mass-failover [--guests 50] [--rounds 3]` cuts the power of a host with many QEMU guests and
+ * measures the time until the last guest executes elsewhere. It compares Berth with Pacemaker's VirtualDomain agent,
+ * using the same guests and the same kind of hosts. Each round uses new hosts.
  */
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -24,7 +25,9 @@ const agentPackages = {
   "libxml2-utils": "/usr/bin/xmllint",
 };
 
-/** Prints its table. @returns whether the target is met; it is judged only at its own number of guests */
+/**
+ * Prints the results and returns whether the target is met. The target applies only if `count` equals `target.guests`.
+ */
 export async function benchMassFailover(count: number, rounds: number): Promise<boolean> {
   install({ packages: { ...pacemakerPackages, ...agentPackages } });
   const load = loadavg()[0]?.toFixed(1);
@@ -86,7 +89,7 @@ async function withPacemaker(guests: readonly string[]): Promise<number[]> {
     );
   await says("Online: [ h1 h2 h3 ]", "crm_mon", "-1");
   const create = (scope: string, xml: string) => run("cibadmin", "--create", "--scope", scope, "--xml-text", xml);
-  // The guests begin on h1, and stay there once the constraint is gone.
+  // The guests start on h1, and stickiness keeps them there after the constraint is removed.
   await run("crm_attribute", "--type", "rsc_defaults", "--name", "resource-stickiness", "--update", "1000");
   await run("crm_attribute", "--name", "stop-all-resources", "--update", "true");
   await create("resources", fenceResource(fleet.hosts.map(({ name }) => name)));
@@ -113,10 +116,10 @@ async function startCluster(fleet: Fleet, { libvirtd }: FleetHost): Promise<void
   }
 }
 
-/** With the operations that the agent's metadata advises. */
+/** Builds a VirtualDomain resource with the operations that the resource agent's metadata recommends. */
 function domainResource(fleet: Fleet, guest: string): string {
   const file = join(fleet.folder, `${guest}.xml`);
-  // The agent reads the definition line by line.
+  // The resource agent parses the XML line by line.
   writeFileSync(file, `${fleet.xmlOf(guest).replaceAll("><", ">\n<")}\n`);
   return `<primitive id="${guest}" class="ocf" provider="heartbeat" type="VirtualDomain">
     <instance_attributes id="${guest}-a"><nvpair id="${guest}-config" name="config" value="${file}"/></instance_attributes>

@@ -3,7 +3,10 @@ import { chmodSync, copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** A throwaway authority and one certificate for all these addresses. Both ends verify the other, as Berth's do. */
+/**
+ * Creates a temporary CA and one certificate for all these addresses. Both ends verify each other, as in Berth's
+ * migrations.
+ */
 export function migrationCertificates(addresses: readonly string[]): Disposable & { readonly qemuSettings: string[] } {
   const directory = mkdtempSync(join(tmpdir(), "berth-bench-x509-"));
   const make = (name: string, extensions: readonly string[], ...more: readonly string[]) => {
@@ -16,7 +19,7 @@ export function migrationCertificates(addresses: readonly string[]): Disposable 
   const names = `subjectAltName=${addresses.map((address) => `IP:${address}`).join(",")}`;
   const usage = ["keyUsage=digitalSignature,keyEncipherment", "extendedKeyUsage=serverAuth,clientAuth"];
   make("server", ["basicConstraints=CA:FALSE", names, ...usage], "-CA", "ca-cert.pem", "-CAkey", "ca-key.pem");
-  // QEMU reads them as its own user.
+  // QEMU reads the files as an unprivileged user.
   chmodSync(directory, 0o755);
   chmodSync(join(directory, "server-key.pem"), 0o644);
   for (const part of ["key", "cert"])

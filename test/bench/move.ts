@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- --case move`: how long a guest stands still, and how fast its memory travels, beside `virsh migrate`.
- * `--case move-speed` runs only the two comparisons in which both or neither encrypt.
+ * `npm run bench -- --case move` compares the downtime and throughput of live migration with `virsh migrate`. `--case
+ * move-speed` runs only the two comparisons in which both or neither encrypt.
  */
 import { loadavg } from "node:os";
 import type { Fleet } from "../support/fleet/fleet.ts";
@@ -15,14 +15,14 @@ import { migrationCertificates } from "./migration-certificates.ts";
 
 interface Setting {
   readonly title: string;
-  /** What each guest has in its memory. */
+  /** Amount of guest memory that is filled with data. */
   readonly mib: number;
-  /** Of the network. @default no limit */
+  /** Bandwidth limit of the network, in `tc` syntax. @default no limit */
   readonly rate?: string;
   readonly judged: boolean;
-  /** `tls`: both encrypt. `direct`: neither does. @default only Berth encrypts */
+  /** `tls`: both Berth and virsh encrypt. `direct`: neither does. @default only Berth encrypts */
   readonly alike?: "tls" | "direct";
-  /** The target of a like-for-like comparison, which has none for the pause. */
+  /** Minimum throughput relative to virsh in a like-for-like comparison. Such comparisons have no downtime target. */
   readonly speedLeast?: number;
 }
 
@@ -41,7 +41,7 @@ interface Sample {
   readonly mibPerSecond: number;
 }
 
-/** Prints its table. @returns whether the targets are met */
+/** Prints the results and returns whether the targets are met. */
 export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boolean> {
   const load = loadavg()[0]?.toFixed(1);
   const rows: string[][] = [];
@@ -72,7 +72,9 @@ export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boo
   return isMet;
 }
 
-/** Two guests of one definition on the same hosts: policy promises one, and the other is libvirt's alone. */
+/**
+ * Alternately migrates two identical guests between the same hosts: one with Berth, and an unmanaged one with virsh.
+ */
 async function takeTurns({ mib, rate, alike }: Setting, rounds: number) {
   const edit = (xml: string) => withBallast(xml, mib);
   using certificates = alike === "tls" ? migrationCertificates([1, 2].map(addressOf)) : undefined;
@@ -103,7 +105,10 @@ async function takeTurns({ mib, rate, alike }: Setting, rounds: number) {
   return samples;
 }
 
-/** The pause is the guest's own: from its last tick there to its first one here. The speed is by libvirt's count of bytes and time. */
+/**
+ * Measures one migration. Downtime runs from the guest's last tick on the source to its first on the destination.
+ * Throughput comes from libvirt's job statistics.
+ */
 async function sample(fleet: Fleet, guest: string, to: FleetHost, move: () => Promise<unknown>): Promise<Sample> {
   const sinceMs = nowMs();
   await Promise.all([move(), fleet.settled([guest], { withinMs: 120_000, steadyMs: 1_500, on: [to.name] })]);

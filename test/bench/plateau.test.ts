@@ -8,11 +8,11 @@ const series = (...parts: ((names: number) => number)[]) =>
   }));
 const sawtooth = (names: number) => (names % 1_500) * 1_000;
 
-test("a list that fills up early and a log that rotates are a plateau", () => {
+test("reports no growth for a bounded list that fills up early and a rotating log", () => {
   expect(growthPerName(series((names) => 500 * Math.min(names, 10_000) + sawtooth(names)))).toBe(0);
 });
 
-test("a leak is measured through the rotation of a log", () => {
+test("measures a leak despite a rotating log", () => {
   expect(growthPerName(series((names) => 300 * names + sawtooth(names)))).toBeCloseTo(300, 0);
 });
 
@@ -22,6 +22,6 @@ test("two logs that rotate at different times neither show growth nor hide a lea
   expect(growthPerName(series(sawtooth, slower, (names) => 150 * names))).toBeCloseTo(150, 0);
 });
 
-test("too few samples are no verdict", () => {
+test("throws if there are too few samples", () => {
   expect(() => growthPerName([{ names: 20_000, bytes: { all: 1 } }])).toThrow("too few samples");
 });

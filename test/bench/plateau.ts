@@ -1,16 +1,20 @@
 export interface SoakSample {
-  /** Guest names used so far. */
+  /** Number of guest names used so far. */
   readonly names: number;
-  /** By part. Parts grow and shrink independently, as the event log and the database do. */
+  /** Size of each component, such as the event log or the database. Components grow and shrink independently. */
   readonly bytes: Readonly<Record<string, number>>;
 }
 
-/** The agent's bounded lists are full by then: 10,000 former names are the last. */
+/**
+ * Fraction of the run that is warm-up. By then the agent's bounded lists are full; the last to fill is that of 10,000
+ * former guest names.
+ */
 export const warmUp = 0.55;
 
 /**
- * Bytes of growth for each further name. The samples after the warm-up are split into two halves, and their minima are compared,
- * because logs and databases grow and shrink in a sawtooth. Each part has its own minimum: two sawtooths are seldom low together.
+ * Returns the growth in bytes per additional guest name. The samples after the warm-up are split into two halves whose
+ * minima are compared, because logs and databases grow and shrink in a sawtooth. The minimum is taken per component,
+ * because two sawtooths are seldom low at the same time.
  */
 export function growthPerName(samples: readonly SoakSample[]): number {
   const total = samples.at(-1)?.names ?? 0;

@@ -1,16 +1,15 @@
-/** One process from outside: wall time, CPU time and peak memory, as the kernel counts them. */
+/** Measures a process's wall time, CPU time and peak memory with GNU time. */
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 
-/** What GNU time reports of one run. */
+/** The measurements of one run. */
 export interface Sample {
   readonly wallSeconds: number;
-  /** User and system time together. */
+  /** User plus system time. */
   readonly cpuSeconds: number;
   readonly peakMib: number;
 }
 
-/** A command line to measure. */
 export interface Program {
   readonly command: string;
   readonly args: readonly string[];
@@ -19,7 +18,7 @@ export interface Program {
 
 const timeBinary = "/usr/bin/time";
 
-/** Fails at once where something is missing that the bench needs beside the packages of the tests. */
+/** Throws if a package is missing that the benchmark needs in addition to those of the tests. */
 export function requireTools(): void {
   const missing = Object.entries({
     time: timeBinary,
@@ -32,7 +31,9 @@ export function requireTools(): void {
   throw new Error(`The bench needs Debian packages. Run as root: apt-get install -y ${missing.join(" ")}`);
 }
 
-/** Runs a program once. Rejects with its own words when it fails: a run that failed has no time worth quoting. */
+/**
+ * Runs a program once. Rejects with the program's stderr if it fails, because the time of a failed run is meaningless.
+ */
 export async function measure({ command, args, environment }: Program): Promise<Sample> {
   const began = performance.now();
   const child = spawn(timeBinary, ["-q", "-f", "\n%U %S %M", command, ...args], {
@@ -53,15 +54,14 @@ export async function measure({ command, args, environment }: Program): Promise<
   return { wallSeconds, cpuSeconds: user + system, peakMib: kib / 1024 };
 }
 
-/** A program and how often it is run. */
 export interface Contender {
   readonly program: Program;
   readonly runs: number;
 }
 
 /**
- * The median of each figure for each program. The programs take turns, so that whatever else the machine does meets
- * all of them alike; one round before the first one warms caches.
+ * Returns the median of each figure for each program. Runs are interleaved, so that background load affects all
+ * programs equally. An extra first round warms the caches.
  */
 export async function measureInTurns(contenders: readonly Contender[]): Promise<Sample[]> {
   for (const { program, runs } of contenders) if (runs > 1) await measure(program);
@@ -79,7 +79,6 @@ export async function measureInTurns(contenders: readonly Contender[]): Promise<
   }));
 }
 
-/** The middle value. */
 export function median(values: readonly number[]): number {
   return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN;
 }

@@ -1,4 +1,4 @@
-/** The command lines that are compared: Berth, cf-agent and virsh, on the same daemon and, where they read one, the same policy. */
+/** The command lines that are compared: Berth, cf-agent and virsh, with the same daemon and the same policy. */
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -7,13 +7,13 @@ import type { Program } from "./process.ts";
 
 const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 
-/** Where a run keeps its files, and whether its calls go through the counting proxy. */
+/** The working directory of a run and its libvirt URI, which may point to the counting proxy. */
 export interface RunPlace {
   readonly folder: string;
   readonly uri: string;
 }
 
-/** One pass of Berth, as a user types it. */
+/** One convergence run of Berth. */
 export function berthConverge(policy: string, { folder: directory, uri }: RunPlace): Program {
   return {
     command: launcher,
@@ -21,21 +21,20 @@ export function berthConverge(policy: string, { folder: directory, uri }: RunPla
   };
 }
 
-/** Berth's check of a policy, without any hypervisor. */
 export function berthCheck(policy: string): Program {
   return { command: launcher, args: ["check", policy] };
 }
 
-/** CFEngine's check of a policy. */
 export function cfPromises(policy: string): Program {
   return { command: "/usr/bin/cf-promises", args: ["-c", "-f", policy] };
 }
 
 /**
- * One pass of cf-agent. Its URI for type `test` is built in (`test:///default`, a driver inside cf-agent's own process
- * that forgets everything at its end) and no setting changes it: libvirt's `uri_aliases` do not match names with `:` or
- * `/`. So a copy of the installed program is used in which that one text is empty. libvirt takes an empty URI for none
- * and asks `LIBVIRT_DEFAULT_URI`, which names the daemon. Nothing else differs.
+ * One run of cf-agent against the daemon at `uri`.
+ *
+ * cf-agent hard-codes `test:///default` for type `test`, which is an in-process driver that loses its state on exit. No
+ * setting overrides this, and libvirt's `uri_aliases` do not match names with `:` or `/`. The benchmark therefore runs
+ * a copy of the binary in which only that string is emptied. For an empty URI, libvirt uses `LIBVIRT_DEFAULT_URI`.
  */
 export function cfAgent(policy: string, { folder: directory, uri }: RunPlace): Program {
   return {
@@ -56,12 +55,12 @@ function cfAgentWithoutUri(directory: string): string {
   return path;
 }
 
-/** The least that any tool can do with virsh: one process, one list. */
+/** The cheapest use of virsh: one process that lists all guests. */
 export function virshList({ uri }: RunPlace): Program {
   return { command: "/usr/bin/virsh", args: ["-q", "-c", uri, "list", "--all"] };
 }
 
-/** What a shell script does: ask for the state of each guest, in one virsh. */
+/** Queries the state of each guest in one virsh process, as a shell script would. */
 export function virshStates(fleet: Fleet, { uri }: RunPlace): Program {
   const asks = Array.from({ length: fleet.count }, (_, index) => `domstate ${guestName(index)}`).join("; ");
   return { command: "/usr/bin/virsh", args: ["-q", "-c", uri, asks] };

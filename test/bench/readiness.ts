@@ -1,6 +1,6 @@
 /**
- * What the readiness checks of 1,000 guests add to an idle agent. The real service runs against a real libvirtd and real files, with
- * the pauses between its ticks left out. CPU time includes the child processes.
+ * Measures the CPU time that readiness checks of 1,000 guests add to an idle agent, including child processes. The real
+ * service runs against a real libvirtd and real files, without waiting between ticks.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import { startLibvirtd } from "../support/libvirtd.ts";
 import type { Figure, Target } from "./figures.ts";
 
 const guests = 1_000;
-/** Three rounds over all guests. */
+/** Simulated duration, which covers three rounds over all guests. */
 const seconds = 1_200;
 
 export async function measureReadiness(
@@ -60,7 +60,7 @@ async function measureIdle(uri: string, directory: string, blocked: number): Pro
   };
   host.setPolicy(promises);
   await settle();
-  // New obstacles are checked more often for a minute, which is not the idle state.
+  // Skip the first minute, in which new obstacles are checked more often than in the idle state.
   time.ms = 120_000;
   const before = cpuSeconds();
   for (const endMs = time.ms + 1_000 * seconds; time.ms < endMs; time.ms += 1_000) {
@@ -80,7 +80,7 @@ function definition(path: string): string {
   return `<domain type='qemu'>${os}<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>${image}${card}</devices></domain>`;
 }
 
-/** utime, stime, cutime and cstime of proc_pid_stat(5), which count in hundredths of a second. */
+/** Sums utime, stime, cutime and cstime, which are in hundredths of a second. See proc_pid_stat(5). */
 function cpuSeconds(): number {
   const stat = readFileSync("/proc/self/stat", "utf8");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");

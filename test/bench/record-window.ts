@@ -1,4 +1,7 @@
-/** `npm run bench -- --case record-window`: for how long after a change a power cut would leave it unrecorded. */
+/**
+ * `npm run bench -- --case record-window` measures the window after an external snapshot in which a power cut would
+ * leave the snapshot out of the guest's state record.
+ */
 import { loadavg } from "node:os";
 import { Fleet } from "../support/fleet/fleet.ts";
 import { quantile } from "../support/fleet/run-record.ts";

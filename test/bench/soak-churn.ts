@@ -1,14 +1,17 @@
-/** Guests come and go through pushed policy: each is promised until it runs, then promised `delete` until no host defines it, then dropped. */
+/**
+ * Creates and deletes guests through pushed policy. Each guest is promised until it runs, then promised as `delete`
+ * until no host defines it, and then removed from the policy.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { EmbeddedHypervisor } from "@berth/drivers/embedded/embedded-hypervisor";
 import type { Step } from "@berth/planner";
 import type { SoakFleet } from "./soak-fleet.ts";
 
-/** Pushes wait while this many pushes' guests are in policy. */
+/** New guests are held back while the policy contains this many pushes' worth of guests. */
 const backlogMax = 12;
 /**
- * They also wait while this many registers exist or are about to, two for each guest. Otherwise the backlog of their deletion, and with it
- * the space that the store reserves, would follow the load of the machine.
+ * New guests are also held back while this many registers exist or are about to, at two per guest. Otherwise the
+ * backlog of register deletions, and thus the space that the store reserves, would depend on the machine's load.
  */
 const registersMax = 900;
 const patienceMs = 120_000;
@@ -31,7 +34,9 @@ export class Churn {
     await this.until("the guest that stays to run", () => this.#look().running.has("stays"));
   }
 
-  /** One push with new guests. One of them has no definition in policy, so that its state record is replicated. */
+  /**
+   * Pushes a batch of new guests. One of them has no definition in the policy, so that its state record is replicated.
+   */
   async addGuests(): Promise<void> {
     await this.#retire(() => this.#hasRoom());
     const own = `own-${this.names++}`;
@@ -42,7 +47,7 @@ export class Churn {
     await this.#push();
   }
 
-  /** Leaves only the guest that stays. */
+  /** Deletes all guests except the permanent one, `stays`. */
   async drain(): Promise<void> {
     await this.#retire(() => this.#promised.size === 0);
     await this.#push();
@@ -66,7 +71,7 @@ export class Churn {
   async #retire(isEnough: () => boolean | Promise<boolean>): Promise<void> {
     const advance = async () => {
       const { running, defined } = this.#look();
-      // A host whose policy lagged may have defined a guest after all others had deleted it.
+      // A host with an outdated policy may have defined a guest after all other hosts deleted it.
       for (const name of defined) if (name !== "stays" && !this.#promised.has(name)) this.#promised.set(name, "delete");
       for (const [name, state] of this.#promised) {
         if (state === "create" && running.has(name)) this.#promised.set(name, "delete");
@@ -79,7 +84,7 @@ export class Churn {
     await this.until("guests to start and be deleted", advance, 500);
   }
 
-  /** Returns when every host follows it. */
+  /** Pushes the policy if it has changed, and waits until every host has adopted it. */
   async #push(): Promise<void> {
     const policy = policyOf(this.#promised);
     if (policy === this.#pushed) return;
@@ -117,14 +122,17 @@ ${promises.join("\n")}
 `;
 }
 
-/** What the hosts still keep of former guests: registers, files named after guests, and the guests that the snapshot lists. */
+/**
+ * Lists the state that hosts still keep for deleted guests: registers, gossip entries, per-guest files and snapshot
+ * entries.
+ */
 export async function leftOvers({ hosts }: SoakFleet): Promise<readonly string[]> {
   const found = hosts.map(async (host) => {
     const { claims, gossip } = JSON.parse(await host.snapshotText());
     const files = [...host.stateFiles().keys()];
     const count = (what: string, seen: number, most: number) => (seen <= most ? [] : [`${host.name}: ${seen} ${what}`]);
     return [
-      // The guest that stays, its UUID, and the floor.
+      // Three registers remain: the permanent guest, its UUID, and the floor.
       ...count("registers", claims.voter.registers, 3),
       ...count("guests", claims.guests.length, 1),
       ...count("gossip entries", gossip.length, 2 * hosts.length),

@@ -1,4 +1,7 @@
-/** Three hosts for the soak: `berth agent` and `berth dead-man` as processes, with the embedded hypervisor and short retention. */
+/**
+ * Three hosts for the soak test. Each runs `berth agent` and `berth dead-man` as processes, with the embedded
+ * hypervisor and a short retention period.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -66,7 +69,7 @@ export class SoakHost {
     }
   }
 
-  /** @throws where a process has ended, since a restart would hide a leak */
+  /** @throws Error if a daemon has exited; restarting it would hide a leak */
   requireAlive(): void {
     for (const [role, { exitCode, signalCode }] of this.#processes)
       if (exitCode !== null || signalCode !== null)
@@ -105,7 +108,7 @@ export class SoakHost {
     return JSON.parse(await this.snapshotText()).claims.voter.registers;
   }
 
-  /** Paths below the state directory, with their sizes. */
+  /** Returns the size of each file in the state directory, by relative path. */
   stateFiles(): ReadonlyMap<string, number> {
     const files = new Map<string, number>();
     const walk = (directory: string): void => {
@@ -131,10 +134,10 @@ export class SoakHost {
 }
 
 export class SoakFleet {
-  /** In memory: the soak measures sizes, and syncs would take most of its time. */
+  /** On tmpfs, because the soak test measures sizes and syncs would take most of its time. */
   readonly #directory = mkdtempSync("/dev/shm/berth-soak-");
   readonly #policyFile = join(this.#directory, "promises.cf");
-  /** It has the fleet key. */
+  /** The host that has the fleet key. */
   readonly first = new SoakHost(this.#directory, "h1");
   readonly hosts = [this.first, ...["h2", "h3"].map((name) => new SoakHost(this.#directory, name))];
 
@@ -145,12 +148,12 @@ export class SoakFleet {
       ...{ host: name, stateDir },
       listen: [`/ip4/${ownLoopback()}/tcp/7946`],
     }));
-    // The long lease survives a machine that the soak itself keeps busy.
+    // Use a long lease, because the soak test itself keeps the machine busy.
     await makeFleet(members, { profile: profiles.standard });
     for (const host of this.hosts) host.start(own);
   }
 
-  /** What `berth policy push` does after its preview. @returns the policy's number */
+  /** Does what `berth policy push` does after its preview, and returns the policy's number. */
   async push(policy: string): Promise<number> {
     const { stateDir } = this.first;
     writeFileSync(this.#policyFile, policy);
@@ -172,7 +175,7 @@ export class SoakFleet {
   }
 }
 
-/** The agent may remove a directory at any moment. */
+/** Tolerates a missing directory, because the agent may remove one at any time. */
 function namesIn(directory: string): readonly string[] {
   try {
     return readdirSync(directory);

@@ -1,4 +1,7 @@
-/** Loaded into the soak's agents and dead-man processes. Answers each message of the parent with the live heap of the main thread and its share of compiled code, in bytes. */
+/**
+ * Preloaded into the agents and dead-man processes of the soak test. Responds to each message from the parent with the
+ * main thread's live heap size and the size of its compiled code, in bytes.
+ */
 import { getHeapCodeStatistics } from "node:v8";
 import { isMainThread } from "node:worker_threads";
 

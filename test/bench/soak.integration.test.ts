@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Churn, leftOvers } from "./soak-churn.ts";
 import { SoakFleet } from "./soak-fleet.ts";
 
-test("nothing is left of a hundred guests that came and went, and the one that stays keeps running", {
+test("leaves no state behind for 100 deleted guests, and keeps the permanent guest running", {
   timeout: 300_000,
 }, async () => {
   await using fleet = new SoakFleet();

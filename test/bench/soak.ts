@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- --case soak [--quick]`: 20,000 guests come and go in 1,000 pushes, and heap, state directory and snapshot must reach
- * a plateau. `--quick` does a tenth, which is too short to judge one.
+ * `npm run bench -- --case soak [--quick]` creates and deletes 20,000 guests in 1,000 pushes. The heap, the state
+ * directory and the snapshot must each reach a plateau. `--quick` runs a tenth of this, which is too short to judge a
+ * plateau.
  */
 import { loadavg } from "node:os";
 import { isMet, renderTargets, type Target } from "./figures.ts";
@@ -10,10 +11,13 @@ import { Churn, leftOvers } from "./soak-churn.ts";
 import { SoakFleet, type SoakHost } from "./soak-fleet.ts";
 
 const namesPerPush = 20;
-/** After the warm-up, the churn stops so often until every former guest is forgotten: a busy agent's heap holds work in progress. */
+/**
+ * After the warm-up, the churn pauses at this interval until all deleted guests are forgotten, because a busy agent's
+ * heap includes work in progress.
+ */
 const roundsPerRest = 125;
 
-/** Each limit, in bytes for each name, is well below the 300 that one register takes. */
+/** The limits are in bytes per guest name. Each is well below the 300 bytes of one register. */
 const gauges: readonly Gauge[] = [
   { what: "agent heap", limit: 100, rounds: 25, read: async (host) => ({ all: await host.heapBytes("agent") }) },
   {
@@ -30,7 +34,7 @@ const gauges: readonly Gauge[] = [
 interface Gauge {
   readonly what: string;
   readonly limit: number;
-  /** Between two samples. */
+  /** Number of rounds between samples. */
   readonly rounds: number;
   read(host: SoakHost): Promise<SoakSample["bytes"]>;
 }
@@ -88,7 +92,7 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
   return targets.every(isMet);
 }
 
-/** @returns what is still left of former guests when waiting has not helped */
+/** Deletes all guests and waits for their state to be removed. Returns whatever remains after the timeout. */
 async function rest(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
   let left: readonly string[] = [];
   const isClean = async () => {
@@ -102,7 +106,7 @@ async function rest(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> 
   return left;
 }
 
-/** Every file counts, in one of three parts. */
+/** Sums the sizes of all state files in three groups. */
 function stateBytes(host: SoakHost): SoakSample["bytes"] {
   const bytes = { database: 0, events: 0, other: 0 };
   for (const [path, size] of host.stateFiles())

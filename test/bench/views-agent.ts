@@ -1,6 +1,6 @@
 /**
- * `views-agent.ts FOLDER CONDITION`: the real API and a full journal over one made-up moment of 50 hosts and 2,000 guests. It answers each message
- * of its parent with the processor time that it has used, and ends with it.
+ * `views-agent.ts FOLDER CONDITION` serves the real API with a full event log and a synthetic snapshot of 50 hosts and
+ * 2,000 guests. It responds to each message from its parent with its CPU usage, and exits with the parent.
  */
 import { join } from "node:path";
 import { startApi } from "../../packages/agent/src/api/start-api.ts";
@@ -37,7 +37,7 @@ const what = {
   hears: hosts.map((host) => ({ host, up: silent[host] === undefined, heardAgeMs: 100 })),
 };
 const facts = new Map(hosts.map((host) => [host, { what, ageMs: 100 }]));
-// A new one for each request, as an agent makes it: nothing that was worked out before counts.
+// Create a new snapshot object for each request, as an agent does, so that memoized results are not reused.
 const shown = fakeAgent(() => ({ ...moment, facts, journals, wallClockMs: Date.now() }));
 const agent = { ...shown, events: (id = 0, sinceMs?: number) => journal.since(id, sinceMs) };
 const config = { socketPath: join(directory, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };

@@ -1,4 +1,4 @@
-/** How long an operator waits for `berth status` and for the page, and how long the agent is kept from its own work by that. */
+/** Measures the latency of `berth status` and of the status page, and the CPU time that they cost the agent. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
@@ -13,7 +13,7 @@ const conditions = ["all well", "half silent", "none runs", "all twice"];
 const pages = ["/", "/?guest=web1999"];
 const requests = 21;
 
-/** Of a fleet of 50 hosts and 2,000 guests, well and in three kinds of trouble. */
+/** Measures a fleet of 50 hosts and 2,000 guests, both healthy and in three failure conditions. */
 export async function measureViews(
   directory: string,
   runs: number,
@@ -29,7 +29,7 @@ export async function measureViews(
   return { figures, targets };
 }
 
-/** The same targets of an agent that runs. */
+/** Measures `berth status` and the status page against a running agent. */
 export async function viewTargetsOf(socketPath: string, fleet: string): Promise<readonly Target[]> {
   const [status] = await measureInTurns([
     { program: { command: launcher, args: ["status", "--socket", socketPath] }, runs: 7 },
@@ -43,7 +43,7 @@ export async function viewTargetsOf(socketPath: string, fleet: string): Promise<
 async function measureCondition(parent: string, fleet: string, runs: number): Promise<readonly Figure[]> {
   const directory = mkdtempSync(join(parent, "views-"));
   const socketPath = join(directory, "agent.sock");
-  // An agent's settings of V8 save memory and cost time.
+  // Use the agent's V8 flags, which trade speed for memory.
   const execArgv = /dead-man\) m="([^"]+)"/.exec(readFileSync(launcher, "utf8"))?.[1]?.split(" ");
   if (execArgv === undefined) throw new Error(`${launcher} no longer says how an agent's Node is started`);
   const agent = fork(new URL("./views-agent.ts", import.meta.url), [directory, fleet], { execArgv });
@@ -65,7 +65,7 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
   }
 }
 
-/** The median, from the request to the last byte. */
+/** Returns the median time from a request to the last byte of its response. */
 async function answerSeconds(socketPath: string, path: string): Promise<number> {
   const times: number[] = [];
   while (times.length < requests) {

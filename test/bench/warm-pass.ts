@@ -1,16 +1,18 @@
-/** What a pass costs inside a process that stays: the agent's case, without starting Node and opening connections. */
+/**
+ * Measures a convergence run inside a long-lived process, as in the agent, without Node startup or connection setup.
+ */
 import { BerthHost } from "@berth/agent";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import type { Fleet } from "./fleet.ts";
 import { median } from "./process.ts";
 
-/** Seconds, medians over the same number of runs, one after the other on the same daemon. */
+/** Medians of the same number of alternating runs against the same daemon. */
 export interface WarmTimes {
   readonly passSeconds: number;
   readonly bulkStatsSeconds: number;
 }
 
-/** Times a pass with nothing to do beside the one bulk call that it cannot do without. */
+/** Times a convergence run with nothing to do, and the one bulk stats call that every run needs. */
 export async function measureWarmPass(
   fleet: Fleet,
   policy: string,
@@ -26,7 +28,7 @@ export async function measureWarmPass(
   const stats = async (): Promise<void> => {
     await fleet.connection.domains.allStats({ state: true });
   };
-  // The first passes fill caches and let the compiler learn.
+  // The first runs fill caches and warm up the JIT compiler.
   for (let run = 0; run < 3; run += 1) {
     await pass();
     await stats();

@@ -1,4 +1,7 @@
-/** Samples what the test has done to a fleet: which hosts can reach a quorum, and which guests Berth was told to stop. */
+/**
+ * Samples the conditions that the test has imposed on a fleet: which hosts can reach a quorum, and which guests Berth
+ * was told to stop.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
@@ -13,7 +16,7 @@ export class Conditions {
   readonly #fleet: Fleet;
   readonly #samples: (Omit<HostCondition, "hasQuorum"> & { readonly voters: number })[] = [];
   readonly #started = new WeakSet<HostProcess>();
-  /** Agents that were stopped in order. Their hosts keep the lease until the next one has started. */
+  /** Agents that were stopped gracefully for a restart. Their hosts keep the lease until the new agent has started. */
   readonly #restarting = new Map<FleetHost, HostProcess>();
   readonly #faults = new Set<{ readonly host: FleetHost; readonly fault: Fault }>();
   readonly #fencedByOne = new Set<string>();
@@ -48,7 +51,10 @@ export class Conditions {
     }));
   }
 
-  /** One voter's fence lasts for the host's incarnation, and leaves it one vote fewer. Only the host's log shows it. */
+  /**
+   * Records the hosts that a single voter has fenced. Such a host has one vote fewer for the rest of its incarnation,
+   * and only its own log shows this.
+   */
   #noteFences(): void {
     for (const host of this.#fleet.hosts) {
       const log = readFileSync(host.daemon("agent").logFile, "utf8");

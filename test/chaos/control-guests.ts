@@ -1,4 +1,7 @@
-/** A guest on each host that no policy names. Whatever harms it is the fault's doing, or the machine's, and not Berth's. */
+/**
+ * Returns the name of a host's control guest, which no policy names. An outage that also affects the control guest was
+ * caused by the fault or the machine rather than by Berth.
+ */
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { uuidOf } from "../support/fleet/fleet-policy.ts";
 import { tickingGuestXml } from "../support/fleet/ticking-guest.ts";
@@ -7,7 +10,7 @@ export function controlOf(host: string): string {
   return `ctl-${host}`;
 }
 
-/** The control guest comes first, like one that libvirt starts at boot. */
+/** Boots a host. The control guest starts before Berth, like a guest that libvirt autostarts. */
 export async function boot(host: FleetHost): Promise<void> {
   await host.powerOn();
   await startControl(host);

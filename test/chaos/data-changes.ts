@@ -1,6 +1,7 @@
 /**
- * What happens to guests' data before an episode's faults strike: an external snapshot or a disk move, a host that lacks a guest's
- * medium, a stale copy at the disk's path. Afterwards every boot must have continued from the last write.
+ * Changes to guests' storage before an episode's faults begin: an external snapshot or a disk move, a host that lacks a
+ * guest's CD-ROM image, or a stale copy at the disk's path. Afterward, every boot must have continued from the last
+ * write.
  */
 
 import { execFile } from "node:child_process";
@@ -18,13 +19,16 @@ import { lostWrites } from "./lost-writes.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
 const run = promisify(execFile);
-/** How many of a guest's latest images are compared with the one that it writes to. */
+/** Number of a guest's most recent images that are compared with its current one. */
 const imagesCompared = 4;
 
-/** Each host has its own. */
+/** Path of a guest's CD-ROM image, of which each host has a local copy. */
 const mediumOf = (guest: string) => `/var/lib/libvirt/images/${guest}.iso`;
 
-/** QEMU cannot snapshot a shareable disk, and without `writethrough` a power cut loses an overlay's newest clusters. */
+/**
+ * Prepares a guest for storage changes. Its disk is locked because QEMU cannot snapshot a shareable disk, and uses
+ * `writethrough` because a power cut would otherwise lose an overlay's newest clusters.
+ */
 export function withData(guest: GuestPromise): GuestPromise {
   const source = `<source file='${mediumOf(guest.name)}'/>`;
   return {
@@ -42,10 +46,10 @@ export function makeMedium(host: FleetHost, guest: string): void {
 }
 
 export class DataChanges {
-  /** From the end of each snapshot or disk move until its owner reported that a majority had the record. */
+  /** Times from the end of each snapshot or disk move until the owner reported that a majority had the state record. */
   readonly windowsMs: number[] = [];
   readonly #fleet: Fleet;
-  /** By guest: images that it has written to, and copies of them. */
+  /** For each guest, the images that it has written to and any copies of them. */
   readonly #images = new Map<string, Set<string>>();
   readonly #reported = new Set<string>();
   #undo: (() => unknown)[] = [];
@@ -55,12 +59,13 @@ export class DataChanges {
   }
 
   /**
-   * Changes a guest of `struck` if it has one. Returns once a majority has the record: the guarantee holds from then on.
-   * @returns what was done
+   * Changes the storage of a guest, preferably one on the host `target`. Resolves once a majority has the state record,
+   * because the guarantee applies from then on.
+   * @returns a description of the change
    */
   async begin({ seed, number, boundMs }: EpisodeInit, struck: FleetHost | undefined): Promise<string> {
     const fleet = this.#fleet;
-    // Choices of their own: an episode has the same faults with these changes and without.
+    // Use a separate random stream, so that an episode has the same faults with and without these changes.
     const choice = new SeededChoice(seed + 2, number);
     const record = await fleet.recorder.look(nowMs());
     const there = fleet.guests.filter((guest) => executingOn(record, guest).includes(struck?.name ?? ""));
@@ -80,12 +85,12 @@ export class DataChanges {
     return `${kind} of ${guest}, ${obstacle} on ${unfit.name}`;
   }
 
-  /** Every host has what it needs again. */
+  /** Restores missing CD-ROM images and removes stale copies. */
   async end(): Promise<void> {
     for (const undo of this.#undo.splice(0)) await undo();
   }
 
-  /** On a calm fleet: what is wrong with the disks that the guests write to, as `guest: what`. Each fault is reported once. */
+  /** Checks the guests' disks and returns each new fault as `guest: fault`. The fleet must be steady. */
   async faults(): Promise<readonly string[]> {
     const found: string[] = [];
     for (const [guest, images] of this.#images) {
@@ -117,7 +122,10 @@ export class DataChanges {
     return path;
   }
 
-  /** As under a share that is not mounted: only this host sees the copy, and a power cut ends that. */
+  /**
+   * Bind-mounts a stale copy over the disk on one host, as if its shared storage were not mounted. A power cut removes
+   * the mount.
+   */
   async #hide(guest: string, path: string, host: FleetHost): Promise<void> {
     const copy = `${path}.stale`;
     await run("cp", ["--sparse=always", path, copy]);
@@ -133,19 +141,24 @@ export class DataChanges {
 
   async #read(path: string): Promise<DiskRecord> {
     const flat = join(this.#fleet.folder, "flat.img");
-    // The head first, by itself: `convert` reads an overlay's cluster table before the head, and would miss a cluster allocated in between.
+    // Read the head separately first. `convert` reads an overlay's cluster table before the head, and would miss a
+    // cluster allocated in between.
     await run("qemu-img", ["dd", "-U", "bs=512", "count=1", `if=${path}`, `of=${flat}`]);
     const before = readFileSync(flat).readUInt32LE(0);
     await run("qemu-img", ["convert", "-U", "-m", "1", "-O", "raw", path, flat]);
     const image = readFileSync(flat);
-    // The guest writes on while its disk is copied, so writes beyond the head are no fault.
+    // The guest keeps writing during the copy, so writes beyond the head are not faults.
     return diskRecordOf(image, { before, after: Number.POSITIVE_INFINITY });
   }
 }
 
-/** QEMU 7.2 aborts if a write arrives during the pivot (`bdrv_co_write_req_prepare`), so the guest is paused for that moment. */
+/**
+ * Pivots to the new image with the guest paused, because QEMU 7.2 aborts if a write arrives during the pivot
+ * (`bdrv_co_write_req_prepare`).
+ */
 async function pivot({ libvirtd }: FleetHost, guest: string): Promise<void> {
-  // The agent may resume it first. virsh goes on after an error, and the caller waits for the record of the new path.
+  // The agent may resume the guest first. virsh continues after an error, and the caller waits until the new path is
+  // recorded.
   await libvirtd.virsh(`suspend ${guest}; blockjob ${guest} hda --pivot; resume ${guest}; domstate ${guest}`);
 }
 

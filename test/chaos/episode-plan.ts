@@ -1,4 +1,4 @@
-/** What happens in an episode: a matter of the seed and of its number, so that it can be had again. */
+/** Plans the faults of a chaos episode from the seed and the episode number, so that an episode can be reproduced. */
 import { grantMs } from "@berth/claims";
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
@@ -9,7 +9,7 @@ import { peopleFaults } from "./people-faults.ts";
 import { resourceFaults } from "./resource-faults.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
-/** One fault with its place in time. */
+/** A fault with its host, start time and duration. */
 export interface PlannedFault {
   readonly fault: Fault;
   readonly host: FleetHost;
@@ -17,21 +17,21 @@ export interface PlannedFault {
   readonly lastsMs: number;
 }
 
-/** Which episode, and how long it may take. */
 export interface EpisodeInit {
   readonly seed: number;
   readonly number: number;
-  /** From the end of the last fault to exactly one everywhere. */
+  /** Time allowed from the end of the last fault until every guest runs on exactly one host. */
   readonly boundMs: number;
   /** Whether the machine's wall clock may be set. */
   readonly clock: boolean;
-  /** Whether guests move live all the while. */
+  /** Whether guests are live-migrated throughout the episode. */
   readonly moves: boolean;
 }
 
 /**
- * Which faults, where and when. The seed and the number decide, but for one thing: hosts are chosen by their place in the
- * order of how many guests they execute now, and half of the time it is the busiest, for little happens on an idle one.
+ * Chooses the faults with their hosts and times. The seed and the episode number determine everything, except that
+ * hosts are chosen by their rank in the current number of guests. Half of the time the busiest host is taken, because a
+ * fault on an idle host tests little.
  */
 export function planEpisode(
   fleet: Fleet,
@@ -65,14 +65,19 @@ function everyFault(fleet: Fleet, clock: boolean): readonly Fault[] {
 
 const alone: readonly string[] = ["disk of the voter lost", "all agents restarted in turn"];
 
-/** One network fault at a time; a host without power has no other fault; a dead-man that is stopped is the only fault of its host. */
+/**
+ * Whether two faults may be in the same episode. There is at most one network fault, and a power or dead-man fault is
+ * the only fault on its host.
+ */
 function goTogether(one: PlannedFault, other: PlannedFault): boolean {
   const touched = [one.fault.touches, other.fault.touches] as const;
   const once: readonly string[] = ["network", "policy", "clock"];
   if (touched[0] === touched[1] && (once.includes(touched[0]) || one.host === other.host)) return false;
-  // Two of three votes lost for good at once, or a restart in turn that waits for a host that is away: not to be borne.
+  // These faults run alone. Otherwise two of three votes could be lost permanently, or a rolling restart could wait for
+  // a host that is down.
   if ([one, other].some(({ fault }) => alone.includes(fault.name))) return false;
-  // The known limit, said by the status: with agent and dead-man both away and no watchdog device nothing stops the guest.
+  // A known limit, which the status reports: if both the agent and the dead-man are out of action and there is no
+  // watchdog device, nothing stops the guest.
   if (touched.includes("dead-man") && touched.includes("network")) return false;
   return one.host !== other.host || !(touched.includes("power") || touched.includes("dead-man"));
 }

@@ -1,4 +1,7 @@
-/** One episode of the campaign: from calm, one to three faults that overlap in time, and calm again. */
+/**
+ * One chaos episode: it starts from a steady fleet, injects one to three overlapping faults, and waits until the fleet
+ * is steady again.
+ */
 
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
@@ -21,32 +24,34 @@ import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
 import { whileGuestsMove } from "./moves-meanwhile.ts";
 import { type Outage, outagesOf } from "./outages.ts";
 
-/** What an episode came to. */
 export interface EpisodeReport {
   readonly number: number;
   readonly plan: string;
-  /** When its faults began to count. */
+  /** Start of the period in which faults were injected and outages are counted. */
   readonly sinceMs: number;
   readonly overlaps: readonly Overlap[];
-  /** Those that were made by hand past libvirt's hook, and that were over as soon as they have to be. */
+  /** Overlaps that a manual action caused by bypassing the libvirt hook, and that ended within the allowed time. */
   readonly overlapsByHand: readonly Overlap[];
-  /** From the end of the last fault until every guest was on exactly one host; undefined when that was not within the bound. */
+  /**
+   * Time from the end of the last fault until every guest was on exactly one host. Undefined if that exceeded the
+   * bound.
+   */
   readonly settledMs: number | undefined;
-  /** Guests that moved: from the last sign on the one host to the first on the other. */
+  /** For each change of host, the time from the guest's last tick on the old host to its first on the new one. */
   readonly failoversMs: readonly number[];
-  /** From a power cut to a guest of that host on another. */
+  /** Times from a power cut until a guest of that host executed on another. */
   readonly afterPowerCutMs: readonly number[];
   readonly pausesMs: readonly number[];
-  /** Live moves, by libvirt's events. */
+  /** Numbers of live migrations, counted from libvirt's events. */
   readonly moves: { readonly begun: number; readonly completed: number };
-  /** Every pause and every end of a guest, with its cause. */
+  /** Every pause and termination of a guest, with its cause. */
   readonly outages: readonly Outage[];
-  /** Why this episode is a failure; empty when it is none. */
+  /** Reasons why the episode failed. Empty if it passed. */
   readonly problems: readonly string[];
   readonly notes: readonly string[];
 }
 
-/** Carries out one episode, on a fleet that is calm. */
+/** Runs one episode. The fleet must be steady. */
 export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataChanges): Promise<EpisodeReport> {
   const { number, boundMs } = init;
   const { plan, choice } = planEpisode(fleet, init, await busiestFirst(fleet));
@@ -78,7 +83,7 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const settled = await withoutError(problems, () =>
     fleet.settled(fleet.guests, { withinMs: boundMs, steadyMs: 1_000 }),
   );
-  // A host that was fenced clears away before it begins anew; and the next episode begins with all hosts back.
+  // A fenced host cleans up before it rejoins, and the next episode needs all hosts back.
   problems.push(...(await reviveDaemons(fleet)));
   const calm = await withoutError(problems, () => fleet.calm(fleet.guests, boundMs));
   await withoutError(problems, () => supervisor.stop());
@@ -90,7 +95,7 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   problems.push(
     ...figures.overlaps.map((o) => `OVERLAP ${o.guest} on ${o.hosts.join(" and ")}: ${o.ms.toFixed(1)} ms`),
   );
-  // A copy that an operator's hand let execute past the hook has written.
+  // Stray writes are expected from a copy that was started manually, bypassing the hook.
   const isByHand = (fault: string) => handActs.some(({ guest }) => fault.startsWith(`${guest}: `));
   const strays = fleet.diskFaults().filter((fault) => !strayBefore.includes(fault) && !isByHand(fault));
   problems.push(...strays.map((fault) => `WRITE ${fault}`));
@@ -163,7 +168,7 @@ function describePlanned({ fault, host, afterMs, lastsMs }: PlannedFault): strin
   return `${fault.name} ${host.name} at ${(afterMs / 1000).toFixed(1)} s for ${(lastsMs / 1000).toFixed(1)} s`;
 }
 
-/** A daemon that ended by itself is a fault of Berth's; an init system would start it again, and so does this. */
+/** Restarts daemons that exited unexpectedly, as an init system would, and reports each exit as a problem. */
 async function reviveDaemons(fleet: Fleet): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const host of fleet.hosts) {
@@ -186,7 +191,7 @@ async function withoutError(problems: string[], run: () => Promise<unknown>): Pr
   }
 }
 
-/** A guest that was made to execute by hand on a host. */
+/** A manual start or resume of a guest on a host. */
 interface HandAct {
   readonly guest: string;
   readonly host: string;
@@ -197,12 +202,15 @@ interface Scene {
   readonly record: RunRecord;
   readonly powerCuts: ReadonlyMap<string, number>;
   readonly handActs: readonly HandAct[];
-  /** K: within this time the dead-man has suspended or killed what it finds executing without a lease. */
+  /** The protocol's K: the time within which the dead-man suspends or kills a guest that executes without a lease. */
   readonly handMaxMs: number;
   readonly sinceMs: number;
 }
 
-/** The one overlap that a person can cause: it begins with the act, on its host, and is over within K. */
+/**
+ * Whether an overlap is explained by a manual action: it involves that guest and host, begins after the action, and
+ * ends within K of it.
+ */
 function isByHand({ guest, hosts, fromMs, ms }: Overlap, { handActs, handMaxMs }: Scene): boolean {
   return handActs.some((act) => {
     return act.guest === guest && hosts.includes(act.host) && fromMs >= act.atMs && fromMs + ms <= act.atMs + handMaxMs;

@@ -1,28 +1,29 @@
-/** A fault of the campaign: it begins, lasts, and ends; what it may destroy follows from what it touches. */
+/** The interface of a chaos fault. The component that a fault touches determines which outages it can excuse. */
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import type { SeededChoice } from "./seeded-choice.ts";
 
-/** What a fault has to know while it lasts. */
 export interface FaultScene {
   readonly fleet: Fleet;
-  /** The host that it is about. */
+  /** The host that the fault targets. */
   readonly host: FleetHost;
   readonly choice: SeededChoice;
-  /** Written down with the time. */
+  /** Adds a timestamped note to the episode's report. */
   note(text: string): void;
-  /** From now on this guest is made to execute on the fault's host by hand, past libvirt's hook. */
+  /**
+   * Declares that this guest is about to be started or resumed manually on the fault's host, bypassing the libvirt
+   * hook.
+   */
   pastHook(guest: string): void;
-  /** A planned restart, which may cost the host's guests no pause. */
+  /** Restarts an agent gracefully, which must not pause the host's guests. */
   restartAgent(host: FleetHost): Promise<void>;
 }
 
-/** One kind of fault. */
 export interface Fault {
   readonly name: string;
-  /** How often it is chosen, beside the others. */
+  /** Relative probability of being chosen. */
   readonly weight: number;
-  /** What it takes away: two faults that touch one part of one host do not go together. */
+  /** The affected component. Two faults never touch the same component of the same host in one episode. */
   readonly touches:
     | "power"
     | "agent"
@@ -36,23 +37,23 @@ export interface Fault {
     | "state disk"
     | "mount"
     | "load";
-  /** How long it may last, in ms; chosen evenly. */
+  /** Range of the duration in milliseconds, sampled uniformly. */
   readonly lasts: readonly [minimum: number, maximum: number];
   begin(scene: FaultScene): Promise<void>;
   end(scene: FaultScene): Promise<void>;
 }
 
-/** Durations in ms that mean something to a fleet. */
+/** Fault durations in milliseconds, scaled to the fleet's timing profile. */
 export interface Durations {
-  /** D_A: how long a voter keeps a lease. */
+  /** The protocol's D_A: how long a voter honors a lease. */
   readonly long: number;
-  /** Up to D_A. */
+  /** A range up to D_A. */
   readonly short: readonly [number, number];
-  /** Up to three times D_A. */
+  /** A range up to three times D_A. */
   readonly any: readonly [number, number];
 }
 
-/** The end of a fault that is over by itself. */
+/** The `end` of a fault that needs no cleanup. */
 export const nothing = async (): Promise<void> => {};
 
 export type Undo = () => Promise<void>;

@@ -1,22 +1,31 @@
-/** Confines one private host to a share of the CPU or of memory while a fault lasts. The groups are children of the caller's, whose limits still hold. */
+/**
+ * Limits the CPU or memory of one private host during a fault. The cgroups are children of the caller's, whose limits
+ * still apply.
+ */
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { makeContainerCgroups } from "../support/container-cgroups.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
-/** `CPUWeight` of the units in `deploy/systemd`, in the scale of `cpu.shares`. */
+/** `CPUWeight` of the units in `deploy/systemd`, converted to the scale of `cpu.shares`. */
 const shares = { agent: 51_200, "dead-man": 102_400, others: 1_024 };
-/** Their `OOMScoreAdjust` plus 1000: a container may raise the score but not lower it. */
+/**
+ * `OOMScoreAdjust` of the units in `deploy/systemd` plus 1000, because a container may raise the score but not lower
+ * it.
+ */
 const oomScores = { agent: 100, "dead-man": 0, others: 1_000 };
 
 export interface Confinement {
   read(file: string): string;
-  /** Returns the host's processes to the caller's group. */
+  /** Moves the host's processes back to the caller's cgroup. */
   end(): Promise<void>;
 }
 
-/** Processes that start in the host from now on inherit the group, unless the test starts them. */
+/**
+ * Moves a host's processes into a cgroup with these settings. Their future children inherit it, but processes that the
+ * test starts do not.
+ */
 export async function confine(
   host: FleetHost,
   controller: "cpu" | "memory",
@@ -40,7 +49,7 @@ export async function confine(
   return {
     read: (file) => readFileSync(join(group, file), "utf8"),
     end: async () => {
-      // A process may fork while the others are moved.
+      // Repeat, because a process may fork while others are being moved.
       for (let round = 0; round < 10; round += 1) for (const pid of members()) await move(pid, dirname(group));
       await cgroups.remove();
     },
@@ -60,7 +69,7 @@ function namespaceOf(pid: string): string | undefined {
   }
 }
 
-/** Asynchronous, because each move waits in the kernel, and the other fleets' faults have to keep their times. */
+/** Asynchronous, because each move blocks in the kernel and would delay the faults of other fleets. */
 function move(pid: string, group: string): Promise<void> {
   return writeUnlessGone(join(group, "cgroup.procs"), pid);
 }
@@ -69,7 +78,7 @@ function writeUnlessGone(path: string, text: string): Promise<void> {
   return writeFile(path, text).catch(ignoreGone);
 }
 
-/** Processes of other namespaces may also be closed to the caller. */
+/** Ignores errors for processes that have exited, and for inaccessible processes in other namespaces. */
 function ignoreGone(error: unknown): undefined {
   if (!["ENOENT", "ESRCH", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   return undefined;

@@ -1,9 +1,8 @@
-/** Faults of a host and of the processes on it. */
+/** Faults of a host and of its processes. */
 import { nowMs } from "../support/fleet/recorder.ts";
 import { boot, controlOf } from "./control-guests.ts";
 import { type Durations, type Fault, type FaultScene, nothing, type Undo, undoable } from "./fault.ts";
 
-/** Power, agent, dead-man, libvirtd, QEMU. */
 export function hostFaults(durations: Durations): readonly Fault[] {
   return [
     ...powerFaults(durations),
@@ -13,7 +12,6 @@ export function hostFaults(durations: Durations): readonly Fault[] {
   ];
 }
 
-/** The whole host. */
 function powerFaults({ long }: Durations): readonly Fault[] {
   return [
     {
@@ -35,7 +33,6 @@ function powerFaults({ long }: Durations): readonly Fault[] {
   ];
 }
 
-/** The agent. */
 function agentFaults({ any }: Durations): readonly Fault[] {
   return [
     {
@@ -81,7 +78,6 @@ function agentFaults({ any }: Durations): readonly Fault[] {
   ];
 }
 
-/** The dead-man. */
 function deadManFaults({ any }: Durations): readonly Fault[] {
   return [
     {
@@ -97,7 +93,6 @@ function deadManFaults({ any }: Durations): readonly Fault[] {
   ];
 }
 
-/** libvirtd, and QEMU itself. */
 function libvirtFaults({ any, short }: Durations): readonly Fault[] {
   return [
     {
@@ -114,11 +109,14 @@ function libvirtFaults({ any, short }: Durations): readonly Fault[] {
   ];
 }
 
-/** One shell signals all, so that they stop together with the control guest. Guests come and go meanwhile. */
+/**
+ * Stops all QEMU processes of a host from one shell, so that the guests stop together with the control guest. Guests
+ * may start or exit concurrently.
+ */
 async function stopEveryGuest({ host, fleet }: FaultScene): Promise<Undo> {
   const files = [...fleet.guests, controlOf(host.name)].map((guest) => `/run/libvirt/qemu/${guest}.pid`);
   const stop = 'pids=$(grep -hs . "$@"); kill -STOP $pids; echo $pids';
   const { stdout } = await host.libvirtd.run("sh", "-c", stop, "sh", ...files);
-  // Only these: the dead-man may have frozen a guest that came later.
+  // Continue only the processes stopped here, because the dead-man may have frozen a guest that started later.
   return async () => void (await host.libvirtd.run("sh", "-c", `kill -CONT ${stdout.trim()} || true`));
 }

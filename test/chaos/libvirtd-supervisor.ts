@@ -1,6 +1,6 @@
 /**
- * Restarts a libvirtd that has crashed, as its unit would: 9.0 can crash when the QEMU of an outgoing migration is killed.
- * The crash excuses no outage.
+ * Restarts a crashed libvirtd, as its systemd unit would. libvirt 9.0 can crash when the QEMU of an outgoing migration
+ * is killed. Such a crash is not accepted as the cause of an outage.
  */
 import { existsSync, readFileSync } from "node:fs";
 import type { Fleet } from "../support/fleet/fleet.ts";
@@ -8,7 +8,7 @@ import type { FleetHost } from "../support/fleet/fleet-host.ts";
 
 const checkMs = 500;
 
-/** Begins when `faults` are over, because they stop libvirtd on purpose. */
+/** Starts supervising once `faults` has resolved, because some faults stop libvirtd on purpose. */
 export function superviseLibvirtds(fleet: Fleet, faults: Promise<unknown>, note: (text: string) => void) {
   let isStopped = false;
   const supervising = faults.then(async () => {
@@ -29,7 +29,7 @@ export function superviseLibvirtds(fleet: Fleet, faults: Promise<unknown>, note:
   };
 }
 
-/** A daemon that ends in order removes its pid file. */
+/** Detects a crash by a stale pid file, which a clean exit would have removed. */
 function hasCrashed(host: FleetHost): boolean {
   if (!host.isUp) return false;
   const pidFile = host.libvirtd.outsidePath("/run/libvirtd.pid");

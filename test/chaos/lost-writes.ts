@@ -1,6 +1,9 @@
 import type { DiskRecord } from "../support/fleet/disk-record.ts";
 
-/** The writes on an earlier image of a guest, or on a copy, that the image it uses now lacks: some boot did not continue from the last one. */
+/**
+ * Returns the writes on an earlier image or copy that the guest's current image lacks. They show that a boot did not
+ * continue from the last write.
+ */
 export function lostWrites(earlier: DiskRecord, current: DiskRecord): string[] {
   return earlier.boots.flatMap(({ host, first, last }) => {
     const kept = current.boots.find((boot) => boot.host === host && boot.first === first)?.last ?? first - 1;

@@ -1,16 +1,19 @@
 /**
- * A campaign of faults on real hosts: private libvirtds with real guests, agents and dead-men as processes, and a recorder
- * that sees every guest execute. Ends with status 1 when two copies executed at once, when a guest was not on exactly one
- * host in time, when a guest was paused or ended without a cause, or when a boot did not continue from the last write.
- * Slow state disks come from a preloaded library, hung mounts from FUSE without a server, and CPU and memory pressure from cgroup v1.
+ * The chaos test. It injects faults into private hosts with real guests, agents and dead-man processes, while a
+ * recorder observes where each guest executes. It exits with status 1 if two copies of a guest executed at once, a
+ * guest was not on exactly one host in time, a guest was paused or terminated without a cause, or a boot did not
+ * continue from the last write.
  *
- *     npm run chaos -- --minutes 30 --seed 7
- *     npm run chaos -- --moves                             guests move live while the faults strike
- *     npm run chaos -- --data                              snapshots, disk moves, stale copies and unlike hosts come first
- *     npm run chaos -- --episodes 100 --fleets 2           two fleets share the episodes
- *     npm run chaos -- --verbose                           prints each pause and end with its cause
- *     npm run chaos -- --bound-seconds 120                 time allowed for a guest to recover
- *     npm run chaos -- --seed 7 --from 12 --episodes 1     one episode again
+ * Slow state disks are simulated with a preloaded library, hung mounts with a FUSE mount that has no server, and CPU
+ * and memory pressure with cgroup v1.
+ *
+ * Example: `npm run chaos -- --minutes 30 --seed 7`. Other options:
+ * - `--moves` live-migrates guests during the faults.
+ * - `--data` first makes snapshots, disk moves, stale copies and hosts that lack an image.
+ * - `--episodes 100 --fleets 2` splits the episodes between two fleets.
+ * - `--verbose` prints each pause and termination with its cause.
+ * - `--bound-seconds 120` sets the time allowed for a guest to recover.
+ * - `--seed 7 --from 12 --episodes 1` repeats one episode.
  */
 
 import { copyFileSync, mkdtempSync, writeFileSync } from "node:fs";
@@ -40,7 +43,7 @@ const { values } = parseArgs({
     profile: { type: "string", default: "fast" },
     from: { type: "string", default: "0" },
     episodes: { type: "string" },
-    // The wall clock belongs to the whole machine, so it is set only where the command line says so.
+    // Clock faults are opt-in, because they set the wall clock of the whole machine.
     clock: { type: "boolean", default: false },
     moves: { type: "boolean", default: false },
     data: { type: "boolean", default: false },
@@ -52,11 +55,11 @@ const minutes = Number(values.minutes ?? (values.episodes === undefined ? 30 : N
 const profile = values.profile === "lan" ? "lan" : "fast";
 const last = values.episodes === undefined ? Number.POSITIVE_INFINITY : from + Number(values.episodes);
 const boundMs = Number(values["bound-seconds"]) * 1000;
-// The last one may run only where a class holds, which every host has until a fault takes it away.
+// The last guest requires the class `web`, which every host has until a fault removes it.
 const guests = Array.from({ length: Number(values.guests) }, (_, index) => ({
   name: `g${index + 1}`,
   host: index + 1 === Number(values.guests) ? "web" : "any",
-  // On half of the disks a lock keeps a second copy out; on the others only Berth does.
+  // Half of the disks have a lock that prevents a second copy. The others rely on Berth alone.
   disk: index % 2 === 0 ? ("locked" as const) : ("unlocked" as const),
   ...(values.moves && { edit: withBallast }),
 })).map((guest) => (values.data ? withData(guest) : guest));
@@ -76,7 +79,7 @@ for (const path of missingForResourceFaults()) console.log(`there is no ${path}:
 await Promise.all(Array.from({ length: Number(values.fleets) }, runFleets));
 if (!isInterrupted) await finish();
 
-/** The terminal sends the signal to the hosts too, so whatever fails from now on says nothing about Berth. */
+/** Handles SIGINT. The terminal also signals the hosts' processes, so later failures are ignored. */
 function interrupt(): void {
   if (isInterrupted) return;
   isInterrupted = true;
@@ -89,14 +92,17 @@ function hasMore(): boolean {
   return !isInterrupted && next < last && nowMs() < startedMs + minutes * 60_000;
 }
 
-/** A fleet that did not become calm is replaced, because the next episode would not begin where its plan says. */
+/**
+ * Runs episodes until none are left. A fleet that did not recover is replaced, because each episode must start from a
+ * steady state.
+ */
 async function runFleets(): Promise<void> {
   while (hasMore()) {
     const later = Array.from({ length: hosts }, (_, index) => controlOf(`h${index + 1}`));
     await using fleet = await Fleet.start({ hosts, profile, guests, later, prepare, berth: false });
     running.add(fleet);
     const library = buildSlowDisk(fleet.folder);
-    // The priorities of the units in deploy/systemd.
+    // Use the priorities of the units in deploy/systemd.
     for (const host of fleet.hosts)
       host.wrapperOf = (daemon) => ["nice", "-n", daemon === "agent" ? "-10" : "-20", "env", `LD_PRELOAD=${library}`];
     await Promise.all(fleet.hosts.map(startControl));
@@ -108,7 +114,7 @@ async function runFleets(): Promise<void> {
   }
 }
 
-/** @returns whether the fleet is calm again */
+/** @returns whether the fleet is steady again */
 async function runAndReport(fleet: Fleet, number: number, data: DataChanges | undefined): Promise<boolean> {
   const beganMs = nowMs();
   const report = await runEpisode(fleet, { seed, number, boundMs, clock: values.clock, moves: values.moves }, data);
@@ -140,7 +146,10 @@ function prepare(all: Fleet["hosts"]): void {
   }
 }
 
-/** What the daemons said, and why each guest is where it is: the fleet's folder goes with the fleet. */
+/**
+ * Saves the daemons' logs and the output of `berth explain` for each guest, because the fleet's directory is deleted
+ * with the fleet.
+ */
 async function keepLogs(fleet: Fleet): Promise<string> {
   const kept = mkdtempSync(join(tmpdir(), `berth-chaos-${seed}-`));
   for (const host of fleet.hosts.filter(({ isUp }) => isUp)) {

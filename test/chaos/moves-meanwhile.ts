@@ -1,4 +1,4 @@
-/** Live moves that go on while the faults of an episode come and go. */
+/** Live migrations that run concurrently with the faults of an episode. */
 
 import type { Fleet } from "../support/fleet/fleet.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
@@ -7,7 +7,7 @@ import { executingOn } from "../support/fleet/run-record.ts";
 import type { EpisodeInit } from "./episode-plan.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
-/** Returns when the faults are over and the last move has ended. */
+/** Resolves when the faults are over and the last migration has ended. */
 export async function whileGuestsMove(
   fleet: Fleet,
   faults: Promise<unknown>,
@@ -15,7 +15,7 @@ export async function whileGuestsMove(
   note: (text: string) => void,
 ): Promise<void> {
   const over = new AbortController();
-  // Choices of their own: an episode has the same faults with moves and without.
+  // Use a separate random stream, so that an episode has the same faults with and without migrations.
   await Promise.all([
     askForMoves(fleet, new SeededChoice(seed + 1, number), over.signal, note),
     faults.finally(() => over.abort()),
@@ -23,7 +23,9 @@ export async function whileGuestsMove(
   await movesEnded(fleet, boundMs);
 }
 
-/** Asks for a move about every second until `over`, slow ones and fast ones, so that faults meet every phase. */
+/**
+ * Requests a migration about once a second until `over` aborts. The bandwidth varies, so that faults hit every phase.
+ */
 async function askForMoves(
   fleet: Fleet,
   choice: SeededChoice,
@@ -36,7 +38,7 @@ async function askForMoves(
     const to = choice.of(fleet.hosts.filter(({ name }) => name !== from)).name;
     const tuning = { bandwidth: choice.of([0, 2, 8]) };
     if (from === undefined || !fleet.host(from).isAwake) continue;
-    // Not waited for: its agent may be the next to stand still.
+    // Not awaited, because a fault may stop this agent at any time.
     agentOf(fleet.host(from))
       .move(from, "start", { moves: [{ guest, to, boots: false }], tuning, operator: "chaos" })
       .then(
@@ -46,7 +48,7 @@ async function askForMoves(
   }
 }
 
-/** Waits until no host sends or expects a guest. */
+/** Waits until no host has an outgoing or incoming migration. */
 async function movesEnded(fleet: Fleet, withinMs: number): Promise<void> {
   const isQuiet = async () => {
     const snapshots = await Promise.all(fleet.hosts.map((host) => host.snapshot().catch(() => undefined)));

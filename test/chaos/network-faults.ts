@@ -1,10 +1,9 @@
-/** Faults of the network between the hosts. */
 import { between } from "../support/fleet/fabric.ts";
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { type Durations, type Fault, nothing } from "./fault.ts";
 
-/** Cuts in one direction and in both, losses, a link that flaps, and no network at all. */
+/** Network faults: one-way and two-way partitions, packet loss, a flapping link, and a total outage. */
 export function networkFaults({ long, any }: Durations): readonly Fault[] {
   return [
     {

@@ -6,7 +6,7 @@ import { type HostCondition, outagesOf } from "./outages.ts";
 const nowMs = 60_000;
 
 interface Story {
-  /** Of `g1` on h1; the one that lasts until now is open. */
+  /** Intervals in which `g1` executed, by default on h1. An interval that ends at `nowMs` is still open. */
   readonly runs: readonly (readonly [fromMs: number, toMs: number, host?: string])[];
   readonly control?: Story["runs"];
   readonly processes?: readonly Omit<ProcessLife, "guest">[];
@@ -44,30 +44,30 @@ const pausedUntil = (toMs: number): Story => ({
   events: [{ event: "suspended", detail: "paused", atMs: 13_510 }],
 });
 
-test("a pause needs a loss of the quorum that can have cost the lease", () => {
+test("excuses a pause only by a quorum loss that was long enough to expire the lease", () => {
   expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
   expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 10_500) })).toEqual(["pause: none"]);
   expect(causes({ ...pausedUntil(17_000), condition: () => ({ faults: ["state disk"] }) })).toEqual(["pause: none"]);
 });
 
-test("a gap in the samples does not hide a loss of the quorum, nor invent one", () => {
+test("neither hides nor invents a quorum loss when samples are missing", () => {
   const story: Story = { ...pausedUntil(17_000), gap: [12_000, 15_000] };
   expect(causes({ ...story, condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
   expect(causes(story)).toEqual(["pause: none"]);
 });
 
-test("a pause must end when the quorum is back", () => {
+test("does not excuse a pause that continues after the quorum is back", () => {
   expect(causes({ ...pausedUntil(40_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: none"]);
 });
 
-test("the control guest excuses a stall that it shares, but neither a longer one nor a suspend", () => {
+test("excuses a stall that the control guest shares, but not a longer stall or a suspend", () => {
   const control = pausedUntil(17_000).runs;
   expect(causes({ ...pausedUntil(17_000), control, events: [] })).toEqual(["pause: the control guest paused too"]);
   expect(causes({ ...pausedUntil(25_000), control, events: [] })).toEqual(["pause: none"]);
   expect(causes({ ...pausedUntil(17_000), control })).toEqual(["pause: none"]);
 });
 
-test("a control guest that gets a few ticks in between shares the whole stall", () => {
+test("treats a stall as shared even if the control guest ticks briefly during it", () => {
   const runningUntil = (toMs: number): Story["runs"] => [
     [0, 13_500],
     [14_500, toMs],
@@ -78,7 +78,7 @@ test("a control guest that gets a few ticks in between shares the whole stall", 
   expect(causes({ ...stall, control: runningUntil(16_000) })).toEqual(["pause: none"]);
 });
 
-test("a guest that is ended and then boots elsewhere needs an order", () => {
+test("excuses a termination followed by a boot elsewhere only if policy required it", () => {
   const restarted: Story = {
     runs: [
       [0, 10_000],
@@ -93,7 +93,7 @@ test("a guest that is ended and then boots elsewhere needs an order", () => {
   expect(causes({ ...restarted, condition: () => ({ unwanted: ["g1"] }) })).toEqual(["end: told by policy"]);
 });
 
-test("the copy that a migration has delivered may not be dropped", () => {
+test("does not excuse the termination of a migrated copy unless the handover was interrupted", () => {
   const dropped: Story = {
     runs: [[0, 10_000]],
     processes: [
@@ -107,7 +107,7 @@ test("the copy that a migration has delivered may not be dropped", () => {
 });
 
 test.each(["libvirtd", "load"] as const)(
-  "a host that is slow (%s) may kill a guest only after it has waited for its lease",
+  "excuses a kill on a slow host (%s) only after the host has waited for its lease",
   (part) => {
     const killedAt = (closeMs: number, faults: HostCondition["faults"] = [part]) =>
       causes({

@@ -1,19 +1,20 @@
 /**
- * The third guarantee on real hosts: every pause and every end of a guest needs a cause in what the recorder saw or in what the test did.
- * The causes and their names follow the simulator's (`packages/sim/src/oracle/outage-causes.ts`), with allowances for real timing.
+ * Checks the third guarantee on real hosts: every pause or termination of a guest must have a cause in the recorder's
+ * observations or in the injected faults. The causes and their names follow the simulator's
+ * (`packages/sim/src/oracle/outage-causes.ts`), with tolerances for real timing.
  */
 import { grantMs, type Profile } from "@berth/claims";
 import type { ProcessLife, RunRecord, Span } from "../support/fleet/run-record.ts";
 import { controlOf } from "./control-guests.ts";
 import type { Fault } from "./fault.ts";
 
-/** One host at one moment. */
+/** One sample of a host's condition. */
 export interface HostCondition {
   readonly atMs: number;
   readonly host: string;
   readonly hasQuorum: boolean;
   readonly faults: readonly Fault["touches"][];
-  /** Guests that policy wants down, or does not want on this host. */
+  /** Guests that the policy wants down, or does not allow on this host. */
   readonly unwanted: readonly string[];
 }
 
@@ -22,7 +23,7 @@ export interface OutageScene {
   readonly sinceMs: number;
   readonly profile: Profile;
   readonly conditions: readonly HostCondition[];
-  /** Hosts that began another incarnation. */
+  /** Hosts whose incarnation changed during the episode. */
   readonly fenced: readonly string[];
 }
 
@@ -30,19 +31,19 @@ export interface Outage {
   readonly kind: "pause" | "end";
   readonly what: string;
   readonly atMs: number;
-  /** Undefined where the guarantee is broken. */
+  /** Undefined if the outage has no accepted cause, which violates the guarantee. */
   readonly cause: string | undefined;
 }
 
-/** A link that is back carries a renewal within this time and one renewal period. */
+/** A restored link carries a lease renewal within this time plus one renewal period. */
 const reconnectMs = 1_000;
-/** Two observations of one moment differ by less than this on a busy machine. */
+/** Tolerance between two observations of the same event on a busy machine. */
 const sameMomentMs = 500;
-/** From a cause to its effect: policy is read again, a shutdown times out, a destroy returns. */
+/** Maximum delay between a cause and its effect, such as a policy reload, a shutdown timeout or a destroy. */
 const reactionMs = 5_000;
-/** From the return of the quorum to the resume, with one failed attempt. */
+/** Maximum time from the return of the quorum until a guest resumes, allowing for one failed attempt. */
 const resumeMs = 8_000;
-/** A frozen guest keeps the locks that a successor needs for this long. */
+/** How long a frozen guest is spared although it holds disk locks that a new owner needs. */
 const frozenWithLocksMs = 5_000;
 
 export function outagesOf(scene: OutageScene): Outage[] {
@@ -74,7 +75,8 @@ function causeOfPause(scene: OutageScene, span: Span, untilMs: number): string |
   const controlMs = controlStoppedUntilMs(scene, host, toMs);
   if (!isSuspended && controlMs >= untilMs - sameMomentMs) return "the control guest paused too";
   if (!isSuspended && isMigrating(record, span)) return "migration";
-  // A lack of CPU can hold up one guest and spare the next. libvirt would have reported a suspend, and a freeze lasts longer.
+  // CPU starvation can stall one guest and not another. libvirt would have reported a suspend, and a freeze would last
+  // longer.
   const isPressed = controlMs > 0 && untilMs - controlMs < 2 * sameMomentMs;
   if (!isSuspended && (untilMs - toMs < 2 * sameMomentMs || isPressed)) return "stalled, not suspended";
   if (ranElsewhere(record, span, span.fromMs, toMs) && toMs - span.fromMs < reactionMs) return "another host has it";
@@ -100,7 +102,8 @@ function causeOfEnd(scene: OutageScene, life: ProcessLife, closeMs: number): str
   if (lastMs === undefined) return causeOfUnusedCopy(scene, life, closeMs);
   if (hasMigrated(record, life, closeMs)) return "migration";
   if (ranElsewhere(record, life, lastMs - sameMomentMs, closeMs)) return "another host has it";
-  // libvirt resumes a guest whose last round is cancelled, which a source without a lease cannot allow.
+  // libvirt resumes a guest if the last round of its migration is canceled, which a source without a lease must not
+  // allow.
   if (last !== undefined && isMigrating(record, last) && mayHaveLostLease(scene, host, lastMs, closeMs))
     return "interrupted handover";
   const hadNoQuorum = mayHaveLostLease(scene, host, openMs, closeMs);
@@ -109,23 +112,26 @@ function causeOfEnd(scene: OutageScene, life: ProcessLife, closeMs: number): str
   return hadNoQuorum ? causeOfKill(scene, host, lastMs, closeMs) : undefined;
 }
 
-/** A guest whose suspend did not return in time. */
+/** Finds the cause of a kill, which is the fallback when a suspend does not return in time. */
 function causeOfKill(scene: OutageScene, host: string, lastMs: number, closeMs: number): string | undefined {
   const { profile } = scene;
   const had = (part: Fault["touches"]) =>
     held(scene, host, lastMs - sameMomentMs, closeMs, ({ faults }) => faults.includes(part));
   const stoodMs = closeMs - lastMs;
-  // Without libvirtd it ran until it was frozen.
+  // Without libvirtd the guest could not be suspended, so it ran until it was frozen.
   if (had("libvirtd") && scene.fenced.includes(host) && stoodMs >= grantMs(profile) - profile.fenceMs - profile.killMs)
     return "fenced host";
   if (!mayHaveLostLease(scene, host, closeMs - profile.stopMs, closeMs)) return undefined;
-  // Whoever stopped its process would continue it without a lease.
+  // A QEMU that was stopped externally could be continued while the host has no lease, so it must be killed.
   if (had("qemu")) return "cannot be frozen";
   const wasSpared = stoodMs >= frozenWithLocksMs - sameMomentMs;
   return wasSpared && (had("libvirtd") || had("load")) ? "frozen with its locks" : undefined;
 }
 
-/** It holds the guest's memory if it came by a migration whose source is gone. */
+/**
+ * Finds the cause of the termination of a copy that never executed. Such a copy matters only if a migration delivered
+ * the guest's memory to it and the source is gone.
+ */
 function causeOfUnusedCopy(scene: OutageScene, life: ProcessLife, closeMs: number): string | undefined {
   const source = scene.record.processes.find(
     (p) => p.guest === life.guest && p.host !== life.host && isMigratedAway(scene.record, p, life.openMs, closeMs),
@@ -137,14 +143,17 @@ function causeOfUnusedCopy(scene: OutageScene, life: ProcessLife, closeMs: numbe
   return wasStruck ? "interrupted handover" : undefined;
 }
 
-/** Whether the host's lease can have been over at some time in this period, although it renewed whenever it could. */
+/**
+ * Whether the host's lease may have been expired at some time in the period, assuming that the host renewed it whenever
+ * it could.
+ */
 function mayHaveLostLease({ conditions, profile }: OutageScene, host: string, fromMs: number, toMs: number): boolean {
   let reachedMs = Number.NEGATIVE_INFINITY;
   let dueMs = Number.POSITIVE_INFINITY;
   const samples = conditions.filter((each) => each.host === host);
   for (const [index, { atMs, hasQuorum }] of samples.entries()) {
     if (atMs > toMs + sameMomentMs) break;
-    // A busy machine leaves gaps between samples. A quorum that is missing stays so until the next one.
+    // A busy machine leaves gaps between samples. A lost quorum counts as lost until the next sample.
     const untilMs = hasQuorum ? atMs : Math.min(samples[index + 1]?.atMs ?? atMs, toMs + sameMomentMs);
     if (!hasQuorum) reachedMs = Number.POSITIVE_INFINITY;
     else reachedMs = Math.min(reachedMs, atMs);
@@ -165,7 +174,10 @@ function held(
   return conditions.some((each) => each.host === host && each.atMs >= fromMs && each.atMs <= toMs && holds(each));
 }
 
-/** The end of the control guest's own pause at that moment; 0 if it had none. A few ticks between two pauses do not end it. */
+/**
+ * Returns the end of the control guest's pause around `atMs`, or 0 if it was not paused. A few ticks between two pauses
+ * do not end a pause.
+ */
 function controlStoppedUntilMs({ record }: OutageScene, host: string, atMs: number): number {
   const spans = record.spans.filter(({ guest }) => guest === controlOf(host));
   const resumedMs = (index: number) => spans[index + 1]?.fromMs ?? record.nowMs;
@@ -177,7 +189,7 @@ function controlStoppedUntilMs({ record }: OutageScene, host: string, atMs: numb
   return steady?.fromMs ?? record.nowMs;
 }
 
-/** A newer process of the guest is waiting on another host. */
+/** Whether a newer process of the guest was waiting on another host when the span ended. */
 function isMigrating({ processes }: RunRecord, span: Span): boolean {
   const openedMs = processes.find((life) => isSpanOf(span, life))?.openMs ?? 0;
   return processes.some(({ guest, host, openMs, closeMs = Number.POSITIVE_INFINITY }) => {
@@ -187,7 +199,10 @@ function isMigrating({ processes }: RunRecord, span: Span): boolean {
   });
 }
 
-/** Without libvirt's event, which is lost if the recorder is reconnecting, a copy that was waiting must have taken over. */
+/**
+ * Whether the process ended by migration. libvirt's event is lost if the recorder is reconnecting, so a waiting copy
+ * that then executed also counts.
+ */
 function hasMigrated(record: RunRecord, life: ProcessLife, closeMs: number): boolean {
   const last = record.spans.findLast((span) => isSpanOf(span, life));
   if (isMigratedAway(record, life, life.openMs, closeMs)) return true;

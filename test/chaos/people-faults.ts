@@ -1,18 +1,19 @@
-/** What people do: starts and resumes by hand, classes, policies, and the clock. */
+/** Faults caused by operators: manual starts and resumes, and changes of classes, policy and the wall clock. */
 import { execFileSync } from "node:child_process";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { executingOn, presentOn, type RunRecord } from "../support/fleet/run-record.ts";
 import { type Durations, type Fault, type FaultScene, nothing } from "./fault.ts";
 
-/** From a cut to a guest executing elsewhere, on a machine that is busy with other faults. */
+/** Timeout from a partition until a guest executes elsewhere, on a machine that is busy with other faults. */
 const takeoverMs = 15_000;
 
-/** @param clock whether the machine's one wall clock may be set as well */
+/** @param clock whether faults may set the machine's wall clock */
 export function peopleFaults({ long, any }: Durations, clock: boolean): readonly Fault[] {
   return [
     {
-      // Only a host that is cut off has copies that are suspended while their guest is elsewhere.
+      // The fault includes a partition, because only a partitioned host has suspended copies of guests that run
+      // elsewhere.
       ...{ name: "resume by hand, cut off", weight: 1, touches: "network", lasts: any },
       begin: resumeOnWrongHost,
       end: async ({ fleet: f }) => void (await f.heal()),
@@ -54,7 +55,7 @@ export function peopleFaults({ long, any }: Durations, clock: boolean): readonly
   ];
 }
 
-/** By how much the wall clock is wrong now, seconds. */
+/** Current offset of the wall clock, in seconds. */
 let stepped = 0;
 
 function stepClock(seconds: number): void {
@@ -62,7 +63,10 @@ function stepClock(seconds: number): void {
   stepped += seconds;
 }
 
-/** libvirt asks no hook before a resume: the copy executes until the dead-man or the agent has suspended it again. */
+/**
+ * Manually resumes a stale copy. libvirt calls no hook before a resume, so the copy executes until the dead-man or the
+ * agent suspends it again.
+ */
 async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): Promise<void> {
   const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
   const before = await fleet.recorder.look(nowMs());
@@ -74,7 +78,7 @@ async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): P
     copies = fleet.guests.filter((guest) => isCopy(guest) && presentOn(record, guest).includes(host.name));
     return copies.length > 0;
   };
-  // Whether another host takes a guest over, and when, depends on what else happens meanwhile.
+  // A timeout is tolerated, because concurrent faults can delay or prevent the failover.
   await fleet.until("a copy is left behind", isLeftBehind, { withinMs: takeoverMs, sinceMs: nowMs() }).catch(() => {});
   const [guest] = copies;
   if (guest === undefined) return note(`${host.name} has no copy of a guest that is elsewhere: none to resume by hand`);
@@ -87,8 +91,9 @@ async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): P
 }
 
 /**
- * With the hook in its place this must be refused, but on the host that owns the guest: it may have become the owner just now.
- * @throws Error where it was not refused on another one
+ * Manually starts a guest on a host where it does not run. The hook must refuse, unless the host has just become the
+ * guest's owner.
+ * @throws Error if the start succeeds on a host that does not own the guest
  */
 async function startOnWrongHost({ fleet, host, note }: FaultScene): Promise<void> {
   const record = await fleet.recorder.look();
@@ -106,7 +111,10 @@ async function startOnWrongHost({ fleet, host, note }: FaultScene): Promise<void
   throw new Error(`${what} was let through by the hook, and ${host.name} does not own it`);
 }
 
-/** Whether the host owns the guest and has a lease; false where its agent does not answer, for then the hook refuses as well. */
+/**
+ * Whether the host owns the guest and has a lease. False if its agent does not respond, because the hook then refuses
+ * too.
+ */
 async function ownsNow(host: FleetHost, guest: string): Promise<boolean> {
   const claims = (await host.snapshot().catch(() => undefined))?.claims;
   return claims !== undefined && claims.leaseRemainingMs > 0 && claims.guests.some((g) => g.guest === guest && g.owned);

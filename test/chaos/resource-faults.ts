@@ -1,4 +1,4 @@
-/** A host that is slow, but neither down nor cut off. None of these faults excuses a pause. */
+/** Faults that make a host slow without stopping or partitioning it. None of them excuses a pause. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, symlinkSync } from "node:fs";
@@ -7,21 +7,26 @@ import { type Durations, type Fault, type FaultScene, type Undo, undoable } from
 import { confine } from "./host-cgroups.ts";
 import { setDiskDelay } from "./slow-disk.ts";
 
-/** Every host's policy asks for a file below it. */
+/** Every host's policy checks for a file below this mount point. */
 const policyMount = "/run/nas";
 const mib = 1 << 20;
 
-/** Without a server behind its descriptor, every request to a FUSE mount waits until that is closed. */
+/** Creates a FUSE mount without a server. Every request to it blocks until the FUSE descriptor is closed. */
 const hungMount = `mkdir -p "$1" && exec 3<>/dev/fuse && mount -inc -t fuse -o fd=3,rootmode=40000,user_id=0,group_id=0,allow_other hung "$1" || exit 1
 echo; cat > /dev/null 3>&-; exec 3>&-; umount -incl "$1"`;
 
 const busyLoops =
   'echo; read go; for n in 1 2 3 4 5 6; do (while :; do :; done) & loops="$loops $!"; done; read end; kill $loops; wait';
 
-/** Leaves room to start every guest on one host. Beyond that the kernel kills processes, whatever Berth does. */
+/**
+ * Enough to start all guests on one host. With less, the OOM killer would kill processes regardless of what Berth does.
+ */
 const memoryLimitMib = 512;
 
-/** Keeps the group at its limit by reading through a sparse file, so that every allocation has to reclaim. */
+/**
+ * Keeps the cgroup at its memory limit by reading a sparse file in a loop, so that every allocation has to reclaim
+ * memory.
+ */
 const memoryHog = `const fs = require("node:fs");
 const file = fs.openSync("/var/lib/libvirt/hog", "w+");
 fs.unlinkSync("/var/lib/libvirt/hog");
@@ -39,7 +44,7 @@ export function preparePolicyMount(host: FleetHost): void {
   symlinkSync(`${policyMount}/mounted`, host.disk("/etc/berth/class-store"));
 }
 
-/** What this machine lacks for these faults; they are not drawn then. */
+/** Returns the paths that resource faults need and this machine lacks. The affected faults are never chosen. */
 export function missingForResourceFaults(): string[] {
   return ["/dev/fuse", "/sys/fs/cgroup/cpu", "/sys/fs/cgroup/memory"].filter((path) => !existsSync(path));
 }
@@ -71,12 +76,12 @@ export function resourceFaults({ long }: Durations): readonly Fault[] {
   ];
 }
 
-/** Files that are open stay usable: guests run on, and whoever looks up a path waits. */
+/** Covers `path` with a hung mount. Open files stay usable, so guests keep running, but every path lookup blocks. */
 async function hangMount({ host }: FaultScene, path: string): Promise<Undo> {
   return (await startInside(host, "sh", "-c", hungMount, "sh", path)).stop;
 }
 
-/** The whole host gets a third of a core, and six loops compete for it. */
+/** Limits the whole host to a third of a core, for which six busy loops also compete. */
 async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
   const loops = await startInside(host, "sh", "-c", busyLoops);
   const group = await confine(host, "cpu", {
@@ -84,7 +89,7 @@ async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
     "cpu.cfs_period_us": 30_000,
     "cpu.cfs_quota_us": 10_000,
   });
-  // The loops run only while they are confined, so that they take nothing more from other hosts.
+  // Start the loops only after they are confined, so that they take no CPU time from other hosts.
   loops.input.write("\n");
   return async () => {
     note(`${host.name} was throttled ${/nr_throttled (\d+)/.exec(group.read("cpu.stat"))?.[1]} times`);
@@ -93,7 +98,7 @@ async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
   };
 }
 
-/** The limit counts what the host allocates from now on. */
+/** The limit applies only to memory that the host allocates from now on. */
 async function pressMemory({ host, note }: FaultScene): Promise<Undo> {
   const hog = await startInside(host, process.execPath, "-e", memoryHog);
   const group = await confine(host, "memory", { "memory.limit_in_bytes": memoryLimitMib * mib });
@@ -105,14 +110,14 @@ async function pressMemory({ host, note }: FaultScene): Promise<Undo> {
   };
 }
 
-/** Starts a command that prints a line when it is ready, and ends when its input does. */
+/** Starts a command that prints a line when it is ready and exits when its stdin closes. */
 async function startInside(host: FleetHost, command: string, ...args: readonly string[]) {
   const [file, ...rest] = host.libvirtd.inside(command, ...args);
   const child = spawn(file, rest, { stdio: ["pipe", "pipe", "inherit"] });
   const ended = once(child, "exit");
   const isReady = await Promise.race([once(child.stdout, "data").then(() => true), ended.then(() => false)]);
   if (!isReady) throw new Error(`${command} ended with status ${child.exitCode} on ${host.name}`);
-  // The kernel may have killed it for memory.
+  // The OOM killer may have killed the child.
   child.stdin.on("error", () => {});
   const stop = async () => {
     child.stdin.end();

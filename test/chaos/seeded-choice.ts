@@ -1,4 +1,7 @@
-/** Choices of one episode, from the run's seed and the episode's number, so that any episode can be had again alone. */
+/**
+ * A random generator seeded by the run's seed and the episode number, so that each episode can be reproduced on its
+ * own.
+ */
 export class SeededChoice {
   #state: number;
 
@@ -6,7 +9,7 @@ export class SeededChoice {
     this.#state = (Math.imul(seed, 0x9e3779b1) ^ Math.imul(episode + 1, 0x85ebca6b)) >>> 0;
   }
 
-  /** Uniform in [0, 1): mulberry32, as the simulator's. */
+  /** Uniform in [0, 1). Uses mulberry32, like the simulator. */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let t = this.#state;

@@ -1,4 +1,7 @@
-/** A slow state disk for one host's daemons: a preloaded library delays their synchronous writes while a file in the host's `/run` says so. */
+/**
+ * Simulates a slow state disk for one host's daemons. A preloaded library delays their synchronous writes by the time
+ * given in a file in the host's `/run`.
+ */
 import { execFileSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -39,7 +42,7 @@ WRAP(int, fdatasync, 1, (int fd), fd)
 WRAP(ssize_t, pwrite64, fcntl(fd, F_GETFL) & O_DSYNC, (int fd, const void *data, size_t size, off64_t at), fd, data, size, at)
 `;
 
-/** @returns the library for `LD_PRELOAD` */
+/** Compiles the library and returns its path for `LD_PRELOAD`. */
 export function buildSlowDisk(directory: string): string {
   const library = join(directory, "slow-disk.so");
   execFileSync("gcc", ["-shared", "-fPIC", "-w", "-o", library, "-x", "c", "-"], { input: source });

@@ -1,8 +1,7 @@
-/** What a campaign came to, over all its episodes. */
+/** Summarizes all episodes of a chaos run. */
 import { quantile } from "../support/fleet/run-record.ts";
 import type { EpisodeReport } from "./episode.ts";
 
-/** The report as lines of text. */
 export function tally(reports: readonly EpisodeReport[], windowsMs: readonly number[] = []): readonly string[] {
   const causes = Map.groupBy(
     reports.flatMap(({ outages }) => outages),

@@ -1,4 +1,4 @@
-/** A name that looks like an option, a keyword or shell syntax is still only a name. */
+/** Guest names that look like options, keywords or shell syntax must be treated as plain names. */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ const pasted = (words: string) =>
     .split("\n")
     .slice(0, -1);
 
-it("prints names in remedies so that a shell passes them on unchanged", () => {
+it("quotes names in suggested commands so that a shell passes them on unchanged", () => {
   const guests = pasted(names.map(guestWord).join(" "));
   expect(guests.map(parseGuest)).toEqual(names);
   expect(guests.filter((word) => word.startsWith("-"))).toEqual([]);
@@ -49,7 +49,7 @@ it("imports guests and networks of any name as valid policy", async () => {
   );
 });
 
-it.each(["-h", "--version"])("the hook asks about a guest named %s as about any other", async (guest) => {
+it.each(["-h", "--version"])("the libvirt hook treats a guest named %s like any other guest", async (guest) => {
   const { folder } = await showFleet();
   mkdirSync(join(folder, "packages/cli/bin"), { recursive: true });
   writeFileSync(join(folder, "packages/cli/bin/berth.js"), `printf '%s\\n' "$@"`);

@@ -1,4 +1,4 @@
-/** The command as a process, on a real libvirtd: what it did is asked of virsh. */
+/** Runs the CLI as a process against a real libvirtd, and verifies its effects with virsh. */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,11 +30,11 @@ body environment_resources small(name)
 `;
 
 describe("berth converge, as a process on libvirt", () => {
-  it("starts what is promised, shows it, and has nothing to do or say afterwards", async () => {
+  it("starts and lists the promised guests, and is silent and changes nothing on a second run", async () => {
     const directory = mkdtempSync(join(tmpdir(), "berth-process-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     await using host = await startTestDriverLibvirtd();
-    // The test driver forgets everything when its last connection ends.
+    // The test driver loses its state when its last connection closes.
     await using _connection = await connect(host.testUri());
     const policy = join(directory, "site.cf");
     writeFileSync(policy, policyText);

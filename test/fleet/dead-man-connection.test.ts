@@ -4,7 +4,7 @@ import { ScriptedServer } from "../../packages/node-libvirt/test/scripted-server
 
 const patience = { timeout: 20_000 };
 
-it("is up again after a late answer as soon as it has reconnected, without another look", async () => {
+it("the dead-man's libvirt connection is up again after a timed-out call as soon as it reconnects, without another call", async () => {
   await using server = await ScriptedServer.start(() => {}, { answerPings: true });
   const power = openLibvirtPower(server.uri);
   onTestFinished(() => power.close());

@@ -1,4 +1,4 @@
-/** Keys, backups, passphrases and tokens are accepted however an editor or a shell has saved them. */
+/** Keys, backups, passphrases and tokens are accepted in any encoding that an editor or a shell may use. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -50,10 +50,10 @@ it("reads a token that a shell pipes as UTF-16", () => {
 });
 
 it.each([
-  ["as typed", "sésame"],
-  ["with the byte order mark that 0.2.0 took for a part of it", "\ufeffsésame"],
+  ["with the plain passphrase", "sésame"],
+  ["with a passphrase that includes the byte order mark, as 0.2.0 read it", "\ufeffsésame"],
 ])(
-  "opens with a passphrase file from Windows what was sealed %s",
+  "accepts a passphrase file from Windows for a key that was encrypted %s",
   async (_, passphrase) => {
     const file = join(directory, "sealed");
     await exportFleetKey(join(directory, "h1"), { file, nowMs: 0, passphrase });
@@ -63,7 +63,7 @@ it.each([
   30_000,
 );
 
-it("does not quote a damaged key file", async () => {
+it("does not print the contents of a damaged key file", async () => {
   const { stderr } = await berth(`fleet key import ${save("damaged", Buffer.from('{"key": c2VjcmV0}'))}`, "h2");
   expect(stderr).toContain("is not JSON");
   expect(stderr).not.toContain("c2Vj");

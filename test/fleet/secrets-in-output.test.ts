@@ -1,4 +1,4 @@
-/** Every way out of Berth passes through the same redaction. */
+/** Every output channel applies the same redaction of secrets. */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

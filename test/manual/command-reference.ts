@@ -6,12 +6,11 @@ import { buildProgram } from "../../packages/cli/src/program.ts";
 
 type Command = Awaited<ReturnType<typeof buildProgram>>;
 
-/** An option that this many commands share is described once. */
+/** An option shared by at least this many commands is described once, under "Common options". */
 const commonFrom = 5;
-/** An option that this many commands share is not named under each. */
+/** An option shared by at least this many commands is not listed under each of them. */
 const usualFrom = 20;
 
-/** The whole page. */
 export async function commandReference(): Promise<string> {
   const wholeProgram = (): Promise<Command> => buildProgram(session, () => true);
   const session = new Session({ terminal: processTerminal(), run: async () => 0, wholeProgram });
@@ -47,7 +46,9 @@ interface Sharing {
   readonly firstWith: (row: string) => Command | undefined;
 }
 
-/** Several options that an earlier command has with the same meaning are described there only. */
+/**
+ * Renders one command. A group of options that an earlier command also has is replaced by a reference to that command.
+ */
 function section(command: Command, { common, usual, firstWith }: Sharing): readonly string[] {
   const help = command.createHelp();
   const options = optionRows(command).filter((row) => !usual.includes(row));

@@ -12,7 +12,10 @@ const files = globSync(["*.md", "docs/*.md", "packages/*/src/**/*.ts", "deploy/*
   cwd: root,
 });
 
-/** After `berth`, or at the start of a code span. It ends where a sentence, a table cell or a shell command does. */
+/**
+ * Matches a command line after `berth` or at the start of a code span, up to the end of the sentence, table cell or
+ * shell command.
+ */
 const commandLine = /(?:\bberth"? |`(?:berth )?)([a-z][a-z-]* (?:\$\{[^}]*\}|(?! {2}|[.,:] )[^`|;&#()\n])*)/g;
 
 function unknownOptions(program: Command, line: string): readonly string[] {
@@ -28,7 +31,7 @@ function unknownOptions(program: Command, line: string): readonly string[] {
   return (line.match(/(?<![\w-])--[a-z][a-z-]*/g) ?? []).filter((option) => !known.includes(option));
 }
 
-it("the manual, messages and scripts name only options that their command has", async () => {
+it("the manual, messages and scripts mention only options that exist for their command", async () => {
   const wholeProgram = (): Promise<Command> => buildProgram(session, () => true);
   const session = new Session({ terminal: outputTerminal(), run: async () => 0, wholeProgram });
   const program = await wholeProgram();

@@ -23,7 +23,7 @@ const meanwhile = {
   },
 };
 
-// Each page continues with the fleet as the one before left it.
+// Each page continues with the fleet in the state that the previous page left.
 for (const page of ["writing-policy", "membership", "failures"]) {
   replayPage(`docs/${page}.md`, { run: (host, command) => room.run(host, command), meanwhile });
 }

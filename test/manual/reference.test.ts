@@ -1,4 +1,4 @@
-/** The generated parts of the manual. `npm run reference` rewrites them. */
+/** Checks the generated parts of the manual. `npm run reference` updates them. */
 
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -21,7 +21,7 @@ import { commandReference } from "./command-reference.ts";
 const pathOf = (page: string) => fileURLToPath(new URL(`../../docs/${page}`, import.meta.url));
 const code = (text: unknown) => `\`${text}\``;
 
-/** The page with another table in the place of the one that has the same first title. */
+/** Replaces the table whose first column has the same title. */
 function withTable(page: string, titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const lineOf = (cells: readonly string[]) => `| ${cells.join(" | ")} |\n`;
   const table = new RegExp(`^\\| ${titles[0]} \\|.*\\n(?:\\|.*\\n)+`, "m");
@@ -54,7 +54,7 @@ interface Input {
   readonly oneOf?: readonly Input[];
 }
 
-/** The top-level fields, optional ones with `?`; of a union, its kinds. */
+/** Lists the top-level fields, marking optional ones with `?`. For a union, lists its kinds. */
 function fieldsOf({ properties = {}, required = [], oneOf }: Input): string {
   if (oneOf !== undefined) return `\`kind\`: ${oneOf.map((one) => code(one.properties?.kind?.const)).join(", ")}`;
   return Object.keys(properties)
@@ -119,11 +119,11 @@ it("docs/troubleshooting.md has the title and level of each finding, and no othe
   await expect(page).toMatchFileSnapshot(path);
 });
 
-it("docs/configuration.md says of each key which values it takes", async () => {
+it("docs/configuration.md lists the accepted values of each key", async () => {
   const path = pathOf("configuration.md");
   const page = readFileSync(path, "utf8");
   const shapes = fileSchema.toJSONSchema({ io: "input" }).properties as Readonly<Record<string, Shape>>;
-  // Default and meaning are written in the page.
+  // Defaults and descriptions are maintained in the page itself.
   const rows = [...page.matchAll(/^\| `(\w+)` \|(.*)\|$/gm)].map(([, key = "", rest = ""]) => {
     const cells = rest.split(/(?<!\\)\|/).map((cell) => cell.trim());
     return [code(key), cells[0] ?? "", valuesOf(shapes[key] ?? {}), ...cells.slice(-2)];
@@ -141,7 +141,7 @@ it("docs/storage.md has every storage back end", async () => {
     "Failover tested on",
     "Notes",
   ];
-  // By the scenarios of test/storage.
+  // The setups that the scenarios in test/storage cover.
   const tested: Readonly<Record<string, string>> = {
     drbd: "DRBD 8.4",
     lvm: "iSCSI (LIO), with reservations",

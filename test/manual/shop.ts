@@ -1,10 +1,10 @@
-/** The machines that the tutorial begins with, and the fleet that other pages take over from it. */
+/** The tutorial's initial machines, and the resulting fleet, which other pages of the manual reuse. */
 import { readFileSync } from "node:fs";
 import type { MachineRoom } from "../support/transcript/machine-room.ts";
 import { Replay } from "../support/transcript/replay.ts";
 import { readTranscript } from "../support/transcript/transcript.ts";
 
-/** Two hosts and a storage server; h1 runs web1 and db1. */
+/** Boots two hosts and a storage server, and starts web1 and db1 on h1. */
 export async function openShop(room: MachineRoom): Promise<void> {
   await room.open(["h1", "h2", "nas"]);
   room
@@ -13,7 +13,7 @@ export async function openShop(room: MachineRoom): Promise<void> {
   for (const guest of ["web1", "db1"]) room.startGuest("h1", guest);
 }
 
-/** The same as a fleet: the tutorial, up to the cable. */
+/** Boots the machines and forms a fleet by replaying the tutorial, except for its last section. */
 export async function foundShop(room: MachineRoom): Promise<void> {
   await openShop(room);
   const sections = readTranscript(readFileSync(new URL("../../docs/tutorial.md", import.meta.url), "utf8"));

@@ -1,4 +1,4 @@
-/** The repository's conventions, checked on every file. Each failure says where, what and how to fix it. */
+/** Checks the repository's conventions on every file. Each failure names the location, the problem and the fix. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -22,39 +22,38 @@ const manifests = new Map(
   Object.keys(imports.layers).map((name) => [name, readJson<imports.Manifest>(`packages/${name}/package.json`)]),
 );
 
-/** Findings as lines that a person can act on. */
 function report(findings: readonly Finding[]): string[] {
   return findings.map(({ at, problem, remedy }) => `${at} ${problem}: ${remedy}`);
 }
 
 describe("the repository", () => {
   it.each<[string, () => Finding[]]>([
-    ["packages import only downwards", () => imports.checkDirection(files)],
-    ["directories of the agent import only downwards", () => imports.checkAgentLayers(files)],
-    ["packages list their exports, and each exists", () => imports.checkExports(manifests, paths)],
-    ["packages declare only what lies below them", () => imports.checkManifests(manifests)],
+    ["packages import only from lower layers", () => imports.checkDirection(files)],
+    ["directories of the agent import only from lower layers", () => imports.checkAgentLayers(files)],
+    ["every export that a package lists exists", () => imports.checkExports(manifests, paths)],
+    ["packages declare dependencies only on lower layers", () => imports.checkManifests(manifests)],
     ["imported packages are declared", () => imports.checkDeclared(files, manifests, rootManifest)],
     ["no files import each other in a cycle", () => imports.checkCycles(files, manifests)],
     ["pure packages have no clock, randomness or I/O", () => checkPurity(files)],
-    ["no file is too long to read", () => checkFileLengths(files)],
-    ["no function is too long to read", () => checkFunctionLengths(files)],
+    ["no file exceeds the length limit", () => checkFileLengths(files)],
+    ["no function exceeds the length limit", () => checkFunctionLengths(files)],
     ["errors in packages carry a code", () => conduct.checkErrors(files)],
-    ["files are read within a limit", () => conduct.checkUnboundedReads(files)],
-    ["tests wait for conditions and not for time", () => conduct.checkSleeps(files)],
+    ["file reads have a size limit", () => conduct.checkUnboundedReads(files)],
+    ["tests wait for conditions instead of sleeping", () => conduct.checkSleeps(files)],
     ["no test is disabled", () => conduct.checkSkips(files)],
-    ["links and named pages lead somewhere", () => checkLinks(readTexts(), paths)],
+    ["links and referenced pages exist", () => checkLinks(readTexts(), paths)],
   ])("%s", (_title, check) => {
     expect(report(check())).toEqual([]);
   });
 
-  it("lets the compiler keep the pure packages pure", () => {
+  it("compiles the pure packages without Node or DOM types", () => {
     for (const name of purePackages) {
       const { compilerOptions } = readJson<{ compilerOptions?: object }>(`packages/${name}/tsconfig.json`);
       expect(compilerOptions, `packages/${name}/tsconfig.json`).toMatchObject({ lib: ["es2023"], types: [] });
     }
   });
 
-  it("has a row in the table of layers for every package", () => {
+  it("assigns every package to a layer", () => {
     const found = new Set(paths.flatMap((path) => /^packages\/([^/]+)\/package\.json$/.exec(path)?.[1] ?? []));
     expect([...found].sort()).toEqual(Object.keys(imports.layers).sort());
   });

@@ -4,7 +4,10 @@ import { join } from "node:path";
 import { type DiskRecord, readDisk } from "../support/fleet/disk-record.ts";
 import type { PrivateLibvirtd } from "../support/libvirtd.ts";
 
-/** `libvirt` has the capabilities that Ceph recommends. `weak` reads and writes, but may not blocklist another client. */
+/**
+ * Ceph users of the tests. `libvirt` has the capabilities that Ceph recommends. `weak` can read and write, but cannot
+ * blocklist another client.
+ */
 export const cephUsers = {
   libvirt: { secret: "ce9b0000-0000-4000-8000-000000000001", mon: "profile rbd", osd: "profile rbd pool=rbd" },
   weak: { secret: "ce9b0000-0000-4000-8000-000000000002", mon: "allow r", osd: "allow rwx pool=rbd" },
@@ -18,9 +21,9 @@ interface CephHost {
 }
 
 export interface CephCluster {
-  /** Runs a shell command on the server, as Ceph's administrator. @returns its output */
+  /** Runs a shell command on the server as Ceph's administrator, and returns its output. */
   run(line: string): Promise<string>;
-  /** Defines each user's key as a libvirt secret. The secrets outlast a power cut. */
+  /** Defines each user's key as a libvirt secret. The secrets survive a power cut. */
   defineSecrets(hosts: readonly Pick<CephHost, "libvirtd">[], options?: { isPrivate?: boolean }): Promise<void>;
   read(image?: string): Promise<DiskRecord>;
 }
@@ -32,7 +35,10 @@ export function cephDiskXml(address: string, image = "disk", user: CephUser = "l
   return `<disk type='network' device='disk'><driver name='qemu' type='raw'/>${source}<target dev='hda' bus='ide'/></disk>`;
 }
 
-/** One monitor and one OSD in memory, with cephx and Ceph's own timeouts, and empty images in the pool `rbd`. It ends with its host. */
+/**
+ * Starts one monitor and one in-memory OSD, with cephx and Ceph's default timeouts, and creates empty images in the
+ * pool `rbd`. The cluster stops with its host.
+ */
 export async function startCeph(host: CephHost, directory: string, images = ["disk"]): Promise<CephCluster> {
   writeConfiguration(directory, host.address);
   const run = async (line: string) =>

@@ -1,4 +1,4 @@
-/** The `rbd` back end against real Ceph, with QEMU's own client as the old owner, and without a fleet. */
+/** Tests the `rbd` back end against real Ceph without a fleet. `qemu-io` plays the former owner. */
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -37,7 +37,7 @@ function diskOf(image: string, user: CephUser = "libvirt"): DiskSource {
   return { type: "network", protocol: "rbd", place: `rbd/${image}`, servers: [`${address}:6789`], auth };
 }
 
-/** @returns its warnings */
+/** Acquires a disk as a failover would, and returns the warnings. */
 async function failOver(disk: DiskSource, change: Partial<Acquisition> = {}): Promise<string[]> {
   const { backend, location } = classifyDisk(disk, diskHost());
   const warnings: string[] = [];
@@ -57,7 +57,7 @@ function advise(disk: DiskSource) {
 const locksOf = async (image: string): Promise<{ address: string }[]> =>
   JSON.parse(await ceph.run(`rbd lock ls --format json rbd/${image}`));
 
-/** A client that has written, and so holds the lock. */
+/** Starts a client that has written to the image and therefore holds its exclusive lock. */
 async function startWriter(image: string) {
   const [program, ...args] = libvirtd.inside(
     "qemu-io",
@@ -84,7 +84,7 @@ async function startWriter(image: string) {
 }
 
 describe("a failover on Ceph", { timeout: 120_000 }, () => {
-  it("shuts the former owner's client out, even where the configuration says not to blocklist", async () => {
+  it("blocklists the former owner's client, even if the Ceph configuration disables blocklisting", async () => {
     const old = await startWriter("dead");
     const [lock] = await locksOf("dead");
     const configFile = join(directory, "guest.conf");
@@ -108,7 +108,7 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(await locksOf("tenant/disk")).toEqual([]);
   });
 
-  it("leaves the locks of other machines and of people alone", async () => {
+  it("does not break the locks of other machines, or manual locks", async () => {
     const backup = await startWriter("foreign");
     await ceph.run("rbd lock add manual maintenance");
 
@@ -121,7 +121,7 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(await locksOf("manual")).toHaveLength(1);
   });
 
-  it("breaks nothing without the claim or the capability, and names the latter", async () => {
+  it("breaks no lock without the claim or the Ceph capability, and reports the missing capability", async () => {
     const old = await startWriter("guarded");
     const requireClaim = () => {
       throw new Error("no claim");
@@ -133,7 +133,7 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(await old.write()).toBe(true);
   });
 
-  it("is checked in advance, without a change to the cluster", async () => {
+  it("is checked in advance without changing the cluster", async () => {
     await ceph.run("rbd create --size 16 --image-feature layering lockless");
     const blocklist = await ceph.run("ceph osd blocklist ls");
     expect(await advise(diskOf("manual"))).toEqual([]);
@@ -145,7 +145,7 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(await ceph.run("ceph osd blocklist ls")).toBe(blocklist);
   });
 
-  it("names a secret that has no value or a malformed one, and quotes no key", async () => {
+  it("reports an unset or malformed secret without printing a key", async () => {
     const uuid = "ce9b0000-0000-4000-8000-000000000003";
     const disk = { ...diskOf("manual"), auth: { user: "libvirt", type: "ceph", uuid } };
     const { backend, location } = classifyDisk(disk, diskHost());
@@ -161,7 +161,7 @@ describe("a failover on Ceph", { timeout: 120_000 }, () => {
     expect(advice).not.toMatch(/[\w+/]{30}|ceph\.conf/);
   });
 
-  it("uses Ceph's keyring for a secret that libvirt does not reveal, and says so if there is none", async () => {
+  it("uses Ceph's keyring for a private libvirt secret, and warns if there is no keyring", async () => {
     await ceph.defineSecrets([{ libvirtd }], { isPrivate: true });
     expect(await failOver(diskOf("dead"))).toEqual([
       expect.stringMatching(/does not reveal the private secret .*no keyring for client\.libvirt/),

@@ -36,7 +36,7 @@ beforeAll(async () => {
 
 afterAll(() => fleet?.stop());
 
-it("a host without the secret, or with another key in it, is no failover host, and says why", { timeout }, async () => {
+it("a host with a missing or wrong Ceph secret is not ready for failover, and reports why", { timeout }, async () => {
   const { secret } = cephUsers.libvirt;
   await expect.poll(states, within).toEqual(["responds", "responds"]);
   await standby.libvirtd.virsh(`secret-set-value ${secret} --file ${join(fleet.folder, "ceph", "weak.key")}`);
@@ -54,7 +54,7 @@ it("a host without the secret, or with another key in it, is no failover host, a
   await expect.poll(async () => (await db())?.failover?.ready, within).toEqual([standby.name]);
 });
 
-it("nothing moves while the monitors respond and the OSD does not", { timeout }, async () => {
+it("no guest fails over while the Ceph monitor responds but the OSD hangs", { timeout }, async () => {
   const osd = "$(cat osd.pid)";
   await ceph.run(`kill -STOP ${osd}`);
   await expect.poll(states, within).toEqual(["hangs", "hangs"]);

@@ -9,10 +9,10 @@ import type { Testbed } from "./scenarios/testbed.ts";
 import { dataFaults, guestName, type Host, hostNames } from "./scenarios/writing-guest.ts";
 
 describeFailover(drbd, {
-  "stays off after a cut link and its host's death, and runs when that host returns": cutLinkThenPowerCut,
-  "loses nothing through faults during a resync": faultsDuringResync,
-  "drains live, and leaves one primary allowed": drain,
-  "has doctor name an unsafe setting, and none of the manual's": doctor,
+  "keeps the guest off if its host dies after replication was cut, and starts it when that host returns": cutLinkThenPowerCut,
+  "loses no write through faults during a resync": faultsDuringResync,
+  "drains by live migration, and disallows two primaries afterward": drain,
+  "doctor reports an unsafe setting, but none of those that the manual recommends": doctor,
 });
 
 async function statusOn(bed: Testbed, host: Host): Promise<StatusItem> {
@@ -28,7 +28,7 @@ function replicationIs(bed: Testbed, host: Host, state: string) {
   });
 }
 
-/** Returns when the guest has written without its second replica. */
+/** Cuts the replication link, and resolves once the guest has written with only one replica. */
 async function cutLink(bed: Testbed, owner: Host): Promise<void> {
   await bed.cutStorage(owner);
   await replicationIs(bed, owner, "degraded");
@@ -50,7 +50,7 @@ async function staysOffUntilReturn(bed: Testbed, owner: Host): Promise<void> {
   await nextWrite(bed);
 }
 
-/** The standby's backing disk has every acknowledged write too. */
+/** Waits for a steady state, and checks that the standby's backing disk also has every acknowledged write. */
 async function settleRedundant(bed: Testbed): Promise<void> {
   const standby = otherThan(await settle(bed));
   const acknowledged = [...bed.guest.acknowledged];

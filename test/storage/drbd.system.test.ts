@@ -1,4 +1,7 @@
-/** Berth's role changes against real DRBD, without agents. The handler is a stand-in whose exit code the test sets. */
+/**
+ * Tests Berth's role changes against real DRBD, without agents. The fence-peer handler is a stub whose exit code the
+ * test sets.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
@@ -23,7 +26,7 @@ const resourceFile = `resource r0 {
 interface Node {
   readonly machine: Machine;
   readonly replica: DrbdReplica;
-  /** Reads the state as for DRBD 9. */
+  /** The same replica without `/proc/drbd`, so that its state is read as for DRBD 9. */
   readonly withoutProc: DrbdReplica;
 }
 
@@ -61,7 +64,7 @@ const write = ({ machine }: Node, text: string) =>
 const backingText = ({ machine }: Node) => machine.run("dd if=/dev/ubdb bs=512 count=1 iflag=direct | head -n 1");
 const allowsTwoPrimaries = async ({ machine }: Node) => /allow-two-prim/.test(await machine.run("drbdsetup show r0"));
 
-/** As the agents do, until the pair is in sync. */
+/** Calls `rejoin` on both nodes, as their agents would, until the replicas are in sync. */
 async function rejoin(stale?: Node): Promise<void> {
   const step = async () => {
     for (const node of [h1, h2]) await node.replica.rejoin(node === stale);
@@ -85,7 +88,7 @@ describe("a DRBD resource with two volumes", () => {
     await rejoin();
   });
 
-  it("is checked by the settings in force", async () => {
+  it("is checked against its running settings", async () => {
     const { replica, machine } = h1;
     const check = async () => {
       const running = await replica.runningOptions();
@@ -126,7 +129,7 @@ describe("a DRBD resource with two volumes", () => {
     expect(await Promise.all([h1, h2].map(allowsTwoPrimaries))).toEqual([false, false]);
   });
 
-  it("is taken from a former owner only with the claim, and only a stale replica is discarded", async () => {
+  it("is taken from a former owner only with the claim, and only a replica marked stale is discarded", async () => {
     await start(h1);
     await answer(h2, 4);
     const refuse = () => {
@@ -151,7 +154,7 @@ describe("a DRBD resource with two volumes", () => {
     expect(await backingText(h1)).toBe("new");
   });
 
-  it("asks the handler again for a primary that was left without its peer", async () => {
+  it("calls the fence-peer handler again when a primary without its peer is promoted", async () => {
     await start(h1);
     await lab.cut("h1", "h2");
     await expect.poll(() => h1.machine.run("wc -l </run/calls")).toBe("1");
@@ -170,7 +173,7 @@ describe("a DRBD resource with two volumes", () => {
     await expect(start(h2, ["h1"])).rejects.toThrow(/no up-to-date data .*Outdated/);
   });
 
-  it("is recovered by hand as the manual says", async () => {
+  it("can be recovered with the commands in the manual", async () => {
     const page = readFileSync(join(import.meta.dirname, "../../docs/drbd.md"), "utf8");
     const commands = (topic: string) => {
       const item = page.split("\n- ").find((text) => text.includes(topic)) ?? "";

@@ -1,4 +1,4 @@
-/** Debian's fence agents against devices on loopback. */
+/** Tests Debian's fence agents against simulated devices on loopback. */
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
@@ -48,7 +48,7 @@ async function doctor(devices: object, hypervisorMembers = ["h1"]): Promise<stri
   return (await fencingCheck.look(host)).map(({ health, text }) => `${health}: ${text}`);
 }
 
-it("fence_ipmilan switches a host off once for all its guests, and doctor shows its status", async () => {
+it("fence_ipmilan powers a host off once for all its guests, and doctor shows its status", async () => {
   const { bmc, device } = await startBmc();
   const devices = { bmc: device() };
   expect(await doctor(devices)).toEqual(["ok: bmc (fence_ipmilan, cuts power): status is on for h1"]);
@@ -58,7 +58,7 @@ it("fence_ipmilan switches a host off once for all its guests, and doctor shows 
   expect(bmc.requests).toEqual(["off"]);
 });
 
-it("a reboot falls back to the next level, and cycles both of its devices", async () => {
+it("a reboot falls back to the next level, and power-cycles both devices of that level", async () => {
   const [first, a, b] = await Promise.all([startBmc(), startBmc(), startBmc()]);
   const devices = { first: first.device({ password: secret("wrong-pass") }), a: a.device(), b: b.device() };
   const { fencing, codes } = fencingOwner(
@@ -71,7 +71,7 @@ it("a reboot falls back to the next level, and cycles both of its devices", asyn
   expect([first, a, b].map(({ bmc }) => bmc.requests.join())).toEqual(["", "off,on", "off,on"]);
 });
 
-it("doctor names what is wrong with a device, without its secret", async () => {
+it("doctor reports each misconfigured device without printing its secret", async () => {
   const { bmc, device } = await startBmc();
   const found = await doctor(
     {

@@ -10,7 +10,7 @@ async function canWrite(host: Machine): Promise<boolean> {
   return status === 0;
 }
 
-it("fence_scsi admits the new owner, and shuts the old one out of an iSCSI disk", { timeout: 400_000 }, async () => {
+it("fence_scsi admits the new owner to an iSCSI disk and locks out the former one", { timeout: 400_000 }, async () => {
   await using lab = await Lab.start();
   const [nas, h1, h2] = await Promise.all([lab.boot("nas"), lab.boot("h1"), lab.boot("h2")]);
   await startLioTarget(nas);

@@ -8,7 +8,7 @@ import type { Reply, Request } from "./lvm-host.ts";
 
 export async function startLvmHost(machine: Machine): Promise<void> {
   const unit = readFileSync(join(import.meta.dirname, "../../deploy/systemd/berth-agent.service"), "utf8");
-  // It runs from the checkout, which may be under /tmp.
+  // PrivateTmp is off because the script runs from the checkout, which may be under /tmp.
   const start = `PrivateTmp=no\nExecStart=node ${join(import.meta.dirname, "lvm-host.ts")}`;
   await machine.writeFile("/run/lvm-host.sh", serviceScript([unit, withoutUdev, start].join("\n")));
   await machine.run(`
@@ -21,7 +21,7 @@ export async function send(machine: Machine, request: Request): Promise<Reply> {
   return JSON.parse(await machine.run(`echo ${quote(JSON.stringify(request))} | socat -t 100 - UNIX:/run/berth/calls`));
 }
 
-/** The result for one path; null where the call has none. */
+/** Makes one storage call for one path. Resolves with null if the call returns nothing. */
 export async function call(machine: Machine, name: Request["call"], path: string, more: Partial<Request> = {}) {
   return (await send(machine, { call: name, paths: [path], ...more })).results[0];
 }

@@ -18,11 +18,11 @@ export interface Request {
   readonly call: keyof typeof calls;
   readonly paths: readonly string[];
   readonly purpose?: Acquisition["purpose"];
-  /** This host's incarnation. With it, reservations are on. */
+  /** This host's incarnation. Setting it enables SCSI reservations. */
   readonly inc?: number;
   readonly formerOwners?: readonly { readonly host: string; readonly inc: number }[];
   readonly hasClaim?: boolean;
-  /** Device nodes of guests that have moved on. */
+  /** Device nodes that no guest on this host uses anymore. */
   readonly idle?: readonly string[];
 }
 

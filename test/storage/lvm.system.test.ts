@@ -33,7 +33,7 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
     expect(await isActive(h2, db)).toBe(false);
   });
 
-  it("says why a volume is missing, and tells volumes of one name apart", async () => {
+  it("reports why a volume is missing, and distinguishes volumes with the same name", async () => {
     const { results } = await send(h2, { call: "inspect", paths: ["/dev/other/db", "/dev/my-vg/gone"] });
     expect(results).toMatchObject([
       { is: "missing", why: expect.stringContaining("no volume group other"), backend: "unknown" },
@@ -44,7 +44,7 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
     expect(other).not.toMatchObject({ identity: (one as { identity: string }).identity });
   });
 
-  it("changes many volumes in one call, despite activation skip, and deactivates only shared ones", async () => {
+  it("activates several volumes with one command despite activation skip, and deactivates only shared ones", async () => {
     await h1.run("lvchange --setactivationskip y my-vg/web");
     const { results, commands } = await send(h2, { call: "acquire", paths: [web, log] });
     expect([results, commands.length]).toEqual([[null, null], 1]);
@@ -67,7 +67,7 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
     expect(await h2.run(`blockdev --getsize64 ${log}`)).toBe(String(32 << 20));
   });
 
-  it("reports LVM's error for the volume concerned only", async () => {
+  it("reports an LVM error only for the affected volume", async () => {
     await create("-n brief -L 4M my-vg");
     await call(h2, "inspect", "/dev/my-vg/brief");
     await h1.run("lvremove -y my-vg/brief");
@@ -82,11 +82,11 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
     await h1.run(`lvcreate -qy --config 'global/thin_check_executable=""' -T my-vg/pool -L 8M -V 8M -n thin`);
     expect(await call(h2, "acquire", "/dev/my-vg/thin")).toEqual(failure(/type thin.*its pool/));
     expect([await isActive(h2, db), await isActive(h2, "/dev/my-vg/thin")]).toEqual([false, false]);
-    // The operator has activated it there.
+    // The thin volume stays active on h1, where the operator activated it.
     expect((await send(h1, { call: "release", paths: ["/dev/my-vg/thin"] })).commands).toEqual([]);
   });
 
-  it("names autoactivation and a system ID", async () => {
+  it("warns about autoactivation and a system ID", async () => {
     expect(await call(h2, "advise", log)).toEqual([expect.stringContaining("vgchange --setautoactivation n my-vg")]);
     await h1.run("vgchange --setautoactivation n my-vg");
     await expect.poll(() => call(h2, "advise", log), { timeout: 30_000, interval: 2_000 }).toEqual([]);
@@ -97,7 +97,7 @@ describe("LVM on iSCSI", { timeout: 200_000 }, () => {
     await h1.run("vgchange -y --systemid '' my-vg");
   });
 
-  it("calls a volume unknown while its disk hangs, and still activates others", async () => {
+  it("reports a volume as unknown while its disk hangs, and still activates others", async () => {
     await h2.run("lvchange -an own/disk");
     await send(h2, { call: "inspect", paths: ["/dev/own/disk", "/dev/my-vg/other"] });
     expect(await call(h2, "probe", "/dev/my-vg/other")).toEqual({ is: "responds" });

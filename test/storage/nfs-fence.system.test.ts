@@ -1,4 +1,4 @@
-/** `fence_nfsd` over real ssh against the kernel's NFS server. */
+/** Tests `fence_nfsd` over real ssh against the kernel's NFS server. */
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { Lab } from "./lab/lab.ts";
 import { type Machine, quote } from "./lab/machine.ts";
@@ -7,7 +7,7 @@ import { type NfsFence, startNfsFence } from "./lab/nfs-fence.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
-/** Further addresses of h1. The last begins like the first, and stands for another host. */
+/** Addresses of h1. `bystander` has `ipv4` as a string prefix, and stands for another host. */
 const [ipv4, ipv6, bystander] = ["10.78.0.1", "fd00::1", "10.78.0.11"];
 let lab: Lab;
 let nas: Machine;
@@ -31,7 +31,7 @@ function agent(parameters: Readonly<Record<string, string>>) {
   return h2.attempt(`printf '%s\\n' ${lines.join(" ")} | ${fence.agent}`);
 }
 
-/** Mounts the export with the options, and keeps a lock on a file there. */
+/** Mounts the export on h1 with these options, and holds a lock on a file in it. */
 function lock(name: string, server: string, options: string): Promise<string> {
   return h1.run(`
     modprobe nfsv4; mkdir /mnt/${name}; mount.nfs ${server}:/ /mnt/${name} -o ${options}
@@ -54,7 +54,7 @@ it("frees all locks of a dead host, over all its addresses and minor versions, a
   await lock("v42", nas.address, "vers=4.2");
   await lock("v41", "[fd00::9]", "vers=4.1,port=2050");
   await lock("v40", nas.address, "vers=4.0");
-  // With NFSv4.0, each address of the server sees a client of its own.
+  // With NFSv4.0, the server sees a separate client for each of its addresses.
   await lock("other", "10.78.0.19", "vers=4.0");
   const plug = `${ipv4},${ipv6}`;
   expect(await agent({ action: "status", plug })).toMatchObject({ status: 0, stdout: "Status: ON\n" });
@@ -67,7 +67,7 @@ it("frees all locks of a dead host, over all its addresses and minor versions, a
   expect(await agent({ action: "off", plug })).toMatchObject({ status: 0, stdout: "Success: expired 0\n" });
 });
 
-it("expires a courtesy client, whose lease has run out", async () => {
+it("expires a courtesy client, whose lease has already expired", async () => {
   const info = () => nas.run(`cat $(grep -l '"${bystander}:' /proc/fs/nfsd/clients/*/info)`);
   await expect.poll(info, { timeout: 240_000, interval: 5_000 }).toContain("status: courtesy");
   expect(await agent({ action: "off", plug: bystander })).toMatchObject({ status: 0, stdout: "Success: expired 1\n" });
@@ -79,14 +79,14 @@ it.each([
   [{ plug: "h1" }, "plug must be the host's IP addresses"],
   [{ plug: ipv4, known_hosts: "/dev/null" }, "Host key verification failed"],
   [{ plug: ipv4, ipport: "2222" }, "Connection refused"],
-])("fails for %o, and says why", async (parameters, why) => {
+])("fails for %o and reports why", async (parameters, why) => {
   expect(await agent({ action: "off", ...parameters })).toMatchObject({
     status: 1,
     stderr: expect.stringContaining(why),
   });
 });
 
-it("has a key that runs nothing else on the server", async () => {
+it("the ssh key of fence_nfsd can run no other command on the server", async () => {
   const { identity_file, known_hosts, ip } = fence.parameters;
   const result = await h2.attempt(
     `ssh -F none -i ${identity_file} -o UserKnownHostsFile=${known_hosts} ${ip} hostname`,

@@ -1,6 +1,6 @@
 /**
- * Runs in a lab machine. A QEMU loses its server during a write, the server gives its lock away, a successor writes, and the server
- * returns. Prints whose write is on the disk in the end.
+ * Runs in a lab machine. A QEMU loses its NFS server during a write, the server revokes its lock, a successor writes,
+ * and the server becomes reachable again. Prints which write ends up on the disk.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -65,7 +65,7 @@ console.log(`frozen: the ${onDisk("frozen")} write`);
 
 const killed = await hungWriter("killed");
 killProcess(killed);
-// It cannot exit before the server is back, but it drops its files at once.
+// The killed process cannot exit until the server is back, but it closes its files immediately.
 await until(() => openFiles(killed.pid).length === 0);
 await failOverAndReconnect("killed");
 await until(() => !isAlive(killed) && onDisk("killed") === "late");

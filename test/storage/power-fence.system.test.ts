@@ -1,4 +1,4 @@
-/** A real fleet whose hosts have BMCs on a management network that no partition touches. */
+/** A real fleet whose hosts have BMCs on a management network that partitions do not affect. */
 import { writeFileSync } from "node:fs";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Fleet } from "../support/fleet/fleet.ts";
@@ -11,7 +11,7 @@ vi.setConfig({ testTimeout: 400_000 });
 const address = "10.77.0.100";
 const portOf = (host: string) => 6230 + Number(host.slice(1));
 
-it("switches a partitioned host off, once, before any of its guests starts elsewhere", async () => {
+it("powers off a partitioned host before any of its guests starts elsewhere", async () => {
   const names = ["a", "b", "c", "d"];
   const bmc = {
     agent: "fence_ipmilan",
@@ -57,7 +57,7 @@ it("switches a partitioned host off, once, before any of its guests starts elsew
     ({ guest, host, toMs }) => moving.includes(guest) && host !== lost.name && toMs > cutAtMs,
   );
   expect(Math.min(...restarts.map(({ fromMs }) => fromMs))).toBeGreaterThan(offAtMs.get(lost.name) ?? Number.NaN);
-  // Two new owners may both say "off".
+  // Each of the two new owners may send "off".
   expect(bmcs.flatMap(({ requests }) => requests).join()).toMatch(/^off(,off)?$/);
 
   const survivor = await fleet.ownerOf(moving[0] ?? "");

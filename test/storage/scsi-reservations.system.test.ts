@@ -12,7 +12,7 @@ const write = async (host: Machine, text: string, path = db) =>
   (await host.attempt(writeCommand(text, path))).status === 0;
 const read = (host: Machine) => host.run(`dd if=${db} bs=4k count=1 iflag=direct status=none | tr -d '\\0'`);
 
-/** Two sessions under a multipath device, as multipathd would set it up. */
+/** Opens two iSCSI sessions under one multipath device, as multipathd would. */
 async function loginTwice(host: Machine, nas: Machine): Promise<string[]> {
   await loginIscsi(host, nas);
   await host.run(`
@@ -30,7 +30,9 @@ describe.each([
 ])("SCSI reservations on $target", { timeout: 200_000 }, ({ start, login, paths }) => {
   let [lab, h1, h2] = [] as unknown as [Lab, Machine, Machine];
   const takeover = (host: string, inc: number) => ({ inc: 1, formerOwners: [{ host, inc }] });
-  /** Through each path by itself, to the end of the disk that no volume uses. */
+  /**
+   * Returns the paths that accept a write. Each path is tested separately, near the end of the disk where no volume is.
+   */
   const writablePaths = async (host: Machine) => {
     const script = (path: string) =>
       `sg_turs ${path} || true; dd if=/dev/zero of=${path} bs=4k seek=30000 count=1 oflag=direct`;
@@ -48,14 +50,14 @@ describe.each([
   }, 300_000);
   afterAll(() => lab?.[Symbol.asyncDispose]());
 
-  it("cut off no host before a failover, nor without the claim", async () => {
+  it("lock out no host before a failover, or without the claim", async () => {
     expect(await call(h1, "acquire", db, { inc: 1 })).toBeNull();
     expect(await writablePaths(h2)).toEqual(paths);
     expect(await call(h2, "acquire", db, { ...takeover("h1", 1), hasClaim: false })).toEqual(failure(/no claim/));
     expect(await write(h1, "first")).toBe(true);
   });
 
-  it("refuse the former owner's late write", async () => {
+  it("reject the former owner's late write", async () => {
     await lab.cut("h1", "nas");
     await h1.run(`(set +e; ${writeCommand("late")}; echo $? >/run/late) &`);
     const node = await h1.run(`echo /dev/dm-$(dmsetup info -c --noheadings -o minor vg-db)`);
@@ -68,9 +70,9 @@ describe.each([
     expect([await writablePaths(h1), await writablePaths(h2)]).toEqual([[], paths]);
   });
 
-  it("let the host back only after its cached writes were refused", async () => {
+  it("readmit the former owner only after its cached writes were rejected", async () => {
     const node = await h1.run(`echo /dev/dm-$(dmsetup info -c --noheadings -o minor vg-db)`);
-    // While the device is open, closing it writes nothing back.
+    // Keep the device open, so that dd's close does not flush the cached write.
     await h1.run(`exec 3<${db}; sleep 600 <&3 & printf cached | dd of=${db} bs=4k conv=sync status=none`);
     expect(await call(h1, "maintain", db, { inc: 2, idle: [node] })).toBeNull();
     expect(await writablePaths(h1)).toEqual(paths);
@@ -79,14 +81,14 @@ describe.each([
     expect((await send(h1, { call: "maintain", paths: [db], inc: 2 })).commands.join()).not.toContain("--out");
   });
 
-  it("spare a host that has rejoined, and pass the reservation on", async () => {
+  it("do not preempt a host that has rejoined, and are handed over on the next failover", async () => {
     expect(await call(h2, "acquire", db, takeover("h1", 1))).toBeNull();
     expect(await writablePaths(h1)).toEqual(paths);
     expect(await call(h1, "acquire", db, { ...takeover("h2", 1), inc: 2 })).toBeNull();
     expect([await writablePaths(h1), await writablePaths(h2)]).toEqual([paths, []]);
   });
 
-  it("fail the start beside another program's reservation", async () => {
+  it("fail the start if another program holds a reservation", async () => {
     const persist = "sg_turs /dev/sda || true; sg_persist -n -o -d /dev/sda";
     await h1.run(
       `${persist} --register-ignore -S 7; ${persist} --clear -K 7; ${persist} --register-ignore -S 7; ${persist} --reserve -K 7 -T 1`,

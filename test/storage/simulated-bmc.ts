@@ -1,4 +1,4 @@
-/** A BMC: OpenIPMI's `ipmi_sim`, whose chassis is a file. */
+/** A simulated BMC based on OpenIPMI's `ipmi_sim`, with its power state in a file. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { type FSWatcher, mkdtempSync, readFileSync, renameSync, rmSync, watch, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ export interface BmcOptions {
   readonly port: number;
   /** Wraps a command so that it runs in the BMC's network namespace. */
   readonly enter?: (...command: string[]) => [string, ...string[]];
-  /** The BMC reports the new state only when this has finished. */
+  /** Performs a power change. The BMC reports the new state only after this has resolved. */
   readonly switchPower?: (isOn: boolean) => Promise<unknown>;
 }
 
@@ -65,7 +65,7 @@ user 2 true "${bmcLogin.username}" "${bmcLogin.password}" admin 10 md5
     return bmc;
   }
 
-  /** Every power command so far. */
+  /** All power commands received so far. */
   get requests(): readonly ("on" | "off")[] {
     const lines = readFileSync(this.#path("requests"), "utf8").split("\n").slice(0, -1);
     return lines.map((line) => (line === "1" ? "on" : "off"));

@@ -1,10 +1,13 @@
-/** Control group hierarchies for tests: where the machine has mounted them, or mounted for the test alone. */
+/**
+ * Cgroup hierarchies for tests. An existing mount is used if there is one; otherwise the hierarchy is mounted for the
+ * test.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** A mounted hierarchy. `using` unmounts what was mounted for the test. */
+/** A mounted hierarchy. Disposing it unmounts it only if it was mounted for the test. */
 export interface CgroupHierarchy {
   readonly root: string;
   [Symbol.dispose](): void;
@@ -15,7 +18,9 @@ const kinds = {
   unified: { line: /^\S+ (\S+) cgroup2 /m, mount: ["-t", "cgroup2", "none"] },
 } as const;
 
-/** Finds or mounts the freezer of cgroup v1, or cgroup v2 (`unified`). Undefined where this kernel or sandbox refuses it. */
+/**
+ * Finds or mounts the cgroup v1 freezer or cgroup v2 (`unified`). Returns undefined if the kernel or sandbox refuses.
+ */
 export function cgroupHierarchy(kind: keyof typeof kinds): CgroupHierarchy | undefined {
   const { line, mount } = kinds[kind];
   const mounted = readFileSync("/proc/mounts", "utf8").match(line)?.[1];

@@ -3,14 +3,14 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished } from "vitest";
 
-/** Runs a command on pipes until the test ends. */
+/** Spawns a command with piped streams, captures its output, and terminates it when the test ends. */
 export function startClient(command: string, ...args: readonly string[]) {
   const child = spawn(command, args);
   const seen = { stdout: "", stderr: "" };
   child.stdout.on("data", (chunk: Buffer) => (seen.stdout += chunk.toString("latin1")));
   child.stderr.on("data", (chunk: Buffer) => (seen.stderr += chunk.toString()));
   const exitCode = once(child, "close").then(([code]) => code as number | null);
-  // nsenter passes no signal on to the command that it runs.
+  // nsenter does not forward signals to the command that it runs.
   const terminate = () => {
     if (child.exitCode !== null || child.signalCode !== null) return;
     const inner = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8");

@@ -1,6 +1,6 @@
 /**
- * Control groups of a private host's own, so that containers of two such hosts never meet: children of the caller's, whose limits go on
- * to hold. libvirt's lxc driver starts nothing without them.
+ * Separate cgroups for each private host, so that the containers of two hosts never collide. They are children of the
+ * caller's cgroups, whose limits still apply. libvirt's lxc driver cannot start a container without cgroups.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,16 +9,18 @@ import { setTimeout as delay } from "node:timers/promises";
 const root = "/sys/fs/cgroup";
 let made = 0;
 
-/** The groups of one private host. */
 export interface ContainerCgroups {
-  /** Controllers, by the names of their folders. */
+  /** Controller names, as their directories are named. */
   readonly controllers: readonly string[];
   readonly folders: readonly string[];
-  /** Removes them once their last process has ended. What is paused is let go meanwhile: it would not end, and neither would its host. */
+  /**
+   * Removes the cgroups once their last process has exited. Frozen processes are thawed, because otherwise neither they
+   * nor their host would exit.
+   */
   remove(): Promise<void>;
 }
 
-/** Makes them. Needs root, and the first version of control groups. */
+/** Creates the cgroups of one private host. Needs root and cgroup v1. */
 export function makeContainerCgroups(): ContainerCgroups {
   if (!existsSync(join(root, "freezer")))
     throw new Error(`private hosts with containers need cgroup v1, and ${root}/freezer is not there`);
@@ -29,7 +31,7 @@ export function makeContainerCgroups(): ContainerCgroups {
     const parent = join(root, names, path);
     const folder = join(parent, `berth-${process.pid}-${made}`);
     mkdirSync(folder);
-    // A group without processors and memory takes no process.
+    // A cpuset without CPUs and memory nodes accepts no processes.
     for (const file of names === "cpuset" ? ["cpuset.cpus", "cpuset.mems"] : [])
       writeFileSync(join(folder, file), readFileSync(join(parent, file)));
     return folder;

@@ -1,4 +1,4 @@
-/** Debian packages of Berth for tests: this checkout's, and others made from it. */
+/** Builds Berth's Debian package from this checkout, and derives other versions from it for tests. */
 import { execFileSync } from "node:child_process";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,21 +7,21 @@ import { fileURLToPath } from "node:url";
 
 const checkout = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Builds the package of this checkout into `folder`, not compressed. @returns its path */
+/** Builds an uncompressed package of this checkout in `folder` and returns its path. */
 export function buildDebianPackage(folder: string, environment: Readonly<Record<string, string>> = {}): string {
   const env = { ...process.env, DEB_COMPRESS: "-Znone", ...environment };
   return execFileSync("deploy/deb.sh", [folder], { cwd: checkout, encoding: "utf8", env }).trim();
 }
 
-/** How another release differs. */
+/** How a derived release differs from the original package. */
 export interface OtherRelease {
-  /** Debian's version number. */
+  /** Debian package version. */
   readonly version: string;
-  /** JavaScript that its command runs before everything else. @default none */
+  /** JavaScript that the `berth` command runs before anything else. @default none */
   readonly code?: string;
 }
 
-/** Makes another release out of a package: the same program under another version. @param path where it is written */
+/** Repackages the package `from` under another version and writes the result to `path`. */
 export function otherRelease(from: string, path: string, { version, code = "" }: OtherRelease): void {
   const tree = mkdtempSync(join(tmpdir(), "berth-release-"));
   try {
@@ -30,7 +30,7 @@ export function otherRelease(from: string, path: string, { version, code = "" }:
     writeFileSync(control, readFileSync(control, "utf8").replace(/^Version: .*$/m, `Version: ${version}`));
     appendFileSync(join(tree, "usr/lib/berth/package/packages/cli/dist/berth.mjs"), `\n// ${version}\n`);
     const launcher = join(tree, "usr/lib/berth/package/packages/cli/bin/berth.js");
-    // After its first two lines, which a shell reads.
+    // The code goes after the launcher's first two lines, which are interpreted by a shell.
     const lines = readFileSync(launcher, "utf8").split("\n");
     writeFileSync(launcher, [...lines.slice(0, 2), code, ...lines.slice(2)].join("\n"));
     execFileSync("dpkg-deb", ["--root-owner-group", "-Znone", "-b", tree, path]);

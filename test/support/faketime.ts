@@ -1,4 +1,4 @@
-/** A wall clock that a test can set, for the processes that it starts with this environment. The machine's clock is not touched. */
+/** An adjustable wall clock for processes started with its environment. The machine's clock is not changed. */
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { machine, tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,15 +18,15 @@ export class FakeWallClock {
       LD_PRELOAD: faketimeLibrary,
       FAKETIME_TIMESTAMP_FILE: this.#file,
       FAKETIME_NO_CACHE: "1",
-      // As when a real clock is set: the monotonic and boot-time clocks, and the times of files, stay as they are.
+      // As with a real clock step, the monotonic and boot-time clocks and file timestamps are unaffected.
       FAKETIME_DONT_FAKE_MONOTONIC: "1",
       NO_FAKE_STAT: "1",
-      // A killed process would leave its segment in /dev/shm.
+      // A killed process would leak its shared memory segment in /dev/shm.
       FAKETIME_DISABLE_SHM: "1",
     };
   }
 
-  /** Takes effect at a process's next reading of the clock. */
+  /** Takes effect the next time a process reads the clock. */
   setOffset(seconds: number): void {
     writeFileSync(`${this.#file}.new`, `${seconds < 0 ? "" : "+"}${seconds}\n`);
     renameSync(`${this.#file}.new`, this.#file);

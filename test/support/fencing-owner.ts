@@ -8,7 +8,10 @@ export function agentConfigOf(settings: object) {
   return resolveAgentConfig([parsed.agent]);
 }
 
-/** The fencing of a host h2 without the rest of its agent. `state` is what the protocol says; each guest writes to `disks`. */
+/**
+ * Creates the disk fencing of host h2 without the rest of the agent. The returned `state` is the fake protocol state.
+ * Every guest uses `disks`.
+ */
 export function fencingOwner(settings: object, disks: readonly string[] = [], powerOnDelayMs?: number) {
   const state = { owns: true, leaseRemainingMs: 1_000, inc: 1, peer: { inc: 3, leased: true, isUp: false } };
   const notices: unknown[] = [];

@@ -10,8 +10,8 @@ import type { HostKey } from "../../packages/p2p/src/identity/host-key.ts";
 type MuxerMaker = ReturnType<typeof yamux>;
 
 /**
- * A member that encrypts, multiplexes, says once what it can, and answers nothing after that: what the network shows of a
- * process that was stopped.
+ * Starts a peer that completes the encryption and multiplexer handshakes, answers the first stream (identify), and
+ * ignores all later streams. This is how a stopped process appears on the network.
  */
 export function startFrozenHost(key: HostKey, protocols: readonly string[]): Promise<Libp2p> {
   const freezing: MuxerMaker = (...args) => {
@@ -35,7 +35,7 @@ export function startFrozenHost(key: HostKey, protocols: readonly string[]): Pro
   return startBare(key, protocols, freezing);
 }
 
-/** libp2p without any of our limits and rules, in the name of `key`. */
+/** Starts a plain libp2p node with the identity `key` and none of Berth's limits or admission rules. */
 export async function startBare(
   key: HostKey,
   protocols: readonly string[] = [],
@@ -53,12 +53,14 @@ export async function startBare(
   return node;
 }
 
-/** Sockets of a stranger at 127.0.0.2 that never get anywhere. Each that is closed is opened again, so the flood stands until it is disposed of. */
+/**
+ * Stalled connections from a non-member at 127.0.0.2. Closed connections are reopened until the flood is disposed of.
+ */
 export class ConnectionFlood implements Disposable {
   readonly #open = new Set<Socket>();
   readonly #again: NodeJS.Timeout;
 
-  /** @param word what each of them says before it falls silent; nothing when empty */
+  /** @param greeting what each connection sends before it stalls; may be empty */
   constructor(port: number, count: number, word: string) {
     const fill = () => {
       while (this.#open.size < count) {

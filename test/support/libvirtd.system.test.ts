@@ -5,7 +5,7 @@ import { describe, expect, it, vi } from "vitest";
 import { startLibvirtd, startTestDriverLibvirtd } from "./libvirtd.ts";
 import { tinyGuestXml } from "./tiny-guest.ts";
 
-/** The processes of a pid namespace, seen from outside. */
+/** Lists the processes of a pid namespace by their pids in the outer namespace. */
 async function processesOf(namespace: string): Promise<string[]> {
   const pids = (await readdir("/proc")).filter((name) => /^\d+$/.test(name));
   const links = await Promise.all(pids.map((pid) => readlink(`/proc/${pid}/ns/pid`).catch(() => "gone")));
@@ -15,7 +15,7 @@ async function processesOf(namespace: string): Promise<string[]> {
 const source = (file: string) => JSON.stringify(new URL(file, import.meta.url).href);
 
 describe("a private libvirtd", () => {
-  it("stands beside others, each with its own guests, networks and name", async () => {
+  it("runs alongside others, each with its own guests, networks and host name", async () => {
     await using one = await startLibvirtd({ hostname: "one" });
     await using two = await startLibvirtd({ hostname: "two" });
     await using light = await startTestDriverLibvirtd({ hostname: "light" });
@@ -34,7 +34,7 @@ describe("a private libvirtd", () => {
     expect(new Set([one, two, light].map((host) => host.hostUuid)).size).toBe(3);
   });
 
-  it("takes all its processes with it when it is stopped, and none when only the daemon is", async () => {
+  it("kills all its processes when the host is stopped, but not when only the daemon is", async () => {
     const host = await startLibvirtd();
     const namespace = await readlink(`/proc/${host.pid}/ns/pid`);
     await host.run("sh", "-c", `cat > /run/guest.xml <<'XML'\n${tinyGuestXml({ name: "g1" })}\nXML`);
@@ -48,7 +48,7 @@ describe("a private libvirtd", () => {
     expect(await processesOf(namespace)).toEqual([]);
   });
 
-  it("does not outlive its test, even when that is killed with SIGKILL", async () => {
+  it("does not outlive a test process that is killed with SIGKILL", async () => {
     const program = `
       const { startLibvirtd } = await import(${source("./libvirtd.ts")});
       const { tinyGuestXml } = await import(${source("./tiny-guest.ts")});
@@ -62,7 +62,7 @@ describe("a private libvirtd", () => {
     const [line] = await once(victim.stdout, "data");
     const namespace = await readlink(`/proc/${Number.parseInt(String(line), 10)}/ns/pid`);
     const before = await processesOf(namespace);
-    // tini, cat, libvirtd and the guest at least
+    // At least tini, cat, libvirtd and the guest.
     expect(before.length).toBeGreaterThanOrEqual(4);
     victim.kill("SIGKILL");
     await vi.waitFor(async () => expect(await processesOf(namespace)).toEqual([]), { timeout: 30_000 });

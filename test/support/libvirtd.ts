@@ -1,10 +1,11 @@
 /**
- * Real libvirtd daemons that belong to one test.
+ * Real libvirtd daemons that are private to one test.
  *
- * Each lives in its own mount, net, uts, ipc and pid namespaces with its own `/etc/libvirt`, `/run`,
- * `/var/lib/libvirt`, so that many run side by side and none touches the machine's own. Its first process waits on a
- * pipe held by the test process. When that ends, even by SIGKILL, the pipe ends and the kernel takes down the whole
- * namespace: libvirtd, guests and dnsmasq with it. The socket is reached through `/proc/PID/root`.
+ * Each daemon runs in its own mount, net, uts, ipc and pid namespaces with its own `/etc/libvirt`, `/run` and
+ * `/var/lib/libvirt`, so that many can run side by side without touching the machine's libvirt. The namespace's init
+ * process waits on a pipe held by the test process. When the test process exits, even by SIGKILL, the pipe closes and
+ * the kernel kills the whole namespace, including libvirtd, guests and dnsmasq. The socket is reached through
+ * `/proc/PID/root`.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -19,60 +20,59 @@ import { type ContainerCgroups, makeContainerCgroups } from "./container-cgroups
 const run = promisify(execFile);
 const script = fileURLToPath(new URL("./private-host.sh", import.meta.url));
 
-/** Kept between tests: what libvirt found out about the QEMU binary, which saves a second at each start. */
+/** libvirt's cache of QEMU capabilities. Sharing it between tests saves a second at each start. */
 const sharedCache = join(tmpdir(), "berth-libvirt-capabilities");
 
-/** What {@link PrivateLibvirtd.run} hands back. */
 export interface CommandOutput {
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Settings of a private libvirtd. */
 export interface PrivateLibvirtdInit {
   /** Hostname of the private host. @default "berth-test" */
   readonly hostname?: string;
-  /** More lines for `libvirtd.conf`, such as `max_client_requests = 5`. @default none */
+  /** Additional lines for `libvirtd.conf`, such as `max_client_requests = 5`. @default none */
   readonly daemonSettings?: readonly string[];
-  /** Departures from libvirt's stock `qemu.conf`, such as `remember_owner = 0`. @default none */
+  /** Overrides of libvirt's stock `qemu.conf`, such as `remember_owner = 0`. @default none */
   readonly qemuSettings?: readonly string[];
-  /** @default a new one */
+  /** @default a random UUID */
   readonly hostUuid?: string;
   /**
-   * Folder that is this host's disk: `/etc/libvirt`, `/var/lib/libvirt`, `/etc/berth` and `/var/lib/berth` live in it and
-   * outlast the host. Such a host has a boot id of its own. @default none: everything ends with the host
+   * Directory that serves as the host's persistent disk: it holds `/etc/libvirt`, `/var/lib/libvirt`, `/etc/berth` and
+   * `/var/lib/berth`. Such a host has its own boot id.
+   * @default none: nothing outlives the host
    */
   readonly keep?: string;
 }
 
 /** One private libvirtd. `await using` stops it at the end of the scope. */
 export interface PrivateLibvirtd {
-  /** Pid of the namespace's first process, as the machine sees it. */
+  /** Pid of the namespace's init process in the outer pid namespace. */
   readonly pid: number;
   readonly hostname: string;
   readonly hostUuid: string;
   /** The daemon's read-write socket, usable from anywhere on the machine. */
   readonly socketPath: string;
   readonly readOnlySocketPath: string;
-  /** `qemu:///system` through this socket, for Berth and for `virsh -c`. Not on a test-driver host. */
+  /** `qemu:///system` through this socket, for Berth and for `virsh -c`. Not available on a test-driver host. */
   qemuUri(): string;
   /** `test:///default` through this socket; all clients share its state while one connection is open. */
   testUri(): string;
   /** Any URI of this daemon, such as `lxc:///system`, through this socket. */
   uri(base: string): string;
-  /** A path of the private host, such as `/var/lib/libvirt/images/a.img`, as the machine outside reaches it. */
+  /** Translates a path in the private host, such as `/var/lib/libvirt/images/a.img`, to a path usable from outside. */
   outsidePath(insidePath: string): string;
   /** Runs a command inside the private host. Rejects when its exit code is not 0. */
   run(command: string, ...args: readonly string[]): Promise<CommandOutput>;
-  /** `virsh -c URI args` inside the private host; the standard output, trimmed. */
+  /** Runs `virsh -c URI args` inside the private host and returns its trimmed standard output. */
   virsh(...args: readonly string[]): Promise<string>;
-  /** The command and arguments which start `command` inside the private host, for spawning. */
+  /** Returns the command line that runs `command` inside the private host. */
   inside(command: string, ...args: readonly string[]): readonly [string, ...string[]];
-  /** Ends libvirtd alone, with `signal`; guests live on. @default "SIGTERM" */
+  /** Sends `signal` to libvirtd only; guests keep running. @default "SIGTERM" */
   stopDaemon(signal?: "SIGTERM" | "SIGKILL" | "SIGSTOP" | "SIGCONT"): Promise<void>;
   /** Starts libvirtd again after {@link stopDaemon}. */
   startDaemon(): Promise<void>;
-  /** What libvirtd wrote at warning level and above. */
+  /** Returns libvirtd's log, which has messages of level warning and above. */
   log(): Promise<string>;
   /** Kills everything that runs in the private host and waits until it is gone. */
   stop(): Promise<void>;
@@ -84,7 +84,10 @@ export function startLibvirtd(init: PrivateLibvirtdInit = {}): Promise<PrivateLi
   return startHost(init, "qemu:///system", {});
 }
 
-/** The same with control groups of its own, so that the guests' shares of processors and memory can be limited. Needs root, and cgroup v1. */
+/**
+ * Like {@link startLibvirtd}, but in its own cgroups, so that guest CPU and memory can be limited. Needs root and
+ * cgroup v1.
+ */
 export function startLimitingLibvirtd(init: PrivateLibvirtdInit = {}): Promise<PrivateLibvirtd> {
   return startInCgroups(init, "qemu:///system");
 }
@@ -94,7 +97,7 @@ export function startTestDriverLibvirtd(init: PrivateLibvirtdInit = {}): Promise
   return startHost(init, "test:///default", { LIBVIRT_DRIVER_DIR: "/run/no-drivers" });
 }
 
-/** Starts a private libvirtd that serves `lxc:///system`, with control groups of its own. Needs root, and cgroup v1. */
+/** Starts a private libvirtd that serves `lxc:///system` in its own cgroups. Needs root and cgroup v1. */
 export function startContainerLibvirtd(init: PrivateLibvirtdInit = {}): Promise<PrivateLibvirtd> {
   return startInCgroups(init, "lxc:///system");
 }
@@ -111,7 +114,7 @@ async function startInCgroups(init: PrivateLibvirtdInit, baseUri: string): Promi
   return { ...host, stop, [Symbol.asyncDispose]: stop };
 }
 
-/** Moves itself into the groups that it is given, up to the first `--`, and becomes the command behind that. */
+/** Shell script that joins the cgroups listed before the first `--` and then execs the command after it. */
 const enterGroups = 'while [ "$1" != -- ]; do echo $$ > "$1/cgroup.procs"; shift; done; shift; exec "$@"';
 
 async function startHost(
@@ -147,7 +150,7 @@ async function startHost(
   return started;
 }
 
-/** The first line of the script, which it writes when the host is set up. */
+/** Resolves with the pid that the script prints once the host is set up. */
 function readyPid(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     let problem = "";
@@ -195,8 +198,8 @@ function createHost(parts: HostParts): PrivateLibvirtd {
   const daemonPid = async () =>
     (await readFile(outsidePath("/run/libvirtd.pid"), "utf8").catch(() => "")).trim() || undefined;
   const stop = async () => {
-    // Not the child itself: it waits for pid 1, so that its end tells that the kernel has taken all of them down.
-    // It may be gone already, with its end still to be heard of.
+    // Kill pid 1 rather than the child: the child waits for pid 1, so its exit shows that the kernel has killed the
+    // whole namespace. Pid 1 may be gone already while the child's exit event is still pending.
     if (child.exitCode === null && child.signalCode === null) killIfThere(pid);
     await gone;
   };
@@ -222,7 +225,7 @@ function createHost(parts: HostParts): PrivateLibvirtd {
     },
     async startDaemon() {
       await runInside("libvirtd", "-d", "-p", "/run/libvirtd.pid");
-      // The socket accepts before the drivers are ready; the first answered call shows that they are.
+      // The socket accepts connections before the drivers are ready, so wait for the first successful call.
       await virsh("version").catch(async (cause) => {
         const log = await readFile(outsidePath("/var/log/libvirt/libvirtd.log"), "utf8").catch(() => "no log");
         throw new Error(`the private libvirtd does not answer: ${log}`, { cause });
@@ -245,7 +248,10 @@ function killIfThere(pid: number): void {
 const yes = () => true;
 const no = () => false;
 
-/** The URI with which a program inside the host reaches the daemon: plain `test:///` would stay in that program. */
+/**
+ * Returns the URI that reaches the daemon from inside the host. A plain `test:///` would use the client's in-process
+ * driver.
+ */
 function insideUri(baseUri: string): string {
   return baseUri.startsWith("test:") ? baseUri.replace("test:", "test+unix:") : baseUri;
 }

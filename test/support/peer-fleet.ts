@@ -6,7 +6,7 @@ import type { PeerGuards } from "../../packages/p2p/src/peer-internals.ts";
 import { type PeerInternals, productionInternals } from "../../packages/p2p/src/peer-internals.ts";
 import type { Member, PeerLogLine, PeerNetworkInit } from "../../packages/p2p/src/peer-network.ts";
 
-/** One host of a test fleet: a real libp2p node on loopback, and everything that it was told. */
+/** One host of a test fleet: a real libp2p node on loopback. `heard` records the messages that it received. */
 export interface FleetHost {
   readonly hostId: HostId;
   readonly key: HostKey;
@@ -15,15 +15,15 @@ export interface FleetHost {
   readonly log: PeerLogLine[];
 }
 
-/** How a test fleet differs from a real one. */
+/** Overrides of the production settings for a test fleet. */
 export interface FleetInit {
   readonly fenceMs?: number;
   readonly guards?: Partial<PeerGuards>;
-  /** Per host, by its number. */
+  /** Overrides for the host with the given index. */
   readonly internals?: (index: number) => Partial<PeerInternals>;
   readonly init?: (index: number) => Partial<PeerNetworkInit>;
   readonly role?: (index: number) => Member["role"];
-  /** Which members a host has on its list; all by default. */
+  /** Whether host `index` has host `other` on its member list. @default true for all */
   readonly knows?: (index: number, other: number) => boolean;
 }
 
@@ -36,7 +36,6 @@ export class Fleet {
     this.#init = init;
   }
 
-  /** Host number `index`; tests know how many they started. */
   host(index: number): FleetHost {
     const host = this.hosts[index];
     if (host === undefined) throw new RangeError(`there is no host ${index}`);
@@ -50,7 +49,7 @@ export class Fleet {
     return host;
   }
 
-  /** The member list as it stands, for one host. */
+  /** Returns the current member list of host `index`. */
   membersFor(index: number): Member[] {
     const { role = () => "voter", knows = () => true } = this.#init;
     return this.hosts.flatMap(({ hostId, network }, other) =>
@@ -60,12 +59,12 @@ export class Fleet {
     );
   }
 
-  /** Gives every host the list, so that they connect. */
+  /** Gives every host its member list, so that the hosts connect. */
   introduce(): void {
     for (const [index, { network }] of this.hosts.entries()) network.replaceMembers(this.membersFor(index));
   }
 
-  /** Waits until every host sees all on its list, and unless told otherwise until gossip's streams stand. */
+  /** Waits until every host sees all its members as up and, by default, until the gossip streams are open. */
   async connected(until: "up" | "gossip" = "gossip", timeout = 10_000): Promise<void> {
     const condition = until === "up" ? isUp : isConnected;
     await expect.poll(() => this.hosts.every(condition), { timeout, interval: 20 }).toBe(true);
@@ -105,7 +104,7 @@ async function startHost(hostId: HostId, key: HostKey, index: number, fleet: Fle
       log: (line) => log.push(line),
       ...fleet.init?.(index),
     },
-    // Names such as h1 may lead anywhere on the machine that runs the test.
+    // Name resolution is disabled, because a name such as h1 could resolve to anything on the test machine.
     { ...productionInternals, resolve: async () => [], ...own, guards },
   );
   network.onMessage((from, message) => heard.push({ from, message }));
@@ -121,7 +120,7 @@ function isConnected({ network }: FleetHost): boolean {
   return network.members().every(({ state, member }) => state === "up" && hasGossip(network, member.peerId));
 }
 
-/** Whether gossip streams stand both ways, and the peer has subscribed. */
+/** Whether gossip streams are open in both directions and the peer has subscribed. */
 export function hasGossip(network: Libp2pNetwork, peerId: string): boolean {
   const { node } = network;
   if (node === undefined) return false;
@@ -139,7 +138,7 @@ export function hasGossip(network: Libp2pNetwork, peerId: string): boolean {
   );
 }
 
-/** Sequence numbers of the gossip entries that a host was told. */
+/** Sequence numbers of the gossip entries that a host has received. */
 export function gossipHeard(host: FleetHost): number[] {
   return host.heard.flatMap(({ message }) =>
     message.kind === "gossip-push" ? message.entries.map(({ seq }) => seq) : [],

@@ -1,13 +1,15 @@
 #!/bin/bash
-# Becomes pid 1 of a private "hypervisor host": called by libvirtd.ts inside fresh mount, net, uts, ipc and pid
-# namespaces. Every directory libvirt writes to is an own tmpfs, but for the shared cache of what it found out about QEMU.
-# Prints this process's pid as the machine outside sees it, then waits on stdin: when the test process dies, for
-# whatever reason, stdin ends, pid 1 ends, and the kernel kills all that runs in the namespace.
-#   private-host.sh HOSTNAME HOST_UUID CACHE SETTINGS [KEEP]   (SETTINGS: more lines for libvirtd.conf)
-# KEEP is the host's disk: what lies there is there again at its next boot. Without it all of the host is memory.
+# The init process of a private hypervisor host. libvirtd.ts runs it in new mount, net, uts, ipc and pid namespaces.
+# Every directory that libvirt writes to is a private tmpfs, except for the shared cache of QEMU capabilities. The
+# script prints its pid in the outer namespace and then waits on stdin. When the test process dies for any reason, stdin
+# closes, pid 1 exits, and the kernel kills everything in the namespace.
+#   private-host.sh HOSTNAME HOST_UUID CACHE SETTINGS [KEEP]
+# SETTINGS are additional lines for libvirtd.conf. KEEP is a directory that serves as the host's persistent disk;
+# without it, the whole host is in memory.
 set -e
 name=$1 host_uuid=$2 cache=$3 settings=$4 keep=$5
-# /proc is still the one from outside, so this is the outer pid; a builtin, because a child would name itself.
+# /proc is still the outer one, so this reads the outer pid. It must be a builtin, because a child would read its own
+# pid.
 read -r outer_pid _ < /proc/self/stat
 
 hostname "$name"
@@ -30,7 +32,7 @@ if [ -n "$keep" ]; then
     mkdir -p "$keep$directory" "$directory"
     mount --bind "$keep$directory" "$directory"
   done
-  # As after every boot of a real machine.
+  # Generate a new boot id, as a real machine does at every boot.
   tr -d '\n' < /proc/sys/kernel/random/uuid > /run/boot-id
   mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
 fi
@@ -40,23 +42,23 @@ mount --bind "$cache" /var/cache/libvirt
 ip link set lo up
 
 mkdir -p /var/lib/libvirt/images
-# What udev does on a real host.
+# Give the kvm group access to /dev/kvm, as udev does on a real host.
 if [ -e /dev/kvm ]; then
   cp -a /dev/kvm /run/kvm
   chgrp kvm /run/kvm
   chmod 660 /run/kvm
   mount --bind /run/kvm /dev/kvm
 fi
-# As systemd does: what is mounted later reaches the namespace that libvirt gives each QEMU.
+# Make mounts shared, as systemd does, so that later mounts propagate into the namespace that libvirt gives each QEMU.
 mount --make-rshared /
 
 # libvirt's stock settings: QEMU runs as libvirt-qemu, and libvirt changes and remembers the owners of its files.
 limits=
 [ -z "$BERTH_CONTROLLERS" ] || limits='"cpu", "memory"'
 cat > /etc/libvirt/qemu.conf <<CONF
-# The machine's control groups are not this host's: it has only those that were made for it.
+# Use only the cgroups that were created for this host, not those of the machine.
 cgroup_controllers = [ $limits ]
-# Root of a container may not raise a limit.
+# In a container, root may not raise resource limits.
 max_core = 0
 $BERTH_QEMU_SETTINGS
 CONF
@@ -72,7 +74,8 @@ CONF
 virtlogd -d
 
 echo "$outer_pid"
-# tini reaps: without it a destroyed domain stays a zombie and libvirt waits 80 s for it.
+# tini reaps orphans. Without it, a destroyed domain remains a zombie and libvirt waits 80 s for it.
 [ -n "$BERTH_CONTROLLERS" ] || exec tini -- cat > /dev/null
-# A paused container does not end until it is let go, and neither would this host; what could pause another one ends first.
+# A frozen container cannot exit and would keep this host alive. Kill all processes first, so that none can freeze
+# another container, and then thaw the cgroups.
 exec tini -- sh -c 'cat; kill -9 -1; find /sys/fs/cgroup/freezer -mindepth 2 -name freezer.state | while read -r file; do echo THAWED > "$file"; done' > /dev/null

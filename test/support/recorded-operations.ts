@@ -4,7 +4,7 @@ import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import type { OperatorCommand } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** The real path of operator commands, with a protocol and peers that only record what reaches them. */
+/** The real handling of operator commands, with a fake protocol and fake peers that only record what they receive. */
 export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: string) {
   const operated: OperatorCommand[] = [];
   const ordered: Parameters<Operations["orders"]["ask"]>[] = [];

@@ -1,6 +1,6 @@
 /**
- * A unix socket before libvirtd's own that writes down every call which passes through it, whichever program makes it: Berth,
- * virsh or another client of libvirt. What it forwards is not changed, unless a test asks for it.
+ * A Unix socket proxy in front of libvirtd that records every call from any client, such as Berth or virsh. Calls are
+ * forwarded unchanged unless the test alters them.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createConnection, createServer, type Socket } from "node:net";
@@ -10,10 +10,10 @@ import { join } from "node:path";
 /** libvirt's remote program and its message type "call". Source: libvirt, src/rpc/virnetprotocol.x */
 const remoteProgram = 0x20008086;
 const callType = 0;
-/** length, program, version, procedure, type, serial, status: seven words of four bytes. */
+/** Seven 4-byte fields: length, program, version, procedure, type, serial and status. */
 const headerBytes = 28;
 
-/** Procedures by which a client introduces itself; they ask nothing of a hypervisor. */
+/** Procedures that only set up or close a connection and never reach a hypervisor. */
 export const handshake: Readonly<Record<number, string>> = {
   1: "connect-open",
   2: "connect-close",
@@ -21,7 +21,7 @@ export const handshake: Readonly<Record<number, string>> = {
   66: "auth-list",
 };
 
-/** A proxy before one libvirtd. `await using` closes it at the end of the scope. */
+/** A proxy in front of one libvirtd. `await using` closes it at the end of the scope. */
 export interface RecordingProxy {
   readonly socketPath: string;
   /** Procedure numbers of all calls since the start or the last {@link RecordingProxy.clear}, in order. */
@@ -30,13 +30,12 @@ export interface RecordingProxy {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** What a proxy may do beside recording. */
 export interface RecordingProxyInit {
-  /** Changes the bytes of a whole call in place, as a faulty client would send it. @default nothing is changed */
+  /** Modifies a complete call frame in place, to imitate a faulty client. @default no change */
   readonly alter?: (frame: Buffer, procedure: number) => void;
 }
 
-/** Starts a proxy before the libvirtd at `target`. */
+/** Starts a proxy in front of the libvirtd socket `target`. */
 export async function startRecordingProxy(target: string, init: RecordingProxyInit = {}): Promise<RecordingProxy> {
   const folder = mkdtempSync(join(tmpdir(), "berth-proxy-"));
   const socketPath = join(folder, "libvirt-sock");
@@ -57,7 +56,7 @@ export async function startRecordingProxy(target: string, init: RecordingProxyIn
       [daemon, client],
     ] as const) {
       open.add(from);
-      // A client that is killed ends its connection in any way it likes.
+      // A killed client's connection can end with an error.
       from.on("error", () => to.destroy());
       from.on("close", () => {
         open.delete(from);
@@ -81,7 +80,7 @@ export async function startRecordingProxy(target: string, init: RecordingProxyIn
   };
 }
 
-/** @returns a listener for chunks that hands on whole frames, those of calls with their procedure */
+/** Returns a data listener that reassembles frames. `onFrame` gets a procedure number only for calls. */
 function frameReader(onFrame: (frame: Buffer, procedure: number | undefined) => void): (chunk: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   return (chunk) => {

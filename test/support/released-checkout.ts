@@ -1,4 +1,4 @@
-/** Released versions, each as a checkout of its own beside this one. */
+/** Separate checkouts of released versions, for upgrade tests. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,11 +1,12 @@
 #!/bin/bash
-# Boots a root file system, such as this machine's own, as a private host with systemd as its pid 1: called by systemd-host.ts inside a fresh mount namespace.
-# What is written there lies in memory. Nothing of Berth is on it, and no unit of the machine starts but libvirt's.
-#   systemd-host.sh NAME FOLDER SHARE ROOT     (FOLDER: its disk, a tmpfs that is empty at the first boot; SHARE: one that the host sees as /share)
+# Boots a root file system, such as this machine's, as a private host with systemd as pid 1. systemd-host.ts runs it in
+# a new mount namespace. All writes are kept in memory. Berth is removed, and only libvirt's unit is enabled.
+#   systemd-host.sh NAME FOLDER SHARE ROOT
+# FOLDER is the host's disk, a tmpfs that is empty at the first boot. SHARE is a directory that the host sees as /share.
 set -e
 name=$1 folder=$2 share=$3 lower=$4
 mount --make-rprivate /
-# A control group of its own: systemd makes others below it, and must find no other's.
+# Give the host its own cgroup. systemd creates its cgroups below it, and must not see those of other hosts.
 groups=/sys/fs/cgroup
 [ ! -d $groups/unified ] || groups=$groups/unified
 mkdir "$groups/$name"
@@ -45,7 +46,7 @@ if [ ! -e /.installed ]; then
   rm -rf /etc/systemd/system/*.wants/* /etc/systemd/system/berth-* /var/lib/libvirt/qemu/* /var/lib/libvirt/swtpm /var/log/journal
   mkdir -p /etc/systemd/system/multi-user.target.wants
   ln -s /lib/systemd/system/libvirtd.service /etc/systemd/system/multi-user.target.wants/
-  # Otherwise stock settings. Root of a container may not raise a limit.
+  # In a container, root may not raise resource limits. All other settings are the defaults.
   echo "max_core = 0" > /etc/libvirt/qemu.conf
 fi
 ip link set lo up

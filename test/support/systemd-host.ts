@@ -1,6 +1,7 @@
 /**
- * A host with systemd, libvirt and nothing of Berth: this machine's own root or another, with all that is written to it kept in memory. It boots in
- * seconds, where a whole emulated machine (`test/platform/vm`) takes minutes; the kernel, its clock and its AppArmor are this machine's.
+ * A container with systemd and libvirt but without Berth. It boots from this machine's root file system or another,
+ * with all writes kept in memory. Booting takes seconds, whereas an emulated machine (`test/platform/vm`) takes
+ * minutes. The kernel, clock and AppArmor are shared with this machine.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -13,13 +14,13 @@ import { fileURLToPath } from "node:url";
 const script = fileURLToPath(new URL("./systemd-host.sh", import.meta.url));
 const environment = { PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", HOME: "/root" };
 
-/** What a command said, both of its streams in one. */
+/** The exit status of a command and its merged stdout and stderr. */
 export interface Said {
   readonly status: number | null;
   readonly output: string;
 }
 
-/** Why no such host starts on this machine; undefined where it does. */
+/** Returns why a systemd host cannot start on this machine, or undefined if it can. */
 export function systemdHostProblem(): string | undefined {
   if (process.getuid?.() !== 0) return "needs root";
   const tried = spawnSync("unshare", ["--mount", "--pid", "--cgroup", "--fork", "sh", "-c", tryOut], {
@@ -28,20 +29,25 @@ export function systemdHostProblem(): string | undefined {
   return tried.status === 0 ? undefined : `this machine lets no host be made: ${tried.stderr.trim()}`;
 }
 
-/** What only a container with few rights refuses: both mounts, and a control group. */
+/**
+ * Probes the operations that an unprivileged container refuses: the overlay and cgroup2 mounts, and creating a cgroup.
+ */
 const tryOut = `set -e
 mount --make-rprivate /; mount -t tmpfs tmpfs /mnt; mkdir /mnt/a /mnt/b /mnt/c
 mount -t overlay -o lowerdir=/,upperdir=/mnt/a,workdir=/mnt/b overlay /mnt/c
 mount -t cgroup2 cgroup2 /mnt/a
 mkdir /mnt/a/berth-try-$$; rmdir /mnt/a/berth-try-$$`;
 
-/** One such host. `await using` ends it. */
+/** A container that runs systemd. `await using` stops it. */
 export class SystemdHost {
-  /** A folder of this machine that the host sees as `/share`. */
+  /** A directory of this machine that is mounted at `/share` in the host. */
   readonly share: string;
   readonly #folder = mkdtempSync(join(tmpdir(), "berth-host-"));
   readonly #name = `berth-${process.pid}-${Math.random().toString(36).slice(2, 8)}`;
-  /** Holds the mount namespace with the host's disk, which thus outlasts a power cut. It ends when its input is closed. */
+  /**
+   * Keeps alive the mount namespace with the host's disk, so that the disk survives a power cut. Exits when its stdin
+   * is closed.
+   */
   #disk: ChildProcess | undefined;
   #process: ChildProcess | undefined;
   #pid = 0;
@@ -55,10 +61,10 @@ export class SystemdHost {
   }
 
   /**
-   * Returns when systemd has started all that it starts at a boot.
+   * Boots a new host and resolves when systemd has finished starting up.
    *
-   * @param share for hosts that share one folder
-   * @param root the file system that it boots from, such as `debian13Root()`
+   * @param share a directory to share between several hosts
+   * @param root the file system to boot from, such as `debian13Root()`
    */
   static async boot(share?: string, root = "/"): Promise<SystemdHost> {
     const host = new SystemdHost(share, root);
@@ -73,7 +79,7 @@ export class SystemdHost {
     return host;
   }
 
-  /** Boots from the disk as it was left. */
+  /** Boots from the existing disk. */
   async powerOn(): Promise<void> {
     const enter = ["nsenter", "--target", String(this.#disk?.pid), "--mount"];
     const boot = ["unshare", "--mount", script, this.#name, join(this.#folder, "root"), this.share, this.#root];
@@ -91,32 +97,32 @@ export class SystemdHost {
     }
   }
 
-  /** Of its systemd, as this machine sees it. */
+  /** Pid of the host's systemd in the outer pid namespace. */
   get pid(): number {
     return this.#pid;
   }
 
-  /** Runs a line of shell as the host's root. */
+  /** Runs a shell command as root in the host. */
   run(line: string, timeoutMs = 300_000): Said {
     const args = ["--target", String(this.#pid), "--all", "sh", "-c", `exec 2>&1\n${line}`];
     const { status, stdout } = spawnSync("nsenter", args, { encoding: "utf8", env: environment, timeout: timeoutMs });
     return { status, output: stdout };
   }
 
-  /** The same, for a command that must succeed. */
+  /** Like {@link run}, but throws if the command fails. */
   must(line: string): string {
     const { status, output } = this.run(line);
     if (status !== 0) throw new Error(`${line}: ended with ${status}\n${output}`);
     return output;
   }
 
-  /** Starts a line of shell there and leaves it running. */
+  /** Starts a shell command in the host without waiting for it. */
   start(line: string, stdio: "ignore" | "pipe" = "ignore"): ChildProcess {
     const args = ["--target", String(this.#pid), "--all", "sh", "-c", line];
     return spawn("nsenter", args, { env: environment, stdio });
   }
 
-  /** Ends all that runs there at once. The disk keeps everything that was written, synced or not. */
+  /** Kills all processes of the host immediately. The disk keeps all writes, whether synced or not. */
   async powerCut(): Promise<void> {
     const child = this.#process;
     if (child !== undefined && child.exitCode === null && child.signalCode === null) {
@@ -150,7 +156,7 @@ function childrenOf(pid: number): readonly string[] {
   }
 }
 
-/** It can go once the kernel has taken the last process out of it. */
+/** Removes a cgroup, retrying until its last process has exited. */
 async function removeGroup(name: string): Promise<void> {
   const unified = "/sys/fs/cgroup/unified";
   const group = join(existsSync(unified) ? unified : "/sys/fs/cgroup", name);
@@ -163,7 +169,7 @@ async function removeGroup(name: string): Promise<void> {
   }
 }
 
-/** A control group's files are the kernel's: only its folders can be removed, the innermost first. */
+/** The files of a cgroup cannot be deleted. Only its directories are removed, innermost first. */
 function removeFolders(folder: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true }))
     if (entry.isDirectory()) removeFolders(join(folder, entry.name));

@@ -1,6 +1,6 @@
 /**
- * The smallest guest that really runs: no firmware, no disk, 64 KiB of ROM which writes "rom up" to the first serial
- * port and halts. It is up in a tenth of a second and then uses no processor time.
+ * The smallest guest that really runs. It has no firmware and no disk, only a 64 KiB ROM that writes "rom up" to the
+ * first serial port and halts. It starts in 0.1 s and then uses no CPU time.
  */
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,22 +8,21 @@ import { join } from "node:path";
 
 const romBytes = 64 * 1024;
 const entryOffset = 0xf000;
-/** The processor starts at the top of the 4 GiB address space less 16 bytes, where the ROM's end is mapped. */
+/** The x86 reset vector is 16 bytes below the top of the 4 GiB address space, where the end of the ROM is mapped. */
 const resetOffset = 0xfff0;
 
-/** What a tiny domain can differ in. */
 export interface TinyGuestInit {
   readonly name: string;
   readonly uuid?: string;
-  /** @default "kvm" where `/dev/kvm` opens, else "qemu": the tests pass on a machine without it. */
+  /** @default "kvm" if `/dev/kvm` is accessible, otherwise "qemu" */
   readonly type?: "kvm" | "qemu" | "test";
-  /** @default 32: QEMU maps it only when the guest touches it, and this one never does. */
+  /** QEMU maps guest memory only when it is touched, which this guest never does. @default 32 */
   readonly memoryMib?: number;
   /** @default 1 */
   readonly vcpus?: number;
-  /** More than `vcpus` lets the number be raised while the guest runs. @default vcpus */
+  /** A value above `vcpus` allows vCPU hotplug. @default vcpus */
   readonly vcpusMaximum?: number;
-  /** Where the serial port writes, as the host sees it. @default none: no serial port. */
+  /** Path in the host of the file that receives serial output. @default no serial port */
   readonly serialFile?: string;
   /** Elements put into `<devices>`, such as an interface. @default none */
   readonly devices?: string;
@@ -31,7 +30,7 @@ export interface TinyGuestInit {
   readonly extra?: string;
 }
 
-/** The ROM: in its last 16 bytes a jump to the code, which prints and halts for ever with interrupts off. */
+/** Builds the ROM. The reset vector jumps to code that prints a line and halts forever with interrupts disabled. */
 export function tinyRom(): Buffer {
   const rom = Buffer.alloc(romBytes, 0x90);
   const print = [...Buffer.from("rom up\r\n")].flatMap((byte) => [0xb0, byte, 0xee]); // mov al, byte; out dx, al
@@ -42,13 +41,13 @@ export function tinyRom(): Buffer {
   return rom;
 }
 
-/** Puts the ROM where private hosts see it too, and returns its path. */
+/** Writes the ROM to a location that private hosts can also see, and returns its path. */
 export function tinyRomFile(): string {
   const directory = join(tmpdir(), "berth-tiny-guest");
   const file = join(directory, "tiny.rom");
   const rom = tinyRom();
   if (existsSync(file) && readFileSync(file).equals(rom)) return file;
-  // Never half a file under this name: a guest of another test may start at this moment.
+  // Write atomically, because a guest of another test may be starting from this file.
   mkdirSync(directory, { recursive: true });
   const draft = join(directory, `${process.pid}.rom`);
   writeFileSync(draft, rom);
@@ -56,7 +55,6 @@ export function tinyRomFile(): string {
   return file;
 }
 
-/** "kvm" where this process may open `/dev/kvm`, else "qemu". */
 export function tinyGuestType(): "kvm" | "qemu" {
   try {
     accessSync("/dev/kvm", constants.R_OK | constants.W_OK);
@@ -66,7 +64,6 @@ export function tinyGuestType(): "kvm" | "qemu" {
   }
 }
 
-/** Domain XML of a tiny guest. */
 export function tinyGuestXml(init: TinyGuestInit): string {
   const type = init.type ?? tinyGuestType();
   const vcpus = init.vcpus ?? 1;

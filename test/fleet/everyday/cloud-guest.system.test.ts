@@ -1,4 +1,7 @@
-/** The life of a guest that `berth new` creates, with the real cloud-init, under the packaged units. The tests build on each other. */
+/**
+ * The lifecycle of a guest created by `berth new`, with the real cloud-init and the packaged systemd units. The tests
+ * depend on their order.
+ */
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
@@ -25,7 +28,10 @@ const create = (name: string) =>
 let owner = "";
 const other = (...taken: string[]) => hosts.find((host) => !taken.includes(host)) ?? "";
 
-/** Each host has its own copy of the network, so only the owner reaches the guest. A changed host key fails the login. */
+/**
+ * Runs a command in the guest by ssh. Each host has its own copy of the network, so only the owner reaches the guest. A
+ * changed SSH host key fails the login.
+ */
 function inGuest(command: string): Promise<string> {
   const options =
     "-o BatchMode=yes -o ConnectTimeout=30 -o StrictHostKeyChecking=accept-new -o UserKnownHostsFile=/share/known";
@@ -74,7 +80,7 @@ it("logs in with the key and writes a file", async () => {
   expect(room.host(owner).run("berth plan --detailed-exitcode")).toMatchObject({ status: 0 });
 });
 
-it("migrates live to a host that has never had its seed", async () => {
+it("live-migrates to a host that has never had its cloud-init seed", async () => {
   const to = other(owner);
   expect(on(owner, `berth move web1 --to ${to} --dry-run`)).toMatch(/web1.*live/);
   on(owner, `berth move web1 --to ${to}`);
@@ -82,19 +88,19 @@ it("migrates live to a host that has never had its seed", async () => {
   expect(await inGuest("sudo -n grep -ac ssh_authorized_keys /dev/vdb")).toMatch(/^1$/m);
 });
 
-it("shows its address on another host", async () => {
+it("reports the guest's address on another host", async () => {
   const addresses = () => JSON.stringify(JSON.parse(on(other(owner), "berth get guests -o json")).items[0].addresses);
   await expect.poll(addresses, { ...patience, timeout: 120_000 }).toContain("198.51.100.10");
 });
 
-it("keeps a console from another host through a live migration", async () => {
+it("keeps a remote console attached across a live migration", async () => {
   const [from, to] = [owner, other(owner)];
   const bootId = await inGuest("cat /proc/sys/kernel/random/boot_id");
   const terminal = room.host(other(from, to)).start("exec berth console web1", "pipe");
   onTestFinished(() => void terminal.kill());
   let screen = "";
   terminal.stdout?.on("data", (data) => (screen += data));
-  // The login prompt repeats the word, and only then asks for a password.
+  // Type a user name until the login prompt echoes it.
   const answers = (word: string) =>
     vi.waitFor(() => {
       if (!screen.includes(`login: ${word}`)) terminal.stdin?.write(`${word}\r`);
@@ -107,7 +113,7 @@ it("keeps a console from another host through a live migration", async () => {
   expect(await inGuest("cat /proc/sys/kernel/random/boot_id")).toBe(bootId);
 });
 
-it("stays off after a stop, also when its host loses power", async () => {
+it("stays off after a stop, even if its host loses power", async () => {
   const survivors = hosts.filter((host) => host !== owner);
   const [witness = ""] = survivors;
   on(witness, "berth stop web1");
@@ -119,7 +125,7 @@ it("stays off after a stop, also when its host loses power", async () => {
   expect(on(witness, "berth explain web1")).toMatch(/stop/);
 });
 
-it("starts on another host with its data and its host key", async () => {
+it("starts on another host with its data and its SSH host key", async () => {
   const survivors = hosts.filter((host) => host !== owner);
   on(survivors[0] ?? "", "berth start web1");
   await findOwner(survivors);

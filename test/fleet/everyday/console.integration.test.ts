@@ -1,4 +1,7 @@
-/** `berth console` against real agents on the embedded hypervisor. h3 takes no remote commands, and h4 is an observer. */
+/**
+ * Tests `berth console` against real agents with the embedded hypervisor. h3 accepts no remote commands, and h4 is an
+ * observer.
+ */
 import { fileURLToPath } from "node:url";
 import { agentClient } from "@berth/agent/api/client";
 import { type RunningApi, startApi } from "@berth/agent/api/start-api";
@@ -53,7 +56,7 @@ afterAll(async () => {
   await fleet?.[Symbol.asyncDispose]();
 });
 
-it("serves a script on another host, refuses a second user unless forced, and audits both", async () => {
+it("relays piped input to a guest on another host, refuses a second user unless forced, and audits both", async () => {
   const ann = attach("h2", "web1 --operator ann");
   await ann.shows("stdout", "web1:~# ");
   expect(await berth("h1", "console web1")).toEqual(failure(6, "in use by ann on h2"));
@@ -72,7 +75,7 @@ it("serves a script on another host, refuses a second user unless forced, and au
   expect(audit("h2")).toEqual(["ann: ask h1 to attach to the console of web1, requested on h2"]);
 });
 
-it("says why it cannot attach", async () => {
+it("reports why it cannot attach", async () => {
   expect(await berth("h2", "console web9")).toEqual(failure(4, "Did you mean web1?"));
   expect(await berth("h2", "console idle")).toEqual(failure(1, "berth explain"));
   expect(await berth("h2", "console web1 --vnc")).toEqual(failure(1, "no VNC display"));
@@ -90,7 +93,7 @@ it("refuses observers, read-only clients, the status page's port, and other host
   expect(await agentClient({ socketPath: socketOf("h3") }).attach(body)).toMatchObject({ host: "h3" });
 });
 
-it("keeps every lease, and to its rate, while a console is flooded in both directions", async () => {
+it("loses no lease and keeps its rate limit while a console is flooded in both directions", async () => {
   const client = agentClient({ socketPath: socketOf("h2") });
   const { host, session } = await client.attach({ guest: "web1", operator: "ann" });
   const type = (text: string) => client.console(host, "write", { session, data: btoa(text) });
@@ -118,7 +121,7 @@ it("keeps every lease, and to its rate, while a console is flooded in both direc
   for (const each of ["h1", "h2"]) expect(fleet.host(each).lines.join("\n")).not.toMatch(/flooded|slow-reader/i);
 });
 
-it("follows a live migration and a restart, and lets go on SIGTERM", async () => {
+it("reattaches after a live migration and a restart, and detaches on SIGTERM", async () => {
   const from = await fleet.agreedOwner("roamer");
   const to = from === "h1" ? "h2" : "h1";
   const { child, shows, exitCode } = attach("h3", "roamer");

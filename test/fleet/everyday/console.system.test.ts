@@ -1,4 +1,7 @@
-/** `berth console` on real libvirt and QEMU. The guest's first serial port belongs to the recorder; it answers on its second. */
+/**
+ * Tests `berth console` with real libvirt and QEMU. The recorder uses the guest's first serial port, so the guest
+ * responds on its second.
+ */
 import { once } from "node:events";
 import { readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
@@ -13,7 +16,10 @@ import { tinyGuestType } from "../../support/tiny-guest.ts";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
-/** At each tick, it answers a waiting byte with the next one in the alphabet, and with the number of its answers so far. */
+/**
+ * Patches the ROM so that, on each tick, the guest responds to a received byte with that byte plus one and a count of
+ * its responses.
+ */
 function withSerialAnswers(xml: string): string {
   const path = /type='rom'>([^<]+)/.exec(xml)?.[1] ?? "";
   const rom = readFileSync(path);
@@ -48,7 +54,7 @@ beforeAll(async () => {
 
 afterAll(() => fleet?.stop());
 
-it("says what to add to a guest without a console or display", async () => {
+it("suggests the missing device for a guest without a console or display", async () => {
   const failure = (text: string) => ({ code: 1, stderr: expect.stringContaining(text) });
   expect(await berth(fleet.host("h2"), "console bare")).toMatchObject(failure("add <serial type='pty'/>"));
   expect(await berth(fleet.host("h2"), "console bare --vnc")).toMatchObject(failure("add <graphics type='vnc'>"));
@@ -62,7 +68,7 @@ it.each(["talker", "screen"])("forwards the VNC handshake of %s to a private soc
   const viewer = connect(path).setEncoding("latin1");
   let received = "";
   viewer.on("data", (text) => (received += text));
-  // The version, no authentication, and a shared desktop.
+  // The RFB handshake: protocol version, no authentication, shared desktop.
   for (const [awaited, answer] of [
     ["RFB 003.008\n", "RFB 003.008\n"],
     ["\n\x01\x01", "\x01"],
@@ -80,7 +86,7 @@ it.each(["talker", "screen"])("forwards the VNC handshake of %s to a private soc
 
 it("takes the console from virsh only by force, follows a live migration, and detaches on Ctrl-]", async () => {
   const [from, to, third] = await route(fleet, "talker");
-  // script(1) gives each a terminal.
+  // script(1) provides a terminal for each client.
   const onTerminal = (host: FleetHost, line: string) =>
     startClient(...host.libvirtd.inside("script", "-qec", line, "/dev/null"));
   const virsh = onTerminal(from, "virsh -c qemu:///system console talker serial1");

@@ -1,4 +1,4 @@
-/** `moves.direct` between real libvirtds: h1 and h2 have opted in, h3 has not. */
+/** Tests `moves.direct` between real libvirtds. It is enabled on h1 and h2, but not on h3. */
 import { defaultMoveSettings, directPorts } from "@berth/runtime/config/move-settings";
 import { afterAll, afterEach, beforeAll, expect, it, vi } from "vitest";
 import type { Fleet } from "../../support/fleet/fleet.ts";
@@ -21,7 +21,7 @@ beforeAll(async () => {
       { name: "shared", disk: "unlocked", edit: (xml) => withBallast(xml, 32) },
       { name: "local", disk: "locked", edit: withLocalDisk },
     ],
-    // Post-copy needs userfaultfd, which the machine may deny to other users.
+    // Post-copy needs userfaultfd, which the machine may deny to unprivileged users.
     qemuSettings: ['user = "root"'],
     prepare: (hosts) => {
       for (const host of hosts)
@@ -55,7 +55,7 @@ const cutDirect = (from: FleetHost, to: FleetHost) =>
     ]),
   );
 
-/** Returns in the middle of a direct migration over a slow link. */
+/** Starts a direct migration over a slow link, and resolves once it has reached `phase`. */
 async function underWay(title: string, more = "", phase = "memory") {
   const [from, to] = await ends("shared");
   await expect.poll(() => plan(from, to, "shared"), patient).toMatchObject({ transport: "direct" });
@@ -101,7 +101,7 @@ it("keeps the guest at the source when the link is reset", async () => {
   await staysAtSource();
 });
 
-it("ends a stream that hangs on a cut link when the migration is cancelled", async () => {
+it("closes a stream that hangs on a cut link when the migration is canceled", async () => {
   const { from, to, staysAtSource } = await underWay("direct link cut, cancelled");
   await cutDirect(from, to);
   await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ bytes_per_second: 0 });
@@ -110,7 +110,7 @@ it("ends a stream that hangs on a cut link when the migration is cancelled", asy
   await staysAtSource();
 });
 
-it("ends the hanging stream of a killed agent", async () => {
+it("closes the hung stream of a killed agent after its restart", async () => {
   const { from, to, staysAtSource } = await underWay("direct link cut, agent killed");
   await cutDirect(from, to);
   from.daemon("agent").signal("SIGKILL");
@@ -126,7 +126,7 @@ it("completes in post-copy", async () => {
   await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "arrived" });
 });
 
-it("uses the relay when the ports are closed, and says why", async () => {
+it("falls back to the relay if the direct ports are blocked, and reports why", async () => {
   const [from, to] = await ends("shared");
   await cutDirect(from, to);
   await expect

@@ -1,4 +1,4 @@
-/** Guests that libvirt calls running, seen from a host that does not run them. */
+/** Health of guests that libvirt reports as running, as seen from another host. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -59,7 +59,7 @@ it("reports a loop of watchdog resets", { timeout: 300_000 }, async () => {
   await expect.poll(() => said("events guest/hangs"), within).toContain("GUEST_CRASHED");
 });
 
-it("names guest, bridge and NIC while the uplink is dead", { timeout: 300_000 }, async () => {
+it("reports the guest, bridge and NIC while the uplink is down", { timeout: 300_000 }, async () => {
   expect(await said("status")).not.toContain("uplink");
   await onH1("ip link set cable down");
   await expect.poll(() => said("status"), within).toContain("web on h1: bridge br40 has no uplink: nic0 is down");

@@ -28,11 +28,11 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => fleet?.stop());
 
-it("resets a guest in its process, which is no crash", async () => {
+it("resets a guest without restarting its QEMU, and does not count that as a crash", async () => {
   const run = await virsh("domid", "web");
   let events = "";
   const watching = virsh("event", "web", "--event", "reboot", "--timeout", "60").then((text) => (events = text));
-  // Repeated, because virsh does not say when it has subscribed.
+  // Retry, because virsh does not signal when it has subscribed to events.
   await expect
     .poll(async () => (await onH2("reboot web --force --yes")).code === 0 && events, within)
     .toContain("reboot");
@@ -42,7 +42,7 @@ it("resets a guest in its process, which is no crash", async () => {
   expect((await onH2("events guest/web")).stdout).not.toMatch(/GUEST_CRASHED|FAILED/);
 });
 
-it("leaves a guest off after its own shutdown only if its promise says so, and never after a destroy", async () => {
+it("leaves a guest off after its own shutdown only with on_shutdown=stop, and never after a destroy", async () => {
   const runs = { web: await virsh("domid", "web"), batch: await virsh("domid", "batch") };
   await virsh("destroy", "batch");
   await runsAgain("batch", runs.batch);

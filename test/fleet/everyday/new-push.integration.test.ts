@@ -1,4 +1,4 @@
-/** `berth new --push` on real agents with the embedded hypervisor. The tests build on each other. */
+/** Tests `berth new --push` against real agents with the embedded hypervisor. The tests depend on their order. */
 import { spawnSync } from "node:child_process";
 import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,7 +34,7 @@ afterAll(() => {
   rmSync(root, { recursive: true, force: true });
 });
 
-it("starts from the host's own files if nothing was ever pushed", async () => {
+it("extends the host's local policy if none was ever pushed", async () => {
   const created = create("h1", "first");
   succeeded(created);
   expect(created.stderr).not.toContain("warning");
@@ -46,7 +46,7 @@ it("starts from the host's own files if nothing was ever pushed", async () => {
   expect(readFileSync(join(root, "own/policy.cf"), "utf8").startsWith(own)).toBe(true);
 });
 
-it("keeps the policy, its other files and each other's guests when two hosts add one", () => {
+it("preserves the existing policy, its other files and both new guests when two hosts each add a guest", () => {
   succeeded(on("h1", "policy push site --wait"));
   succeeded(create("h2", "one"));
   succeeded(create("h1", "two"));
@@ -57,7 +57,7 @@ it("keeps the policy, its other files and each other's guests when two hosts add
   expect(on("h1", "policy push pulled").stderr).toContain("already policy 4");
 });
 
-it("refuses a name that the other host added, and a directory that exists", () => {
+it("refuses a guest name that another host added, and a pull into an existing directory", () => {
   expect(create("h1", "one")).toMatchObject({ status: 6, stderr: expect.stringContaining("already promised") });
   expect(on("h1", "policy pull site")).toMatchObject({ status: 6 });
 });

@@ -1,4 +1,4 @@
-/** What people do with virsh behind Berth's back, and what was there before Berth. */
+/** Manual virsh commands that bypass Berth, and guests that ran before Berth was started. */
 import { grantMs } from "@berth/claims";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
@@ -7,11 +7,11 @@ import { disturbancesOf, endsOf, Incident } from "../../support/fleet/incident.t
 import { nowMs } from "../../support/fleet/recorder.ts";
 import { executingOn, overlapMs, presentOn, timeToExactlyOne } from "../../support/fleet/run-record.ts";
 
-// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+// All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 let fleet: Fleet;
-/** On storage whose locks do not reach other hosts: else QEMU itself would refuse a second copy. */
+/** The disk is unlocked, because otherwise QEMU itself would refuse a second copy. */
 const guests = [{ name: "g1", disk: "unlocked" }] as const;
 
 function anotherThan(host: FleetHost): FleetHost {
@@ -20,7 +20,7 @@ function anotherThan(host: FleetHost): FleetHost {
   return other;
 }
 
-describe("by hand on the wrong host", () => {
+describe("manual actions on the wrong host", () => {
   beforeAll(async () => {
     fleet = await Fleet.start({ guests });
   });
@@ -29,7 +29,7 @@ describe("by hand on the wrong host", () => {
     await fleet?.stop();
   });
 
-  it("a start is refused by the hook with a sentence that names the owner; without the hook the copy is destroyed", async () => {
+  it("the hook refuses a start and names the owner; without the hook, the agent destroys the copy", async () => {
     const owner = await fleet.knownOwnerOf("g1");
     const wrong = anotherThan(owner);
     const refused = await Incident.begin(fleet, `start by hand on ${wrong.name}, hook there`);
@@ -52,7 +52,7 @@ describe("by hand on the wrong host", () => {
     await fleet.until("the agent has reconnected to libvirtd", hasReconnected, { withinMs: 60_000, everyMs: 100 });
     const bare = await Incident.begin(fleet, `start by hand on ${wrong.name}, no hook there`);
     const logged = wrong.daemon("agent").log().length;
-    // An agent that lists its guests during the start destroys the copy at once, and virsh fails.
+    // virsh fails if the agent lists its guests during the start, because the agent then destroys the copy immediately.
     await wrong.createByHand(fleet.xmlOf("g1")).catch(() => undefined);
     bare.fault();
     await expect.poll(() => wrong.daemon("agent").log().slice(logged)).toContain("GUEST_DESTROYED");
@@ -60,7 +60,7 @@ describe("by hand on the wrong host", () => {
     wrong.setHook(true);
   });
 
-  it("a resume of the copy that was paused when its host was cut off is taken back at once", async () => {
+  it("a manually resumed copy on a partitioned host is paused again immediately", async () => {
     const owner = await fleet.ownerOf("g1");
     const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== owner.name);
     const incident = await Incident.begin(fleet, `resume by hand on ${owner.name}, cut off`);
@@ -76,10 +76,10 @@ describe("by hand on the wrong host", () => {
 });
 
 describe("a guest that ran on two hosts before Berth was started", () => {
-  it("goes on where it ran longest, without a pause, and the other copy is suspended and taken down", async () => {
+  it("keeps running without a pause where it has run longest, and the other copy is suspended and destroyed", async () => {
     await using fleet = await Fleet.start({ guests, berth: false });
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
-    // The hook would ask an agent that does not run yet.
+    // Remove the hook, because it would query an agent that is not running yet.
     for (const host of [h1, h2]) {
       host.setHook(false);
       await host.libvirtd.stopDaemon();

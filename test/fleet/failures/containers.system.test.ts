@@ -1,4 +1,4 @@
-/** Linux containers in a fleet: each runs on exactly one host, and on another one when that host fails. */
+/** Linux containers in a fleet: each runs on exactly one host, and fails over when that host fails. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
@@ -9,7 +9,7 @@ vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 const patient = { timeout: 180_000, interval: 100 };
 let fleet: Fleet;
 
-/** Writes down when it executes, each run under a name of its own. */
+/** The container's init script. It logs timestamps while it executes, tagged with a random id for each run. */
 const program = `trap 'exit 0' TERM
 run=$(cat /proc/sys/kernel/random/uuid)
 while :; do echo "$run $(date +%s%3N)" >> /mnt/runs; sleep 0.05; done
@@ -46,7 +46,7 @@ body environment_resources container
 }
 `;
 
-/** Each run with the moments at which it executed first and last, in the order of their beginning. */
+/** Returns the first and last timestamp of each run, in order of start. */
 function runs(): readonly { readonly firstMs: number; readonly lastMs: number }[] {
   const path = join(fleet.storage, "runs");
   const lines = existsSync(path) ? readFileSync(path, "utf8").trim().split("\n") : [];
@@ -62,7 +62,7 @@ async function stateOn({ libvirtd }: FleetHost): Promise<string> {
   return stdout.trim();
 }
 
-/** The host on which the guest executes, in a fleet where all that are up hear each other. */
+/** Waits until the fleet is steady, and returns the host that runs the container. */
 async function owner(): Promise<FleetHost> {
   await fleet.calm([]);
   return vi.waitFor(async () => {
@@ -75,7 +75,7 @@ async function owner(): Promise<FleetHost> {
   }, patient);
 }
 
-/** The guest runs anew, and no two of its runs ever did at the same time. */
+/** Waits for a new run of the container, and checks that no two runs overlapped. */
 async function expectTakeover(runsBefore: number): Promise<void> {
   await vi.waitFor(() => expect(runs().length).toBeGreaterThan(runsBefore), patient);
   const all = runs();
@@ -92,7 +92,7 @@ describe("a container", () => {
   });
   afterAll(() => fleet?.stop());
 
-  it("is on its network, and libvirt's hook keeps another host from starting it by hand", async () => {
+  it("is attached to its network, and the libvirt hook refuses a manual start on another host", async () => {
     const first = await owner();
     expect((await first.libvirtd.run("ip", "link", "show", "master", "zones")).stdout).toContain("vnet");
     const file = join(fleet.storage, "web1.xml");
@@ -104,7 +104,7 @@ describe("a container", () => {
     await expect(other?.libvirtd.run("virsh", "-c", "lxc:///system", "create", file)).rejects.toThrow("berth: web1 ");
   });
 
-  it("runs on one host of the fleet, and on another one when that host loses power", async () => {
+  it("runs on one host, and fails over when that host loses power", async () => {
     const first = await owner();
     const before = runs().length;
     await first.powerCut();
@@ -113,7 +113,7 @@ describe("a container", () => {
     await first.boot();
   });
 
-  it("is stopped by the dead-man of a host whose agent hangs, before another host has it", async () => {
+  it("is stopped by the dead-man when its host's agent hangs, before it starts on another host", async () => {
     const first = await owner();
     const before = runs().length;
     first.daemon("agent").signal("SIGSTOP");

@@ -1,9 +1,9 @@
-/** The default profile, in which a fleet is founded: the power cut. */
+/** Failover after a power cut with `lan`, the default timing profile. */
 import { describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { guestsOn, Incident } from "../../support/fleet/incident.ts";
 
-// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+// All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 describe("with the default profile", () => {

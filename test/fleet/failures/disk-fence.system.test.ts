@@ -1,4 +1,4 @@
-/** A real fleet whose operator has a command that keeps a lost host from the guests' disks. */
+/** A real fleet with a `disk_fence` command, which cuts a failed host off from the guests' disks. */
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
@@ -8,14 +8,14 @@ import { executingOn, overlapMs } from "../../support/fleet/run-record.ts";
 
 vi.setConfig({ testTimeout: 300_000 });
 
-/** Notes what it is asked for beside itself, and refuses as long as it lacks a file called `power`. */
+/** A fence command that logs its arguments to `asked`, and fails until the file `power` exists. */
 const fence = `#!/bin/sh
 cd "$(dirname "$0")"
 echo "$@" >> asked
 [ -e power ] || { echo "the power switch does not answer" >&2; exit 1; }
 `;
 
-it("starts a guest of a lost host only when the operator's command says that the host is off", async () => {
+it("starts a failed host's guest only after the disk_fence command succeeds", async () => {
   await using fleet = await Fleet.start({
     guests: [{ name: "db1", disk: "unlocked" }],
     config: ["disk_fence: /etc/berth/fence --outlet 3"],

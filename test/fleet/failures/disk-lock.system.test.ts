@@ -1,4 +1,4 @@
-/** An NFSv4 server keeps a dead host's lock until that host's lease ends. Here a process holds it. */
+/** An NFSv4 server keeps a dead host's lock until that host's NFS lease ends. Here a process holds the lock instead. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -7,7 +7,10 @@ import { Fleet } from "../../support/fleet/fleet.ts";
 import { launcher } from "../../support/fleet/fleet-host.ts";
 import { executingOn } from "../../support/fleet/run-record.ts";
 
-/** Locks the bytes by which QEMU says that it writes, and lets nobody else write. They are read locks, so the running guest is no obstacle. */
+/**
+ * Locks the bytes by which QEMU signals that it writes the image and allows no other writer. They are read locks, so
+ * they do not conflict with those of the running guest.
+ */
 const holdLock = `
   use Fcntl;
   open my $disk, "<", shift or die $!;
@@ -16,7 +19,7 @@ const holdLock = `
   <STDIN>;
 `;
 
-it("waits for a dead host's disk lock, says so on every host, and counts no crash", { timeout: 300_000 }, async () => {
+it("waits for a dead host's disk lock, reports that on every host, and counts no crash", { timeout: 300_000 }, async () => {
   await using fleet = await Fleet.start({ profile: "lan", guests: [{ name: "db", disk: "locked" }] });
   const lost = await fleet.knownOwnerOf("db");
   await fleet.calm(["db"]);

@@ -14,13 +14,13 @@ function disk(target: string, source: string, type = "file"): string {
   return `<disk type='${type}'><driver type='qcow2'/><source ${source}/><target dev='${target}' bus='virtio'/></disk>`;
 }
 
-/** As virt-install leaves it: root:root, mode 0600. */
+/** Creates an image owned by root:root with mode 0600, as virt-install does. */
 async function makeImage(host: FleetHost, path: string, ...options: readonly string[]): Promise<void> {
   await host.libvirtd.run("qemu-img", "create", "-f", "qcow2", ...options, path, "8M");
   await host.libvirtd.run("chmod", "600", path);
 }
 
-/** The change time shows even an owner that was changed and changed back. */
+/** Includes the ctime, which reveals even an ownership change that was reverted. */
 function ownership(...paths: readonly string[]) {
   return paths.map((path) => {
     const { uid, gid, ctimeMs } = statSync(path);
@@ -32,8 +32,8 @@ function ended(host: FleetHost): Promise<void> {
   return vi.waitFor(async () => expect(await host.libvirtd.virsh("list", "--name")).toBe(""), 30_000);
 }
 
-describe("a copy of a guest that ends", () => {
-  it("leaves the owner of every kind of disk, also where it was started before Berth", async () => {
+describe("file ownership when a copy of a guest exits", () => {
+  it("is unchanged for every kind of disk, even if the guest was started before the hook was installed", async () => {
     await using fleet = await Fleet.start({ hosts: 1, guests: [], berth: false, hook: false, qemuSettings: asOnNfs });
     const host = fleet.host("h1");
     const { virsh } = host.libvirtd;
@@ -69,7 +69,7 @@ describe("a copy of a guest that ends", () => {
     expect((await host.libvirtd.run("cat", "/proc/mounts")).stdout).not.toContain(fleet.storage);
   });
 
-  it("leaves the owner after a refused start, as a dropped migration target and as a migration's source", async () => {
+  it("is unchanged after a refused start, a failed migration and a completed migration", async () => {
     await using fleet = await Fleet.start({ hosts: 2, guests: [], berth: false, qemuSettings: asOnNfs });
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
     const image = join(fleet.storage, "image");
@@ -82,7 +82,7 @@ describe("a copy of a guest that ends", () => {
     await expect(h2.createByHand(xml)).rejects.toThrow(/lock/);
     expect(ownership(image)).toEqual(before);
 
-    // The destination's QEMU waits at an address that the source does not reach.
+    // Make the migration fail after the destination's QEMU has started.
     await h1.libvirtd.run("ip", "route", "add", "unreachable", h2.address);
     await expect(virshMigrate(h1, h2, "g")).rejects.toThrow(/No route to host/);
     await ended(h2);
@@ -94,7 +94,7 @@ describe("a copy of a guest that ends", () => {
     expect(statSync(image).uid).toBe(before[0]?.uid);
   });
 
-  it("starts again from an image that was given back to root, where libvirt remembers owners", async () => {
+  it("does not prevent a restart from an image that was returned to root, with remember_owner enabled", async () => {
     await using fleet = await Fleet.start({ hosts: 1, guests: [], berth: false });
     const host = fleet.host("h1");
     const image = join(fleet.storage, "image");
@@ -109,7 +109,7 @@ describe("a copy of a guest that ends", () => {
   });
 });
 
-it("says in the status that a host without the hook endangers shared disks, until it has it", async () => {
+it("the status warns about a missing libvirt hook until the hook is installed", async () => {
   await using fleet = await Fleet.start({ hosts: 1, guests: [], hook: false });
   const host = fleet.host("h1");
   const status = async () => (await berth(host, "status")).stdout.replaceAll(/\s+/g, " ");

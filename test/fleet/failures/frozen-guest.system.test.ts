@@ -1,6 +1,6 @@
 /**
- * A host loses its lease while the suspend of its guest cannot return. The guest's disk is on a FUSE mount, where requests wait in the kernel
- * as they do for NFS.
+ * A host loses its lease while the suspend of its guest is blocked. The guest's disk is on a FUSE mount, where requests
+ * wait in the kernel as they do for NFS.
  * @module-tag fuse
  */
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
@@ -20,7 +20,7 @@ const signalServer = (host: FleetHost, signal: "STOP" | "CONT") => sh(host, `kil
 const othersOf = (host: FleetHost) => fleet.hosts.filter((other) => other !== host).map(({ name }) => name);
 const explanation = async (host: FleetHost) => (await berth(host, "explain guest/db")).stdout;
 
-/** What its dead-men log from now on. */
+/** Returns a function that reads what the host's dead-man has logged since this call. */
 function logOf(host: FleetHost): () => string {
   const start = host.deadManLog().length;
   return () => host.deadManLog().slice(start);
@@ -39,7 +39,7 @@ beforeAll(async () => {
 
 afterAll(() => fleet?.stop());
 
-it("keeps its memory through an outage of peers and storage, and through restarts of dead-man and agent", {
+it("a frozen guest keeps its memory through an outage of peers and storage, and restarts of dead-man and agent", {
   timeout,
 }, async () => {
   const owner = await fleet.ownerOf("db");
@@ -63,7 +63,7 @@ it("keeps its memory through an outage of peers and storage, and through restart
   expect(log()).not.toContain("KILLED");
 });
 
-it("is killed and fails over if libvirtd hangs and it has locks on storage that responds", { timeout }, async () => {
+it("a frozen guest is killed and fails over if libvirtd hangs and the guest holds locks on working storage", { timeout }, async () => {
   await fleet.calm(["db"]);
   const owner = await fleet.ownerOf("db");
   const log = logOf(owner);
@@ -76,7 +76,7 @@ it("is killed and fails over if libvirtd hangs and it has locks on storage that 
   expect(fleet.diskFaults()).toEqual([]);
 });
 
-it("never continues once its host is fenced, and is killed only when its requests have ended", {
+it("a frozen guest never resumes once its host is fenced, and is killed only after its pending I/O has ended", {
   timeout,
 }, async () => {
   await fleet.calm(["db"]);
@@ -89,7 +89,7 @@ it("never continues once its host is fenced, and is killed only when its request
 
   await fleet.heal();
   await expect.poll(() => explanation(owner), within).toMatch(/incarnation\s+is\s+fenced/);
-  // Longer than libvirt takes from SIGTERM to SIGKILL.
+  // Wait longer than libvirt takes to escalate from SIGTERM to SIGKILL.
   await fleet.pass(12_000);
   expect(presentOn(await fleet.recorder.look(), "db")).toContain(owner.name);
 

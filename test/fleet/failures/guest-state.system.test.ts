@@ -1,4 +1,7 @@
-/** A guest starts from the state it last wrote, or stays off and says why: one fleet, one power cut, a guest for each case. */
+/**
+ * Tests the second guarantee: a guest starts from the state it last wrote, or stays off and reports why. One fleet has
+ * a guest for each case, and suffers one power cut.
+ */
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
@@ -45,13 +48,13 @@ const sh = async (host: FleetHost, line: string) => (await host.libvirtd.run("sh
 const snapshot = (guest: string) =>
   h1.libvirtd.virsh("snapshot-create-as", guest, "top", "--disk-only", "--no-metadata");
 
-/** The boots that the guest's overlay shows. */
+/** Reads the boots that wrote to the guest's overlay. */
 async function bootsOf(host: FleetHost, guest: string) {
   await sh(host, `qemu-img dd -U -O raw bs=1M count=4 if=${fleet.storage}/${guest}.top of=/run/head.raw`);
   return diskRecordOf(readFileSync(host.libvirtd.outsidePath("/run/head.raw"))).boots;
 }
 
-/** Makes a change on the guest's owner, and waits until a majority has a newer record. */
+/** Makes a change on the guest's owner, and waits until a majority has a newer state record. */
 async function recorded(host: FleetHost, guest: string, change: () => Promise<unknown>): Promise<void> {
   const before = (await viewOf(host, guest))?.record?.version.serial ?? 0;
   await change();
@@ -90,14 +93,14 @@ beforeAll(async () => {
   await setVariable(h1, "first");
   await fleet.calm(fleet.guests);
 
-  // The agent cannot record this snapshot: as if the power had failed right after it.
+  // Stop the agent, so that it cannot record this snapshot, as if the power had failed right after it.
   await vi.waitFor(
     async () => expect((await h2.snapshot()).policy.promises.every(({ hostHolds }) => hostHolds)).toBe(true),
     within,
   );
   h1.daemon("agent").signal("SIGSTOP");
   await snapshot("late");
-  // The base image is final now, so whatever comes after this was written to the overlay.
+  // The base image no longer changes, so all later writes go to the overlay.
   const atSnapshot = fleet.diskOf("late").boots.at(-1)?.last ?? 0;
   await vi.waitFor(
     async () => expect((await bootsOf(h1, "late")).at(-1)?.last).toBeGreaterThan(atSnapshot + 5),
@@ -122,19 +125,19 @@ describe("after its host has lost power", () => {
     expect(fleet.diskOf("snap").boots.map(({ host }) => host)).toEqual(["h1"]);
   });
 
-  it("a guest has its UEFI variables", async () => {
+  it("a guest keeps its UEFI variables", async () => {
     await untilRuns(h2, "uefi");
     expect(await variable(h2)).toBe("first");
   });
 
-  it("a disposable guest starts from the other host's image, with an event", async () => {
+  it("a disposable guest starts from the other host's image, and an event reports that", async () => {
     await untilRuns(h2, "scratch");
     expect(await said(h2, "events guest/scratch")).toMatch(
       /without the state it last wrote, because its data is disposable/,
     );
   });
 
-  it("a guest with an unrecorded snapshot stays off, also by hand, until an operator accepts the overlay", async () => {
+  it("a guest with an unrecorded snapshot stays off, even on a manual start, until an operator accepts the overlay", async () => {
     await vi.waitFor(
       async () => expect((await viewOf(h2, "late"))?.reason).toMatch(/newer overlay: \S+late\.top/),
       within,

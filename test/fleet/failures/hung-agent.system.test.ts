@@ -1,6 +1,7 @@
 /**
- * The agent of one host hangs for a minute: twice the time after which an owner that no host hears is asked for at the voters. The
- * others go on without it, so whatever needs two hosts only happens within the same minute, to a guest that cannot be on the third.
+ * One host's agent hangs for a minute, which is twice the time after which peers query the voters about an unreachable
+ * owner. The other two hosts keep working, so the tests that need only two hosts run during that minute, with a guest
+ * that is not on the hung host.
  */
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -12,11 +13,13 @@ import { guestsOn, Incident, takeoverBoundMs } from "../../support/fleet/inciden
 import { nowMs } from "../../support/fleet/recorder.ts";
 import { executingOn, presentOn, type RunRecord } from "../../support/fleet/run-record.ts";
 
-// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+// All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 const hangsForMs = 60_000;
-/** Whichever host has `pair` has one that no other may run, too: that one waits for its owner all the time. */
+/**
+ * Whichever host runs `pair` also has a guest that no other host may run, and which must wait for that host throughout.
+ */
 const guests = [
   { name: "pair", host: "h1|h2", disk: "locked" },
   { name: "lone", host: "h1", disk: "locked" },
@@ -25,7 +28,7 @@ const guests = [
 const image = "/var/lib/libvirt/images/wired.img";
 const cable = "<interface type='network'><source network='lan'/></interface>";
 const disk = `<disk type='file'><driver type='raw'/><source file='${image}'/><target dev='vda'/></disk>`;
-/** Each host has its own image of it. */
+/** A guest on a network. Each host has its own copy of its disk image. */
 const wired = { name: "wired", host: "store", devices: `${cable}${disk}`, meta: ["data=disposable"] };
 
 let fleet: Fleet;
@@ -41,7 +44,8 @@ beforeAll(async () => {
       writeFileSync(host.disk(image), Buffer.alloc(65_536));
     }
   };
-  // A pass every 2 s: what follows the end of a guest, such as that it is undefined, comes with the next one.
+  // Converge every 2 s, because cleanup after a guest has stopped, such as undefining it, waits for the next
+  // convergence run.
   fleet = await Fleet.start({ guests, later: ["wired"], config: ["pass_period: 2"], prepare });
   hung = await fleet.ownerOf("pair");
   there = await guestsOn(fleet, hung.name);
@@ -58,24 +62,24 @@ function othersThan(host: FleetHost): readonly string[] {
   return fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
 }
 
-/** Networks of the host's libvirt that are active. */
+/** Lists the host's active libvirt networks. */
 async function networksOf(host: FleetHost): Promise<readonly string[]> {
   return (await host.libvirtd.virsh("net-list", "--name")).split("\n");
 }
 
-it("a guest is taken over from a host whose agent is stopped", async () => {
+it("a guest fails over from a host whose agent is stopped", async () => {
   const isElsewhere = (record: RunRecord) => othersThan(hung).includes(executingOn(record, "pair").join());
   await fleet.until("pair elsewhere", isElsewhere, { withinMs: takeoverBoundMs(fleet) });
 });
 
-it("a guest has the network that it is on, which the same policy promises, on the host where it runs", async () => {
+it("a network promised in the same policy as its guest is active on the guest's host", async () => {
   fleet.setPolicy([...guests, wired], [{ name: "lan" }]);
   const owner = await fleet.ownerOf("wired");
   expect(await owner.libvirtd.virsh("domiflist", "wired")).toMatch(/network +lan/);
   expect(await networksOf(owner)).toContain("lan");
 });
 
-it("a guest moves when its host loses the class that it asks for", async () => {
+it("a guest moves when its host loses the required class", async () => {
   const owner = await fleet.ownerOf("wired");
   const incident = await Incident.begin(fleet, `class store removed from ${owner.name}`, ["wired"]);
   owner.setClass("store", false);
@@ -86,7 +90,7 @@ it("a guest moves when its host loses the class that it asks for", async () => {
   fleet.reload();
 });
 
-it("a guest goes down and comes up when policy says so, on exactly one host, and no other is disturbed", async () => {
+it("a guest stops and starts as the policy changes, without disturbing other guests", async () => {
   const owner = await fleet.ownerOf("wired");
   const incident = await Incident.begin(fleet, "policy: wired down, then running", ["wired"]);
   fleet.setPolicy([...guests, { ...wired, state: "down" }], [{ name: "lan" }]);
@@ -97,7 +101,7 @@ it("a guest goes down and comes up when policy says so, on exactly one host, and
   await incident.finish({ guests: ["wired"], undisturbed: ["pair"], ended, withinMs: 40_000 });
 });
 
-it("a guest runs on without a pause while its libvirtd is away and when it is back", async () => {
+it("a guest keeps running without a pause while its libvirtd is stopped and restarted", async () => {
   const owner = await fleet.ownerOf("wired");
   const incident = await Incident.begin(fleet, `libvirtd of ${owner.name} stopped and started`, ["wired"]);
   incident.fault();
@@ -107,7 +111,7 @@ it("a guest runs on without a pause while its libvirtd is away and when it is ba
   await incident.finish({ guests: ["wired"], undisturbed: ["wired"] });
 });
 
-it("a guest stays on exactly one host when its dead-man is stopped, which the status says", async () => {
+it("a guest stays on exactly one host while its dead-man is stopped, and the status reports the dead-man", async () => {
   const owner = await fleet.ownerOf("wired");
   const incident = await Incident.begin(fleet, `dead-man of ${owner.name} SIGSTOP`, ["wired"]);
   owner.daemon("dead-man").signal("SIGSTOP");
@@ -119,7 +123,7 @@ it("a guest stays on exactly one host when its dead-man is stopped, which the st
   await incident.finish({ guests: ["wired"], withinMs: 40_000 });
 });
 
-it("a guest whose QEMU is frozen for a while goes on where it was", async () => {
+it("a guest runs on exactly one host after its QEMU was frozen for longer than a lease", async () => {
   const owner = await fleet.ownerOf("wired");
   const incident = await Incident.begin(fleet, `QEMU of wired frozen on ${owner.name}`, ["wired"]);
   await owner.signalGuest("wired", "STOP");
@@ -129,7 +133,7 @@ it("a guest whose QEMU is frozen for a while goes on where it was", async () => 
   await incident.finish({ guests: ["wired"], withinMs: 40_000 });
 });
 
-it("a network that is promised to be deleted stays while a guest is on it", async () => {
+it("a network promised as deleted stays while a guest uses it", async () => {
   const owner = await fleet.ownerOf("wired");
   fleet.setPolicy([...guests, wired], [{ name: "lan", state: "delete" }]);
   const isSeen = async () => {
@@ -140,7 +144,7 @@ it("a network that is promised to be deleted stays while a guest is on it", asyn
   expect(await networksOf(owner)).toContain("lan");
 });
 
-it("a guest that is promised to be deleted is stopped, then undefined; its disk stays, and the network goes after it", async () => {
+it("a guest promised as deleted is stopped and undefined, its disk is kept, and then its network is deleted", async () => {
   const owner = await fleet.ownerOf("wired");
   const sinceMs = nowMs();
   fleet.setPolicy([...guests, { ...wired, state: "delete" }], [{ name: "lan", state: "delete" }]);
@@ -157,7 +161,7 @@ it("a guest that is promised to be deleted is stopped, then undefined; its disk 
   fleet.setPolicy(guests);
 });
 
-it("each guest is on exactly one host when the agent goes on after a minute", async () => {
+it("each guest is on exactly one host after the agent resumes a minute later", async () => {
   await fleet.pass(minute.sinceMs + hangsForMs - nowMs());
   hung.daemon("agent").signal("SIGCONT");
   minute.fault();

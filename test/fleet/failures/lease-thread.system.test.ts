@@ -1,6 +1,6 @@
 /**
- * Nothing else that an agent does can cost its lease. strace blocks single system calls of single threads, and shows which files
- * the lease thread touches.
+ * No other work in an agent can make it lose its lease. strace blocks selected system calls of individual threads, and
+ * shows which files the lease thread accesses.
  *
  * @module-tag strace
  */
@@ -26,7 +26,7 @@ afterAll(async () => {
   await fleet?.stop();
 });
 
-/** Resolves once attached; the result detaches and returns the trace. */
+/** Attaches strace to a thread. Resolves with a function that detaches and returns the trace. */
 async function trace(thread: number, ...options: string[]): Promise<() => Promise<string>> {
   const tracer = spawn("strace", ["-p", String(thread), ...options], { stdio: ["ignore", "ignore", "pipe"] });
   const closed = once(tracer, "close");
@@ -48,7 +48,7 @@ function leaseThreadOf(host: FleetHost): number {
   return Number(readdirSync(tasks).find((task) => readFileSync(`${tasks}/${task}/comm`, "utf8") === "lease\n"));
 }
 
-it("guests run on while every main thread is blocked, and the lease thread touches only the run directory", async () => {
+it("guests keep running while every main thread is blocked, and the lease thread accesses only the run directory", async () => {
   const incident = await Incident.begin(fleet, "all main threads blocked for three leases", names);
   const stopTrace = await trace(leaseThreadOf(fleet.host("h1")), "-y", "-e", "trace=%file,%desc", "-s", "0");
   const block = ["-e", "trace=/^epoll_p?wait", "-e", "inject=/^epoll_p?wait:delay_enter=60s"];
@@ -74,7 +74,7 @@ it("a firewall that admits only TCP is reported", async () => {
     .toEqual(["h2", "h3"].map((host) => `voter ${host} answers over TCP, but not over UDP`));
 });
 
-it("behind that firewall, guests run on while every state disk stalls under a claim", async () => {
+it("guests keep running behind a TCP-only firewall while every state disk stalls during a claim", async () => {
   const incident = await Incident.begin(fleet, "all state disks stall for three leases", names);
   const calls = "pwrite64,fdatasync";
   const stall = ["-f", "-e", `trace=${calls}`, "-e", `inject=${calls}:delay_enter=60s`];

@@ -1,5 +1,6 @@
 /**
- * Hosts lose a share while they hear each other. It is a FUSE mount, where requests wait in the kernel as they do for NFS.
+ * Hosts lose their shared storage while they still reach each other. The storage is a FUSE mount, where requests wait
+ * in the kernel as they do for NFS.
  * @module-tag fuse
  */
 import { expect, it, vi } from "vitest";
@@ -14,11 +15,12 @@ const within = { timeout: 90_000, interval: 500 };
 const sh = (host: FleetHost, line: string) => host.libvirtd.run("sh", "-ec", line);
 const signalServer = (host: FleetHost, signal: "STOP" | "CONT") => sh(host, `kill -${signal} $(cat /run/bindfs.pid)`);
 
-it("a guest stays while no host reaches its share, and fails over to the one that does", {
+it("a guest stays on its host while no host reaches its storage, and fails over to the first host that does", {
   timeout: 300_000,
 }, async () => {
   const edit = (xml: string) => xml.replace(/<source file='[^']*'/, `<source file='${nas}/db.img'`);
-  // Nothing can fence FUSE, so this shows that the fence is run, and not that the disk is sound.
+  // A FUSE mount cannot be fenced, so the test checks only that the fence command runs, not that the disk stays
+  // consistent.
   const config = ["storage_failover_after: 3", "disk_fence: /bin/sh /run/fence"];
   const guests = [{ name: "db", disk: "locked", edit }] as const;
   await using fleet = await Fleet.start({ profile: "lan", guests, config, berth: false });

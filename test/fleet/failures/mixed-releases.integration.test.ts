@@ -1,6 +1,6 @@
 /**
- * A fleet is upgraded host by host, and stays mixed for days. Here each host is a real agent and dead-man over libp2p with the embedded
- * hypervisor; the fleet is founded by the released version.
+ * A fleet is upgraded one host at a time and may run mixed releases for days. Each host here is a real agent and
+ * dead-man with libp2p and the embedded hypervisor. The released version bootstraps the fleet.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ const guests = ["web1", "web2", "web3"];
 const patient = { timeout: 180_000, interval: 500 };
 const directory = mkdtempSync(join(tmpdir(), "berth-mixed-"));
 const running = new Map<string, ChildProcess[]>();
-/** By host: the checkout whose release it runs. */
+/** The checkout that each host runs. */
 const releases = new Map<string, string>();
 
 afterAll(async () => {
@@ -31,7 +31,7 @@ afterAll(async () => {
 const stateDir = (host: string) => join(directory, host);
 const configFile = (host: string) => join(directory, `${host}.yaml`);
 
-/** Runs `berth` of the release that the host has. @returns its standard output */
+/** Runs `berth` from the host's release and returns its standard output. */
 function berth(host: string, ...words: readonly string[]): string {
   const command = join(releases.get(host) ?? "", "packages/cli/bin/berth.js");
   const { status, stdout, stderr } = spawnSync(command, [...words, "--config", configFile(host)], { encoding: "utf8" });
@@ -49,7 +49,7 @@ function start(host: string, checkout: string): void {
   running.set(host, roles);
 }
 
-/** As an upgrade does: the agent first. */
+/** Stops the agent and then the dead-man, as an upgrade does. */
 async function stop(host: string): Promise<void> {
   for (const child of (running.get(host) ?? []).toReversed()) {
     if (child.exitCode !== null || child.signalCode !== null) continue;
@@ -60,7 +60,7 @@ async function stop(host: string): Promise<void> {
   running.delete(host);
 }
 
-/** Where each guest runs, as a host sees it; empty while its agent does not answer. */
+/** Returns the host of each running guest as reported by `seenBy`. Empty while that agent does not respond. */
 function places(seenBy: string): ReadonlyMap<string, string> {
   try {
     const { items } = JSON.parse(berth(seenBy, "get", "guests", "-o", "json")) as {
@@ -76,7 +76,7 @@ const allRun = async () => {
   for (const host of hosts) await expect.poll(() => [...places(host).keys()].sort(), patient).toEqual(guests);
 };
 
-/** The longest time for which a guest ran on two hosts at once, ms. */
+/** Returns the longest time in milliseconds for which a guest ran on two hosts. */
 function overlapMs(): number {
   const intervals = hosts.flatMap((host) =>
     executionIntervals(host, readExecutions(join(stateDir(host), "embedded.json")).entries),
@@ -85,7 +85,10 @@ function overlapMs(): number {
   return Math.max(0, ...executionOverlaps(intervals, monotonicMs()).map(({ durationMs }) => durationMs));
 }
 
-/** With one host upgraded no majority knows holds; with two the third has to be named, and is sent nothing of it. */
+/**
+ * Tests holds after `host` was upgraded. With one upgraded host, no majority supports holds. With two, the third must
+ * be excluded with `--without`, and must receive no message that it cannot parse.
+ */
 async function holdBesideReleased(host: string): Promise<void> {
   const hold = (...words: string[]) => berth(host, "hold", ...words);
   if (host === "h1")
@@ -98,14 +101,14 @@ async function holdBesideReleased(host: string): Promise<void> {
   expect(counters.malformed).toBe(0);
 }
 
-/** h1 is upgraded, and web1 runs on h2, which is not. */
+/** Tests commands that the old release lacks, with h1 upgraded and web1 running on h2, which is not. */
 function guestCommandsBesideReleased(): void {
   expect(() => berth("h1", "stop", "web1")).toThrow(/ended with 6\n.*the release on h2.* does not support stops/);
   for (const line of ["reboot web1", "console web1", "cordon h2 --anyway"])
     expect(() => berth("h1", ...line.split(" "))).toThrow(/ended with 1\n.* h2 is too old/);
 }
 
-it("goes from the released version to this one host by host: guests move both ways, and none runs twice", async () => {
+it("upgrades a fleet from the released version host by host, moves guests in both directions, and never runs one twice", async () => {
   const addresses = hosts.map((host) => [host, `/ip4/${ownLoopback()}/tcp/7946`] as const);
   for (const [host] of addresses) {
     releases.set(host, old);
@@ -130,7 +133,7 @@ it("goes from the released version to this one host by host: guests move both wa
     start(other[0], old);
   }
   await allRun();
-  // Until then h1 is the only voter, and nobody could claim a guest just after its restart.
+  // Wait until all three hosts vote. While h1 is the only voter, no guest can be claimed just after its restart.
   for (const host of hosts) {
     const events = () => readFileSync(join(stateDir(host), "events.jsonl"), "utf8");
     await expect.poll(events, patient).toMatch(/with 3 voters[\s\S]*VOTER_ACTIVATED/);
@@ -140,7 +143,7 @@ it("goes from the released version to this one host by host: guests move both wa
     await stop(host);
     start(host, thisCheckout);
     await allRun();
-    // One guest leaves the new release for the next one in line, and one comes to it.
+    // Move a guest from the upgraded host to the next host, and back.
     const next = hosts[(hosts.indexOf(host) + 1) % hosts.length] ?? "h1";
     for (const [guest, to] of [
       ["web1", next],

@@ -1,4 +1,6 @@
-/** Every host of a fleet gets a new address at once, as when its server room gets another subnet. The hosts' network has no default route. */
+/**
+ * All hosts of a fleet change their addresses at once, as in a subnet renumbering. Their network has no default route.
+ */
 import { writeFileSync } from "node:fs";
 import { expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
@@ -7,7 +9,7 @@ vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 const moved = (index: number) => `10.77.0.${101 + index}`;
 
-/** Puts the new addresses into `/etc/hosts` of each host, in place of DNS. */
+/** Writes the new addresses to `/etc/hosts` on each host, in place of DNS. */
 async function name(fleet: Fleet): Promise<void> {
   const text = fleet.hosts.map((host, index) => `${moved(index)} ${host.name}\n`).join("");
   for (const { libvirtd } of fleet.hosts) {
@@ -18,13 +20,13 @@ async function name(fleet: Fleet): Promise<void> {
 
 it.each([
   ["on the local network", [], async () => {}],
-  ["by their names, where multicast does not pass", ["mdns: false"], name],
-])("hosts that all have new addresses find each other %s, and the guest goes on", async (_title, more, prepare) => {
+  ["by name if multicast is unavailable", ["mdns: false"], name],
+])("hosts that all have new addresses find each other %s, without restarting the guest", async (_title, more, prepare) => {
   const config = ["listen: [/ip4/0.0.0.0/tcp/7946]", ...more];
   await using fleet = await Fleet.start({ guests: [{ name: "web1" }], config });
   await fleet.calm(["web1"], 60_000);
   await prepare(fleet);
-  // Together: a host that moves a lease ahead of the others is rightly fenced by them.
+  // Change all addresses concurrently. A host that changed one lease period before the others would be fenced by them.
   await Promise.all(
     fleet.hosts.map(({ libvirtd, address }, index) => {
       const add = `ip addr replace ${moved(index)}/24 dev eth0`;

@@ -1,4 +1,7 @@
-/** Faults of the network that must pause no guest, and the findings that name them. Each host has an address on two networks. */
+/**
+ * Network faults that must not pause any guest, and the findings that report them. Each host has an address on two
+ * networks.
+ */
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it, onTestFailed, vi } from "vitest";
@@ -17,7 +20,7 @@ let fleet: Fleet;
 
 const sh = (host: FleetHost, line: string) => host.libvirtd.run("sh", "-ec", line);
 const onAll = (line: string) => Promise.all(fleet.hosts.map((host) => sh(host, line)));
-/** Replaces the rule by which every host drops packets. */
+/** Replaces the packet drop rule on every host. Without `match`, nothing is dropped. */
 const drop = (match?: string) =>
   onAll(`nft 'flush chain ip faults in${match ? `; add rule ip faults in iifname eth0 ${match} drop` : ""}'`);
 const status = async (name: string) => (await agentOf(fleet.host(name)).status()).items[0];
@@ -41,7 +44,7 @@ async function withoutPause(title: string, fault: () => Promise<void>): Promise<
   await fault();
   incident.fault();
   const { record } = await incident.finish({ undisturbed: fleet.guests });
-  // Doctor starts paused domains of its own.
+  // Ignore the paused probe domains that `berth doctor` starts.
   const events = record.events.filter(({ guest }) => fleet.guests.includes(guest));
   expect(events.filter(({ event, atMs }) => event === "suspended" && atMs > incident.sinceMs)).toEqual([]);
 }
@@ -50,7 +53,7 @@ beforeAll(async () => {
   const guests = names.map((host) => ({ name: `on-${host}`, host }));
   fleet = await Fleet.start({ profile: "lan", guests, berth: false });
   await onAll("nft 'add table ip faults; add chain ip faults in { type filter hook input priority 0; }'");
-  // Otherwise a veth pair passes many segments as one packet.
+  // Disable segmentation offload, with which a veth pair would pass many segments as one packet.
   await onAll("ip link set eth0 gso_max_segs 1");
   for (const [index, host] of fleet.hosts.entries()) {
     await sh(host, `ip address add 10.78.0.${index + 1}/24 dev eth0`);
@@ -69,7 +72,7 @@ it("a healthy fleet has no network finding", async () => {
     expect((await status(name))?.network).toMatchObject({ black_holes: [], flapping: [], clock_skew: [] });
 });
 
-it.each(["10.77.0.", "10.78.0."])("the loss of network %s0 is survived and named on every host", (network) =>
+it.each(["10.77.0.", "10.78.0."])("the loss of network %s0 pauses no guest and is reported on every host", (network) =>
   withoutPause(`${network}0 fails`, async () => {
     await drop(`ip daddr ${network}0/24`);
     for (const name of names)
@@ -79,7 +82,7 @@ it.each(["10.77.0.", "10.78.0."])("the loss of network %s0 is survived and named
   }),
 );
 
-it("outages of half a lease are survived, and reported as flapping", () =>
+it("outages of half a lease pause no guest and are reported as flapping", () =>
   withoutPause("the switch fails repeatedly", async () => {
     const { fenceMs, renewMs } = fleet.profile;
     for (let round = 0; round < 12 && (await finding("h1", "LINK_FLAPPING")) === undefined; round += 1) {
@@ -91,7 +94,7 @@ it("outages of half a lease are survived, and reported as flapping", () =>
     expect(await finding("h1", "LINK_FLAPPING")).toBeDefined();
   }));
 
-it("a policy crosses an MTU black hole, which status and doctor name until it is repaired", () =>
+it("a policy push succeeds across an MTU black hole, which status and doctor report until it is repaired", () =>
   withoutPause("large packets are lost", async () => {
     const h1 = fleet.host("h1");
     const policy = readFileSync(h1.disk("/etc/berth/policy/promises.cf"), "utf8");
@@ -107,7 +110,7 @@ it("a policy crosses an MTU black hole, which status and doctor name until it is
   }));
 
 it("an address that was missing when the agent started is used once it returns", async () => {
-  // Only the addresses of a host that is dialled have a state.
+  // Only the addresses of a host that h1 dials have a path state.
   const host = fleet.host((await status("h1"))?.network?.paths[0]?.host ?? "");
   const address = `10.78.0.${host.name.slice(1)}`;
   await sh(host, `ip address del ${address}/24 dev eth0`);
@@ -118,7 +121,7 @@ it("an address that was missing when the agent started is used once it returns",
   await allPathsUp();
 });
 
-it("a wrong clock is reported until it is set", { tags: "faketime" }, async () => {
+it("clock skew is reported until the clock is corrected", { tags: "faketime" }, async () => {
   using clock = new FakeWallClock();
   clock.setOffset(-120);
   for (const [name, value] of Object.entries(clock.environment)) vi.stubEnv(name, value);

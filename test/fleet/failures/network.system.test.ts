@@ -1,4 +1,4 @@
-/** The network between the hosts fails in every way that a bridge can: the side without a majority pauses. */
+/** Partitions and other failures of the network between the hosts. The side without a majority pauses its guests. */
 import { grantMs } from "@berth/claims";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { between } from "../../support/fleet/fabric.ts";
@@ -7,7 +7,7 @@ import type { FleetHost } from "../../support/fleet/fleet-host.ts";
 import { guestsOn, Incident } from "../../support/fleet/incident.ts";
 import { executingOn, overlapsOf, type RunRecord } from "../../support/fleet/run-record.ts";
 
-// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+// All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 let fleet: Fleet;
@@ -28,7 +28,7 @@ function othersThan(host: FleetHost): readonly string[] {
   return fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
 }
 
-/** Waits until none of the guests that were there executes on the host, and each executes on another. */
+/** Waits until each guest executes only on a host other than `from`. */
 async function taken(guests: readonly string[], from: FleetHost): Promise<void> {
   await fleet.until(
     `${guests.join(", ")} elsewhere than on ${from.name}`,
@@ -39,13 +39,13 @@ async function taken(guests: readonly string[], from: FleetHost): Promise<void> 
 
 const namesOf = (texts: readonly string[]) => texts.map((text) => text.split(" ")[0] ?? "");
 
-describe("exactly one copy", () => {
+describe("a guest has exactly one copy", () => {
   it.each<[string, (owner: string, others: readonly string[]) => readonly { from: string; to: string }[]]>([
-    ["cut off from both others", (owner, others) => between([owner], others)],
-    ["heard by no host (one-way)", (owner, others) => others.map((to) => ({ from: owner, to }))],
+    ["partitioned from both others", (owner, others) => between([owner], others)],
+    ["unable to send (one-way)", (owner, others) => others.map((to) => ({ from: owner, to }))],
     ["deaf (one-way)", (owner, others) => others.map((from) => ({ from, to: owner }))],
   ])(
-    "when its host is %s: pauses there, is taken over, and the paused copy goes down after the heal",
+    "when its host is %s: the guest pauses and fails over, and the paused copy is destroyed after the heal",
     async (how, cuts) => {
       const owner = await fleet.ownerOf("pair");
       const there = await guestsOn(fleet, owner.name);
@@ -57,7 +57,7 @@ describe("exactly one copy", () => {
     },
   );
 
-  it("when another host is cut off: the owner's side has the majority and goes on", async () => {
+  it("when another host is partitioned: the owner is in the majority and the guest keeps running", async () => {
     const owner = await fleet.ownerOf("pair");
     const other = othersThan(owner).find((name) => name !== "h3") ?? "";
     const incident = await Incident.begin(fleet, `${other} cut off, pair on ${owner.name}`);
@@ -67,7 +67,7 @@ describe("exactly one copy", () => {
     await incident.finish({ undisturbed: ["pair"], withinMs: 40_000 });
   });
 
-  it("when only two of three hosts are cut apart: the third hears both, and no host has to pause", async () => {
+  it("when only the link between two of three hosts is cut: both reach the third, and no guest pauses", async () => {
     const incident = await Incident.begin(fleet, "h1 and h2 cut apart, h3 hears both");
     incident.fault(await fleet.partition(["h1"], ["h2"]));
     await fleet.pass(grantMs(fleet.profile) + 2_000);
@@ -85,11 +85,11 @@ describe("exactly one copy", () => {
       await fleet.heal();
       await fleet.pass(400);
     }
-    // Whether it moved depends on the beat.
+    // Whether the guest fails over depends on timing.
     await incident.finish({ withinMs: 40_000 });
   });
 
-  it("when every link fails: all pause, and after the heal all go on where they were", async () => {
+  it("when every link fails: all guests pause, and resume on their hosts after the heal", async () => {
     const incident = await Incident.begin(fleet, "total outage");
     incident.fault(await fleet.cut(between(["h1"], ["h2", "h3"]).concat(between(["h2"], ["h3"]))));
     await fleet.until("every host pauses", (r) => fleet.guests.every((guest) => executingOn(r, guest).length === 0), {
@@ -102,7 +102,7 @@ describe("exactly one copy", () => {
 });
 
 describe("a guest in gossip mode", () => {
-  it("runs on both sides of a partition; after the heal the copy that ran longest stays, the other is suspended and then destroyed", async () => {
+  it("runs on both sides of a partition; after the heal the older copy stays and the other is suspended, then destroyed", async () => {
     fleet.setPolicy([...guests, { name: "twin", meta: ["mode=gossip", "on_isolated=run"] }]);
     const first = await fleet.ownerOf("twin");
     const incident = await Incident.begin(fleet, `twin in gossip mode, ${first.name} cut off`);

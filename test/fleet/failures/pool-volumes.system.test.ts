@@ -1,4 +1,4 @@
-/** A disk is the same disk whether a definition names it by its path or as a volume of a storage pool. */
+/** Berth recognizes a disk whether a definition names it by path or as a volume of a storage pool. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { agentClient } from "@berth/agent/api/client";
@@ -45,7 +45,7 @@ async function checkCodes(guests: readonly GuestPromise[]): Promise<readonly str
 
 const agentCodes = async (host: FleetHost) => (await host.snapshot()).policy.diagnostics.map(({ code }) => code);
 
-it("`berth check` sees through a volume to its file", async () => {
+it("`berth check` resolves a pool volume to its file", async () => {
   expect(await checkCodes([{ name: "a", devices: byVolume("tank", "unsafe") }])).toEqual([]);
   const guests = [
     { name: "a", devices: byVolume("tank") },
@@ -54,7 +54,7 @@ it("`berth check` sees through a volume to its file", async () => {
   expect(await checkCodes(guests)).toEqual(["GUEST_DISK_TWICE"]);
 });
 
-it.each(["idle", "missing"])("`berth check` assumes the worst of a volume in the %s pool", async (pool) => {
+it.each(["idle", "missing"])("`berth check` reports all disk hazards for a volume in the %s pool, which it cannot resolve", async (pool) => {
   const codes = await checkCodes([{ name: "a", devices: byVolume(pool, "unsafe") }]);
   expect(codes).toEqual(["DISK_NO_FENCE", "DISK_UNSAFE_CACHE"]);
 });
@@ -62,7 +62,8 @@ it.each(["idle", "missing"])("`berth check` assumes the worst of a volume in the
 it("the hook refuses another guest on the volume of a guest that another host owns", async () => {
   const owner = await fleet.knownOwnerOf("db");
   const other = fleet.host(owner.name === "h1" ? "h2" : "h1");
-  // Asked directly: on a busy machine the hook's process gives up on the agent and lets a guest without a promise pass.
+  // Query the agent directly. On a busy machine the hook process could time out, and would then allow a guest that no
+  // promise names.
   const client = agentClient({ socketPath: other.socketPath });
   for (const devices of [byPath(), byVolume("tank")]) {
     expect(await client.hook("stray", "prepare", fleetGuestXml({ name: "stray", devices }, fleet.storage))).toEqual({
@@ -72,7 +73,7 @@ it("the hook refuses another guest on the volume of a guest that another host ow
   }
 });
 
-it("the agent follows a pool that stops", async () => {
+it("the agent reevaluates a volume when its pool stops", async () => {
   const owner = await fleet.ownerOf("db");
   const other = fleet.host(owner.name === "h1" ? "h2" : "h1");
   expect(await agentCodes(other)).not.toContain("DISK_NO_FENCE");

@@ -37,7 +37,7 @@ beforeAll(async () => {
 });
 afterAll(() => fleet?.stop());
 
-it("names what the other hosts lack, in advance", async () => {
+it("reports in advance what other hosts lack for a failover", async () => {
   for (const [guest, lack] of Object.entries({ local: "the data is on h1", web: "br40" })) {
     const obstacle = { why: expect.stringContaining(lack) };
     await expect.poll(async () => (await failoverOf(guest))?.obstacles, within).toMatchObject([obstacle, obstacle]);
@@ -47,14 +47,14 @@ it("names what the other hosts lack, in advance", async () => {
   expect(await said("status")).toContain("no_failover");
 });
 
-it("stops no guest for them", async () => {
+it("refuses to drain, move or release a guest that no other host can start", async () => {
   const ids = await h1.libvirtd.virsh("list");
   for (const line of ["drain --yes", "move web --boot --yes", "move local --to h2 --boot --yes", "release local --yes"])
     expect(await berth(h1, line), line).toMatchObject({ code: 6 });
   expect(await h1.libvirtd.virsh("list")).toBe(ids);
 });
 
-it("at shutdown hands over what a host has become ready for, and starts the rest at home again", async () => {
+it("at shutdown, hands over a guest once another host is ready for it, and restarts the others locally after undrain", async () => {
   const h3 = fleet.host("h3");
   await provide(h3);
   await expect.poll(async () => (await failoverOf("web"))?.ready, within).toEqual(["h3"]);

@@ -1,4 +1,4 @@
-/** Planned restarts on the default profile, with agents that take far longer than a lease to come back. */
+/** Planned restarts on the default profile, with agents that take far longer than a lease to start. */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { readTmpfsFile } from "@berth/agent/dead-man/tmpfs-file";
@@ -47,7 +47,7 @@ it("pauses no guest when all hosts restart agent and dead-man at once", async ()
   await incident.finish({ undisturbed: guests });
 });
 
-it("renews the lease while the start waits for a mount that policy reads", async () => {
+it("renews the lease while agent startup is blocked on a mount that the policy reads", async () => {
   const host = fleet.host("h1");
   const sh = (line: string) => host.libvirtd.run("sh", "-ec", line);
   const policy = readFileSync(host.disk("/etc/berth/policy/promises.cf"), "utf8");
@@ -55,7 +55,7 @@ it("renews the lease while the start waits for a mount that policy reads", async
   host.daemon("agent").signal("SIGTERM");
   await host.daemon("agent").ended;
   host.writePolicy(policy.replace("classes:\n", '$&  "has_nas" expression => fileexists("/run/nas/there");\n'));
-  // A FUSE mount that no server answers, until the pipe is written to.
+  // Create a FUSE mount without a server. It hangs until the FIFO is written to.
   await sh("mkdir /run/nas; mkfifo /run/nas-ends");
   const hanging = sh(`exec 7<>/dev/fuse; mount -i -n -c -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0 nas /run/nas
     read line < /run/nas-ends; exec 7>&-; umount -i -n -c -l /run/nas`);
@@ -73,7 +73,7 @@ it("renews the lease while the start waits for a mount that policy reads", async
   await incident.finish({ undisturbed: guests });
 });
 
-it("pauses no guest during a start of 30 s, and a power cut afterwards fails over at the usual speed", async () => {
+it("pauses no guest during an agent start of 30 s, and a later power cut fails over at the usual speed", async () => {
   const owner = await fleet.ownerOf("roam");
   const incident = await Incident.begin(fleet, `${owner.name} restarted slowly`);
   await restartSlowly(owner, slowStartMs);

@@ -1,11 +1,11 @@
-/** Where guests run, and what becomes of them when their host or a part of Berth on it fails. */
+/** Placement of guests, and their failover when a host, its agent or its dead-man fails. */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";
 import { guestsOn, Incident } from "../../support/fleet/incident.ts";
 import { executingOn, overlapMs, presentOn } from "../../support/fleet/run-record.ts";
 
-// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+// All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 let fleet: Fleet;
@@ -15,7 +15,7 @@ beforeAll(async () => {
   fleet = await Fleet.start({
     guests: [
       { name: "lone", host: "h1", disk: "locked" },
-      // It is to run twice in one case, which QEMU's lock would prevent.
+      // Unlocked because one test runs this guest twice, which QEMU's lock would prevent.
       { name: "pair", host: "h1|h2", disk: "unlocked" },
       { name: "roam", disk: "locked" },
       { name: "nowhere", host: "no_such_host" },
@@ -35,8 +35,8 @@ async function degradedOn(host: FleetHost): Promise<readonly string[]> {
   return (await host.snapshot()).degraded;
 }
 
-describe("a class", () => {
-  it("that one host has, several, all or none: each guest runs on exactly one of them, or nowhere", async () => {
+describe("placement by class", () => {
+  it("runs each guest on exactly one host that has its class, or nowhere if no host has it", async () => {
     const record = await fleet.settled(promised, { withinMs: 120_000 });
     expect(executingOn(record, "lone")).toEqual(["h1"]);
     expect(["h1", "h2"]).toContain(executingOn(record, "pair")[0]);
@@ -48,8 +48,8 @@ describe("a class", () => {
 });
 
 /**
- * A host that is fenced because one of its guests is taken over begins its next incarnation with nothing running: all of its
- * guests end, also those that no other host may run, and the latter are started again.
+ * A host that is fenced for the failover of one guest starts its next incarnation with nothing running. All its guests
+ * are stopped, including those that no other host may run, which it then restarts.
  */
 describe("a guest stays on exactly one host", () => {
   it("when its host loses power, and when that host is back", async () => {
@@ -65,7 +65,7 @@ describe("a guest stays on exactly one host", () => {
     await back.finish({ guests: promised, undisturbed: survivors, withinMs: 30_000 });
   });
 
-  it("when its agent is killed and started again at once", async () => {
+  it("when its agent is killed and restarted immediately", async () => {
     const owner = await fleet.ownerOf("roam");
     const incident = await Incident.begin(fleet, `agent of ${owner.name} killed, started again`, promised);
     await owner.daemon("agent").kill();
@@ -74,7 +74,7 @@ describe("a guest stays on exactly one host", () => {
     await incident.finish({ guests: promised });
   });
 
-  it("when its agent is killed and stays away", async () => {
+  it("when its agent is killed and stays down", async () => {
     const owner = await fleet.ownerOf("pair");
     const there = await guestsOn(fleet, owner.name);
     const names = there.map((text) => text.split(" ")[0] ?? "").filter((guest) => guest !== "lone");
@@ -90,7 +90,7 @@ describe("a guest stays on exactly one host", () => {
     await incident.finish({ guests: promised, ended: there, withinMs: 40_000 });
   });
 
-  it("when QEMU is frozen and its agent stopped: it is killed, not waited for", async () => {
+  it("when its QEMU is frozen and its agent is stopped: the dead-man kills the QEMU without waiting for it", async () => {
     const owner = await fleet.ownerOf("pair");
     const there = await guestsOn(fleet, owner.name);
     const incident = await Incident.begin(fleet, `QEMU of pair frozen, agent of ${owner.name} SIGSTOP`, promised);
@@ -109,7 +109,7 @@ describe("a guest stays on exactly one host", () => {
 });
 
 describe("agent and dead-man both stopped, with no watchdog device", () => {
-  it("let the guest run twice until they go on, which the status says beforehand: the overlap is measured", async () => {
+  it("cause a split brain until they resume, a risk that the status reports in advance", async () => {
     const owner = await fleet.ownerOf("pair");
     expect((await degradedOn(owner)).join("; ")).toMatch(/watchdog/);
     const there = await guestsOn(fleet, owner.name);
@@ -117,7 +117,7 @@ describe("agent and dead-man both stopped, with no watchdog device", () => {
     owner.daemon("dead-man").signal("SIGSTOP");
     owner.daemon("agent").signal("SIGSTOP");
     incident.fault();
-    // By their own signs of life, so that there is something to measure however soon both go on.
+    // Wait until the guests' ticks show an overlap, so that there is one to measure however soon the daemons resume.
     await fleet.until("pair runs twice", (record) => overlapMs(record.spans, incident.sinceMs) > 100, {
       withinMs: 30_000,
     });

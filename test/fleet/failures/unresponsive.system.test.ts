@@ -1,5 +1,6 @@
 /**
- * Parts of h2 stop responding: a disk path, a mount, libvirtd. Its guest `bystander` uses neither the path nor the mount.
+ * Components of h2 stop responding: a disk path, a mount, and libvirtd. The guest `bystander` on h2 uses neither the
+ * path nor the mount.
  * @module-tag fuse
  */
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
@@ -33,7 +34,7 @@ const policyOf = async (host: FleetHost) => (await host.snapshot()).policy;
 const copyOf = async (guest: string, host: FleetHost) =>
   (await agentOf(host).list("guests")).items.find(({ name }) => name === guest);
 
-/** Any host may run `db` while a file on the mount exists. */
+/** Writes a policy in which any host may run `db` while a flag file exists on the mount. */
 function writePolicy(promises: readonly GuestPromise[]): void {
   const flag = `  "flagged" expression => fileexists("${nas}/flag");\n`;
   const text = fleetPolicy(promises, [], fleet.storage).replace("classes:\n", `$&${flag}`);
@@ -66,7 +67,7 @@ afterEach(async () => {
 
 afterAll(() => fleet?.stop());
 
-it("a disk that is a link to itself keeps only its own guest off", async () => {
+it("a disk path that is a symlink loop blocks only its own guest", async () => {
   symlinkSync("looped.img", join(fleet.storage, "looped.img"));
   writePolicy([...guests, { name: "looped", host: "h2", disk: "locked" }]);
   const explanation = async () => (await berth(h2, "explain guest/looped")).stdout;
@@ -75,7 +76,7 @@ it("a disk that is a link to itself keeps only its own guest off", async () => {
   writePolicy(guests);
 });
 
-it("while a mount hangs, policy keeps its last result, and no disk there counts as missing", async () => {
+it("while a mount hangs, the policy keeps its last result and no disk on the mount counts as missing", async () => {
   const isFlagged = async () => (await policyOf(h2)).promises.find(({ name }) => name === "db")?.hostHolds;
   expect(await isFlagged()).toBe(false);
   writeFileSync(join(fleet.storage, "nas/flag"), "");

@@ -1,11 +1,11 @@
-/** What people do to a fleet that runs: restarts, a lost disk. */
+/** Maintenance of a running fleet: agent restarts and the replacement of a voter's disk. */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";
 import { guestsOn, Incident } from "../../support/fleet/incident.ts";
 import { nowMs } from "../../support/fleet/recorder.ts";
 
-// Two processors for all hosts: an incident takes seconds, and minutes where something is wrong or the machine is busy.
+// All hosts share two CPUs. An incident takes seconds, but can take minutes on a busy machine or if something is wrong.
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 const guests = [
@@ -24,7 +24,7 @@ afterAll(async () => {
 });
 
 describe("a guest stays on exactly one host", () => {
-  it("while all agents are restarted, one after the other; it moves where that takes longer than a lease", async () => {
+  it("during a rolling restart of all agents", async () => {
     const incident = await Incident.begin(fleet, "rolling restart of all agents");
     incident.fault();
     for (const host of fleet.hosts) {
@@ -51,7 +51,7 @@ describe("a guest stays on exactly one host", () => {
 });
 
 describe("a voter whose disk was wiped", () => {
-  it("is replaced, and the fleet then bears the loss of another host", async () => {
+  it("is replaced, and the fleet then survives the loss of another host", async () => {
     const owner = await fleet.ownerOf("roam");
     const wiped = fleet.hosts.findLast((host) => host !== owner);
     if (wiped === undefined) throw new Error("a fleet of three hosts has two others");

@@ -1,4 +1,7 @@
-/** The wall clocks of the hosts jump while a fleet runs. libfaketime gives each host's agent and dead-man a clock of their own. */
+/**
+ * The wall clocks of the hosts jump while a fleet runs. libfaketime gives each host's agent and dead-man their own
+ * clock.
+ */
 import { readFileSync } from "node:fs";
 import { grantMs } from "@berth/claims";
 import { expect, it, vi } from "vitest";
@@ -22,13 +25,13 @@ async function startDaemons(host: FleetHost, clock: FakeWallClock): Promise<void
   }
 }
 
-/** How far the agent's own reading of the wall clock is from the real time, in whole minutes. */
+/** Returns the offset of the agent's wall clock from the real time, in whole minutes. */
 async function offsetMinutes(host: FleetHost): Promise<number> {
   const { wallClockMs } = await host.snapshot();
-  return Math.round((wallClockMs - Date.now()) / 60_000) || 0; // never -0
+  return Math.round((wallClockMs - Date.now()) / 60_000) || 0; // avoids -0
 }
 
-it("no guest pauses while the hosts' clocks jump by an hour, together and apart", {
+it("no guest pauses when the hosts' clocks jump by an hour, in the same or in different directions", {
   tags: "faketime",
   timeout: 300_000,
 }, async () => {
@@ -38,7 +41,7 @@ it("no guest pauses while the hosts' clocks jump by an hour, together and apart"
   for (const { host, clock } of clocks) await startDaemons(host, clock);
   await fleet.settled(fleet.guests, { withinMs: 120_000 });
   const incident = await Incident.begin(fleet, "wall clocks jump by an hour");
-  // The dead-man does not report the time.
+  // The dead-man does not report its time, so check that it has loaded libfaketime.
   for (const host of fleet.hosts) {
     expect(readFileSync(`/proc/${host.daemon("dead-man").pid}/maps`, "utf8")).toContain(faketimeLibrary);
   }
@@ -51,7 +54,7 @@ it("no guest pauses while the hosts' clocks jump by an hour, together and apart"
   for (const minutes of jumps) {
     for (const [index, { clock }] of clocks.entries()) clock.setOffset((minutes[index] ?? 0) * 60);
     expect(await Promise.all(fleet.hosts.map(offsetMinutes))).toEqual(minutes);
-    // Long enough for a lease to expire, if the jump had stopped its renewal.
+    // Wait long enough for a lease to expire if the jump had stopped its renewal.
     await fleet.pass(grantMs(fleet.profile));
   }
   await incident.finish({ undisturbed: fleet.guests });

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import type { SystemdHost } from "../../support/systemd-host.ts";
 
-/** The size of the NV index. */
+/** Size of the TPM NV index. */
 export const labelBytes = 32;
 
 const entryNumber = 0x0b00;
@@ -23,7 +23,7 @@ export class GuestFirmware {
     this.#guest = guest;
   }
 
-  /** Makes `label` the title of the first boot entry and the contents of the NV index. */
+  /** Stores `label` as the title of the first boot entry and as the contents of the NV index. */
   write(label: string): void {
     this.#setVariable(entryName, this.#loadOption(label));
     const [entry, order] = [le(2, entryNumber), this.#variable("BootOrder")];
@@ -70,7 +70,7 @@ export class GuestFirmware {
     this.#run(`${writeAtOnce(Buffer.concat([le(4, nonVolatileAndVisible), value]))} > ${variablePath(name)}`);
   }
 
-  /** Sends a command that the owner's empty password authorizes (TPM 2.0 Library, part 3). */
+  /** Sends a TPM command, authorized by the owner's empty password (TPM 2.0 Library, part 3). */
   #tpm(code: number, handles: readonly number[], parameters: readonly Buffer[], toleratedError = 0): Buffer {
     const password = Buffer.concat([be(4, 0x4000_0009), sized(), be(1, 0), sized()]);
     const words = [code, ...handles, password.length].map((word) => be(4, word));
@@ -85,7 +85,10 @@ export class GuestFirmware {
     return response;
   }
 
-  /** Runs a command that prints hexadecimal. QEMU reads the console only while it is open, so it stays open until the answer. */
+  /**
+   * Runs a command in the guest and decodes its hexadecimal output. QEMU reads the console only while it is open, so it
+   * is kept open until the response arrives.
+   */
   #run(command: string): Buffer {
     const id = randomUUID().slice(0, 8);
     const answer = this.#host.must(`exec 3<> "$(virsh ttyconsole ${this.#guest})"; echo '${id} ${command}' >&3
@@ -96,7 +99,7 @@ export class GuestFirmware {
   }
 }
 
-/** efivarfs and the TPM's device take a message only in a single write. */
+/** efivarfs and the TPM device accept a message only in a single write. */
 function writeAtOnce(bytes: Buffer): string {
   return `echo ${bytes.toString("hex")} | xxd -r -p > /run/message; dd if=/run/message bs=4096 status=none`;
 }
@@ -109,7 +112,7 @@ function le(bytes: number, value: number): Buffer {
   return be(bytes, value).reverse();
 }
 
-/** A TPM2B: the bytes, preceded by their number. */
+/** Encodes a TPM2B: a 16-bit length followed by the bytes. */
 function sized(...parts: Buffer[]): Buffer {
   return Buffer.concat([be(2, Buffer.concat(parts).length), ...parts]);
 }

@@ -1,6 +1,6 @@
 /**
- * A real Linux guest whose UEFI variables and TPM state are in libvirt's default places, on its host's own disk. The agents come from the
- * Debian package, and so run in their systemd sandbox.
+ * A real Linux guest whose UEFI variables and TPM state are in libvirt's default locations on its host's local disk.
+ * The agents are installed from the Debian package, so they run in their systemd sandbox.
  */
 import { randomBytes } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
@@ -17,9 +17,9 @@ vi.setConfig({ testTimeout: 900_000 });
 const hosts = ["h1", "h2"] as const;
 const members = [...hosts, "nas"];
 const [base, overlay] = ["/srv/guests/db1.qcow2", "/srv/guests/db1.backup"];
-/** An emulated UEFI boot on a busy machine. */
+/** Long enough for an emulated UEFI boot on a busy machine. */
 const patience = { timeout: 400_000, interval: 1_000 };
-/** Every label begins with it, so that a search finds firmware state of any age. */
+/** Prefix of every label, so that one search finds any version of the firmware state. */
 const secret = randomBytes(8).toString("hex");
 
 const room = new MachineRoom();
@@ -33,7 +33,7 @@ const outside = (path: string) => join(room.host("nas").share, path.replace("/sr
 const consoleOn = (host: string) => parseConsole(room.host(host).run(`cat ${consoleLogOf("db1")}`).output);
 const firmwareOn = (host: string) => new GuestFirmware(room.host(host), "db1");
 
-/** Waits until db1 has synced ten more records on this host. @returns the boot that wrote the last one */
+/** Waits until db1 has synced ten more records on this host, and returns the id of the boot that wrote the last one. */
 async function writesOn(host: string): Promise<string | undefined> {
   const wanted = consoleOn(host).synced.length + 10;
   await expect.poll(() => consoleOn(host).synced.length, patience).toBeGreaterThanOrEqual(wanted);
@@ -57,7 +57,10 @@ async function expectBootFromNewestStateOn(host: string): Promise<void> {
   expect(on(host, "virsh domblklist db1")).toContain(overlay);
 }
 
-/** Which kinds of firmware state with this label a command prints: as they are, or compressed and in Base64, as in a state record. */
+/**
+ * Returns the kinds of firmware state that contain `label` in a command's output, either raw or gzipped and
+ * Base64-encoded as in a state record.
+ */
 function firmwareIn(host: string, command: string, label: string): readonly string[] {
   on(host, `{ ${command}; } > /srv/guests/searched`);
   const bytes = readFileSync(outside("/srv/guests/searched"));
@@ -70,7 +73,10 @@ function firmwareIn(host: string, command: string, label: string): readonly stri
 
 const stateDirectory = "find /var/lib/berth -ignore_readdir_race -type f ! -name '*.new' -exec cat {} +";
 
-/** A change is replicated after the guest has made it. A power cut before that loses it. */
+/**
+ * Waits until the newest firmware state has reached `host`. Replication is asynchronous, so an earlier power cut would
+ * lose the change.
+ */
 async function replicatedTo(host: string): Promise<void> {
   await expect.poll(() => firmwareIn(host, stateDirectory, newestLabel), patience).toEqual(["nvram", "tpm"]);
 }
@@ -78,7 +84,7 @@ async function replicatedTo(host: string): Promise<void> {
 beforeAll(async () => {
   await room.open(members);
   on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
-  // The shared directory stands for NFS, where libvirt cannot count a disk's users in extended attributes.
+  // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
   for (const host of hosts) on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf; systemctl restart libvirtd");
   copyFileSync(linuxGuestImage(), outside(base));
   const options = ["--tpm emulator,model=tpm-crb,backend.version=2.0"];
@@ -90,7 +96,7 @@ beforeEach(({ skip }) => {
   if (obstacle !== undefined) skip(obstacle);
 });
 
-/** A test that leaves the hosts as the next one needs them: nothing runs after one that failed. */
+/** Declares a test that later tests depend on. If it fails, they are skipped. */
 function step(title: string, run: () => Promise<void>): void {
   it(title, async ({ onTestFailed }) => {
     onTestFailed(() => {
@@ -104,7 +110,7 @@ function step(title: string, run: () => Promise<void>): void {
 
 afterAll(() => room.close());
 
-step("replicates the firmware state of a running guest that is handed to the fleet", async () => {
+step("replicates the firmware state of a running guest that the fleet adopts", async () => {
   boots.push(await writesOn("h1"));
   changeFirmwareOn("h1", "before Berth");
   expectNewestFirmwareOn("h1");
@@ -140,19 +146,19 @@ step("keeps newer firmware state when the old host returns with its older copies
   expectNewestFirmwareOn("h2");
 });
 
-step("migrates live back to the old host", async () => {
+step("live-migrates back to the original host", async () => {
   await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), patience);
   expect(on("h1", "berth move db1 --to h1")).toContain("live to h1");
   expect(await writesOn("h1")).toBe(boots.at(-1));
   expectNewestFirmwareOn("h1");
 });
 
-step("restarts there from the newest state", async () => {
+step("reboots on the original host with the newest firmware state", async () => {
   on("h1", "virsh shutdown db1");
   await expectBootFromNewestStateOn("h1");
 });
 
-step("fails over to a host that has older copies", async () => {
+step("fails over with the newest firmware state to a host that has older copies", async () => {
   changeFirmwareOn("h1", "back on h1");
   await replicatedTo("h2");
   await room.powerCut("h1");
@@ -176,12 +182,12 @@ it("has every synced write on a clean file system", () => {
   expect([...new Set(records.map(({ boot }) => boot))]).toEqual(boots);
 });
 
-it("gives the witness the guest's record without its firmware state", () => {
+it("sends the witness the guest's state record without its firmware state", () => {
   expect(on("nas", `grep -rlF ${overlay} /var/lib/berth`)).not.toBe("");
   expect(firmwareIn("nas", stateDirectory, secret)).toEqual([]);
 });
 
-it.each(members)("has no firmware state in the events, the journal and the debug bundle of %s", (host) => {
+it.each(members)("leaks no firmware state into the events, the systemd journal or the debug bundle of %s", (host) => {
   on(host, "berth debug bundle /root/bundle.tar.gz");
   for (const command of ["berth events -o json", "journalctl --all -u 'berth-*'", "tar -xzOf /root/bundle.tar.gz"])
     expect(firmwareIn(host, command, secret), command).toEqual([]);

@@ -1,4 +1,7 @@
-/** Guests that write numbered blocks and answer over the network move between real libvirtds. What can go wrong is in `long/`. */
+/**
+ * Live migration between real libvirtds of guests that write numbered blocks and respond over the network. Failure
+ * cases are in `long/`.
+ */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { readDisk } from "../../support/fleet/disk-record.ts";
 import type { Fleet } from "../../support/fleet/fleet.ts";
@@ -36,8 +39,8 @@ async function goesOnAnswering(answers: readonly number[]): Promise<void> {
   expect(answers).toEqual(answers.toSorted((a, b) => a - b));
 }
 
-describe("a guest that moves live", () => {
-  it("goes on writing on its shared disk and answering, when a third host asks for the move", async () => {
+describe("a live-migrated guest", () => {
+  it("keeps writing to its shared disk and responding when a third host requests the migration", async () => {
     const [from, to, third] = await route(fleet, "shared");
     const answers = await answersAt(third, 1);
     await goesOnAnswering(answers);
@@ -55,9 +58,9 @@ describe("a guest that moves live", () => {
     await expect.poll(async () => (await to.libvirtd.run("ss", "-ltn")).stdout).not.toContain(":7949");
   });
 
-  it("runs on, and leaves nothing at the destination, when the move of its disk is called off", async () => {
+  it("keeps running and leaves nothing at the destination if the migration is canceled during the disk copy", async () => {
     const [from, to] = await route(fleet, "local");
-    // Holes are copied at once, whatever the bandwidth. This data, far behind the guest's, takes 16 s.
+    // Holes are copied instantly regardless of bandwidth, so add data beyond the guest's own that takes 16 s to copy.
     await from.libvirtd.run(
       "sh",
       "-c",
@@ -72,7 +75,7 @@ describe("a guest that moves live", () => {
     expect(await fleet.ownerOf("local")).toBe(from);
   });
 
-  it("takes its local disk along, and the old one is kept under another name", async () => {
+  it("gets a copy of its local disk at the destination, and the source disk is kept under another name", async () => {
     const [from, to, third] = await route(fleet, "local");
     const answers = await answersAt(third, 2);
     await goesOnAnswering(answers);
@@ -89,7 +92,7 @@ describe("a guest that moves live", () => {
     expect(disk.boots[0]?.last).toBeGreaterThanOrEqual(told - 1);
   });
 
-  it("is followed by its claim after `virsh migrate`", async () => {
+  it("has its claim transferred to the destination after `virsh migrate`", async () => {
     const [from, to] = await route(fleet, "shared");
     const incident = await Incident.begin(fleet, "virsh migrate");
     await virshMigrate(from, to, "shared");

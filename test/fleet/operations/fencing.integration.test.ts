@@ -1,4 +1,6 @@
-/** No caller can fence a reachable host: real agents, through the CLI, the socket, HTTP and other hosts. */
+/**
+ * No caller can fence a reachable host. Tested with real agents through the CLI, the socket, HTTP and remote commands.
+ */
 import { request } from "node:http";
 import { startApi } from "@berth/agent/api/start-api";
 import { readAudit } from "@berth/agent/membership/audit-trail";
@@ -10,7 +12,7 @@ import { typingFleet } from "../../support/fleet/typing-fleet.ts";
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const operator = "ann";
 
-/** A host's API on a socket and a loopback port of the test's own. */
+/** Starts a host's API on a private socket and a loopback port. */
 async function apiOf(fleet: DaemonFleet, host: string) {
   const { agentConfig } = fleet.host(host);
   const config = { ...agentConfig, socketPath: `${agentConfig.socketPath}-test`, httpListen: "127.0.0.1:0" };
@@ -48,7 +50,7 @@ it("refuses every way of fencing a reachable host, audits the refusals, and leav
     [{ kind: "confirm-dead", host: "h1", operator }, "h1 is this host"],
     [{ kind: "takeover", guest: "web", from: "h2", operator }, "h2 is reachable"],
     [{ kind: "reset-quorum", voters, deadHosts: ["h2", "h3"], operator, reason: "test" }, "h2 is reachable"],
-    // A reset also fences the hosts that it does not name.
+    // A quorum reset also fences the hosts that it does not list as dead.
     [{ kind: "reset-quorum", voters, deadHosts: [], operator, reason: "test" }, "h1 has a quorum"],
   ] as const;
   for (const [command, why] of fences) {
@@ -76,7 +78,7 @@ it("refuses every way of fencing a reachable host, audits the refusals, and leav
   await berth("h3", "reset-quorum --dead h2 --i-have-fenced h2 --reason test", 6);
   await expect.poll(() => berth("h3", "audit")).toMatch(/ops +refused: confirm-dead h2 +.*h2 is reachable/);
 
-  // A fence would show by the next renewal at the latest.
+  // Wait for the next lease renewal, which would reveal a fence.
   const leaseLeft = () => fleet.snapshot("h2").claims.leaseRemainingMs;
   let previous = leaseLeft();
   const isRenewed = () => {
@@ -90,7 +92,7 @@ it("refuses every way of fencing a reachable host, audits the refusals, and leav
   expect(audited().filter((act) => /^(confirm-dead|reset-quorum)/.test(act))).toEqual([]);
 });
 
-it("accepts the released requests once the hosts are off, and a dry run changes nothing", async () => {
+it("accepts fencing requests in the released format once the hosts are off, and a dry run changes nothing", async () => {
   const { fleet, post, audited } = await fleetWithGuestOnH2();
   const dryRun = async (command: object) => (await post("/v1/operate", { ...command, dry_run: true })).status;
   const confirm = { kind: "confirm-dead", host: "h2", operator };

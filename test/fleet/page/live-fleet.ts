@@ -1,4 +1,4 @@
-/** Three hosts with real agents and embedded hypervisors, of which one can lose its power. */
+/** Three hosts with real agents and embedded hypervisors, one of which can lose power. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,14 +6,15 @@ import { Simulation } from "../../../packages/cli/src/simulation/simulation.ts";
 import { guestsPolicy, hostNames } from "../../../packages/cli/src/simulation/simulation-plan.ts";
 import type { SimulationStatus } from "../../../packages/cli/src/simulation/simulation-status.ts";
 
-/** A machine that is busy takes this long for what takes seconds. */
+/** Allows for a busy machine. The waits usually take seconds. */
 const patienceMs = 60_000;
 
-/** A running fleet. */
 export interface LiveFleet {
-  /** The socket of a host's agent. */
   socketOf(host: string): string;
-  /** Pulls the plug of the host with the most guests that is not `spared`; resolves with its name at once. */
+  /**
+   * Cuts the power of the host with the most guests, other than `spared`. Resolves with its name without waiting for
+   * the failover.
+   */
   losePower(spared: string): Promise<string>;
   /** Resolves when each guest runs on one host. */
   allRun(): Promise<void>;

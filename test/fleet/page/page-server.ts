@@ -1,15 +1,16 @@
-/** Leads a browser to pages of agents: a browser opens no unix socket, and an agent in a test has no port. */
+/**
+ * An HTTP proxy to an agent's status page. A browser cannot open a Unix socket, and an agent in a test has no TCP port.
+ */
 import { once } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** A loopback address that leads to one agent. */
 export interface PageServer {
   readonly url: string;
   close(): Promise<void>;
 }
 
-/** @param socketPath says at each request whose page is shown */
+/** @param socketPath returns the agent's socket; called for each request */
 export async function servePage(socketPath: () => string): Promise<PageServer> {
   const server = createServer((asked, answer) => {
     const { method, url: path } = asked;

@@ -1,4 +1,7 @@
-/** `npm run picture`: the picture of the status page in README.md, of a real fleet a moment after one of its hosts has lost its power. */
+/**
+ * `npm run picture` takes the README's screenshot of the status page, from a real fleet shortly after a host has lost
+ * power.
+ */
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { Browser, browserProblem } from "../../support/browser/browser.ts";

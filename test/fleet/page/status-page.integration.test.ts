@@ -1,4 +1,4 @@
-/** The status page as somebody sees it: in a real browser, of real agents and of moments that are rare. */
+/** Tests the status page in a real browser, with real agents and with synthetic snapshots of rare states. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,7 +20,10 @@ beforeEach(async () => {
   await browser.view({});
 });
 
-/** Serves an agent that shows this moment; what is changed later shows at the next request. */
+/**
+ * Opens the page of a fake agent in the given fleet state. Later changes to the returned state appear at the next
+ * request.
+ */
 async function show(moment: Moment): Promise<{ readonly url: string; moment: Moment }> {
   const shown = { moment, url: "" };
   const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
@@ -47,7 +50,7 @@ const count = (selector: string) =>
 const three = ["h1", "h2", "h3"];
 
 describe("the status page", () => {
-  it("tells a takeover while it happens, and afterwards who did what", async () => {
+  it("shows a failover live, and afterward lists its events", async () => {
     const fleet = await startLiveFleet(4);
     onTestFinished(() => fleet.down());
     const server = await servePage(() => fleet.socketOf("h1"));
@@ -57,7 +60,7 @@ describe("the status page", () => {
     const victim = await fleet.losePower("h1");
     await expect.poll(() => text(".silent th"), { timeout: 60_000 }).toBe(victim);
     await fleet.allRun();
-    // The page was never loaded anew: its script keeps it up to date.
+    // The page is never reloaded, so these updates come from its script.
     await expect.poll(() => text("#map .key"), { timeout: 60_000 }).toMatch(/^4 running$/);
     await expect.poll(() => text("#story"), { timeout: 60_000 }).toMatch(new RegExp(`${victim} became unreachable`));
     const other = three.find((host) => host !== "h1" && host !== victim);
@@ -65,7 +68,7 @@ describe("the status page", () => {
     expect(browser.complaints).toEqual([]);
   }, 300_000);
 
-  it("shows a guest that runs twice at both hosts, and the command for the right one", async () => {
+  it("shows a duplicate guest on both hosts, with the command that suspends the stray copy", async () => {
     const stray = guestWord("h2", "web1", { epoch: 0 });
     await show({ hosts: three, guests: { web1: "h1", web2: "h2" }, gossip: [stray] });
     expect(await text(".verdict h1")).toBe("web1 runs on more than one host: on h1 and h2");
@@ -74,7 +77,7 @@ describe("the status page", () => {
     expect(await browser.value("document.title")).toBe("✕ web1 runs on more than one host: on h1 and h2, shop");
   });
 
-  it("is whole without scripts, a guest's reasons included", async () => {
+  it("is complete without JavaScript, including a guest's explanation", async () => {
     await browser.view({ scripts: false });
     const { url } = await show({ hosts: three, guests: { web1: "h1", web2: "h2", db1: null } });
     expect(await text(".verdict h1")).toBe("db1 runs on no host");
@@ -84,7 +87,7 @@ describe("the status page", () => {
     expect(await browser.value("getComputedStyle(document.querySelector('.why.asked')).display")).toBe("block");
   });
 
-  it("takes what policy and hosts say for text, whatever it looks like", async () => {
+  it("escapes HTML in text from the policy and from hosts", async () => {
     const name = `<img src=x onerror="document.title='taken'">`;
     await show({
       hosts: three,
@@ -99,7 +102,7 @@ describe("the status page", () => {
     expect(browser.complaints).toEqual([]);
   });
 
-  it("keeps the names of what does not run among 2,000 guests on 50 hosts, and finds the others", async () => {
+  it("names the stopped guests among 2,000 on 50 hosts, and finds the others by search", async () => {
     const hosts = Array.from({ length: 50 }, (_, index) => `h${index + 1}`);
     const guests = Object.fromEntries(
       Array.from({ length: 2_000 }, (_, index) => [`web${index + 1}`, hosts[index % 50] ?? null]),

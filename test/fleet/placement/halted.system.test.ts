@@ -1,4 +1,4 @@
-/** A guest that KVM gives up on, on real libvirtds. Part of `npm run placement`. */
+/** A guest that a KVM internal error has halted, on real libvirtds. Part of `npm run placement`. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -12,7 +12,7 @@ import { halt, haltable } from "./halting.ts";
 
 const patient = { timeout: 60_000, interval: 500 };
 
-it("one pass boots a halted guest anew, and only resumes one that libvirt describes in the same words", async () => {
+it("a convergence run restarts a halted guest, but only resumes a paused one that libvirt reports identically", async () => {
   const { libvirtd, berth, folder, close } = await openGround();
   onTestFinished(close);
   const [spec, policy] = [join(folder, "app.xml"), join(folder, "policy.cf")];
@@ -34,7 +34,7 @@ it("one pass boots a halted guest anew, and only resumes one that libvirt descri
   expect(await state()).toBe("running (booted)");
 });
 
-it("a fleet leaves a halted guest as it is in a hold, then starts it anew and says why", {
+it("a fleet leaves a halted guest alone during a hold, then restarts it and reports why", {
   timeout: 200_000,
 }, async () => {
   const guests = [{ name: "app", host: "h1" }];

@@ -1,4 +1,7 @@
-/** No guest can make KVM fail at will. So its QEMU gets a library that, on a signal, stops it in the state in which such a failure leaves it. */
+/**
+ * A guest cannot trigger a KVM internal error on demand. This library is preloaded into its QEMU instead, and on SIGURG
+ * stops the guest in the same run state.
+ */
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import type { PrivateLibvirtd } from "../../support/libvirtd.ts";
@@ -9,7 +12,7 @@ enum { SIGURG = 23, RUN_STATE_INTERNAL_ERROR = 2 };
 static void halt(int number) { qemu_system_vmstop_request_prepare(); qemu_system_vmstop_request(RUN_STATE_INTERNAL_ERROR); }
 __attribute__((constructor)) static void await(void) { signal(SIGURG, halt); }`;
 
-/** Builds the library in a folder that the hosts see. @returns the element of `<domain>` that loads it */
+/** Builds the library in a directory that the hosts share, and returns the `<domain>` child element that loads it. */
 export function haltable(directory: string): string {
   const library = join(directory, "halt.so");
   execFileSync("gcc", ["-shared", "-fPIC", "-nostdlib", "-o", library, "-x", "c", "-"], { input: source });

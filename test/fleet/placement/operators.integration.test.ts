@@ -1,4 +1,4 @@
-/** Placement and holds as an operator meets them: real agents and commands, with the embedded hypervisor. */
+/** Tests placement and holds through the CLI, with real agents and the embedded hypervisor. */
 import { expect, it } from "vitest";
 import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts";
 import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
@@ -6,7 +6,7 @@ import { typingFleet } from "../../support/fleet/typing-fleet.ts";
 
 const tagged = (name: string, tag: string, more = {}) => builtGuest(name, { extra: { meta: `{ "${tag}" }`, ...more } });
 
-it("places guests by their wishes, starts them in order, and loses a host as its plan has said", async () => {
+it("places guests by their affinity rules, starts them in dependency order, and fails over as `plan --without` predicts", async () => {
   const webs = ["web1", "web2", "web3"];
   const guests = [
     builtGuest("db", { extra: { handle: "db", meta: '{ "up=3", "prefer=h2" }' } }),
@@ -32,7 +32,7 @@ it("places guests by their wishes, starts them in order, and loses a host as its
   expect(await berth("h1", "explain db")).toMatch(/not met on h[13]: prefer=h2/);
 });
 
-it("has guests on every host again after each was drained in turn and the fleet balanced", async () => {
+it("rebalances guests across all hosts after each host was drained in turn", async () => {
   const guests = Array.from({ length: 9 }, (_, index) => builtGuest(`g${index}`));
   const { fleet, berth, items, calm } = await typingFleet({ guests });
   const counts = async () => [...Map.groupBy((await calm()).values(), String).values()].map(({ length }) => length);
@@ -59,7 +59,7 @@ it("has guests on every host again after each was drained in turn and the fleet 
   expect(await berth("h3", "balance")).toContain("Nothing to move");
 });
 
-it("boots a guest for the sake of balance only when told to", async () => {
+it("restarts a guest for balancing only with --boot", async () => {
   const guests = (host: string) => ["a", "b"].map((name) => ({ ...tagged(name, "mode=gossip"), host }));
   const { fleet, berth, items, calm } = await typingFleet({ hosts: 2, guests: guests("h1") });
   await calm();
@@ -69,7 +69,7 @@ it("boots a guest for the sake of balance only when told to", async () => {
   expect(await items("h1", "balance --boot")).toMatchObject([{ to: "h2", how: "boot", outcome: "done" }]);
 });
 
-it("leaves a held guest alone, refuses what would move one in a held fleet, and runs on there without any voter", async () => {
+it("leaves a held guest alone; a held fleet refuses to move guests and keeps them running without a quorum", async () => {
   const web = tagged("web", "prefer=h1");
   const { fleet, berth, items, calm } = await typingFleet({ guests: [web] });
   await calm();

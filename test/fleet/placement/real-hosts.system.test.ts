@@ -1,4 +1,7 @@
-/** Holds, crashes and memory on real libvirtds with real guests and dead-men. It takes minutes: `npm run placement`. */
+/**
+ * Holds, crashes and memory shortage on real libvirtds with real guests and dead-man processes. These tests take
+ * minutes; run them with `npm run placement`.
+ */
 import { execFileSync } from "node:child_process";
 import { totalmem } from "node:os";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -13,7 +16,7 @@ import { tinyGuestXml } from "../../support/tiny-guest.ts";
 
 const patient = { timeout: 90_000, interval: 1_000 };
 
-/** @param edit changes the text of the policy */
+/** @param edit transforms the policy text */
 async function start(
   guests: readonly GuestPromise[],
   edit = (policy: string) => policy,
@@ -40,7 +43,7 @@ function withText(policy: string, guest: string, element: string, text: string):
 }
 
 describe("real hosts", { timeout: 400_000 }, () => {
-  it("run through an outage of the switch in a hold, and keep their guests over a reboot and a crash", async () => {
+  it("keep their guests during a hold, through a total network outage, a reboot and a crash", async () => {
     const guests = [1, 2, 3].map((n) => ({ name: `g${n}`, meta: [`prefer=h${n}`], disk: "unlocked" as const }));
     const { fleet, berth, starts } = await start(guests);
     await fleet.calm(fleet.guests);
@@ -76,7 +79,7 @@ describe("real hosts", { timeout: 400_000 }, () => {
     expect(fleet.diskFaults()).toEqual([]);
   });
 
-  it("start a guest that panics ever more slowly, try it elsewhere, and keep one as it crashed until it is retried", async () => {
+  it("restart a panicking guest with backoff and then on another host, and preserve a crashed guest until `retry`", async () => {
     const guests = ["app", "kept"].map((name) => ({ name, host: "h1|h2", devices: panicking.devices }));
     const { berth, starts } = await start(guests, (policy) =>
       guests.reduce(
@@ -96,7 +99,7 @@ describe("real hosts", { timeout: 400_000 }, () => {
     await expect.poll(() => starts("kept"), patient).toHaveLength(2);
   });
 
-  it("start a guest when the guest agent of its database is there, and name the disk whose store is full", async () => {
+  it("start a guest once its dependency's guest agent is up, and report the disk whose storage is full", async () => {
     const { fleet, berth, starts } = await start(
       [
         { name: "db", host: "h1", meta: ["up=agent"], devices: withAgent.devices, attributes: ['handle => "db"'] },
@@ -122,8 +125,8 @@ describe("real hosts", { timeout: 400_000 }, () => {
     expect(await starts("log")).toHaveLength(1);
   });
 
-  it("warn that a loss cannot be borne, promise no memory twice after it, and count what merely runs", async () => {
-    // Two fit on a host and three do not. They touch next to none of it.
+  it("warn of insufficient failover capacity, do not overcommit memory after a host fails, and count unmanaged guests", async () => {
+    // Two of these guests fit on a host, but three do not. They touch almost none of their memory.
     const memoryMib = Math.floor((0.32 * totalmem()) / 2 ** 20);
     const guests = [1, 2, 3, 4, 5, 6].map((n) => ({ name: `big${n}` }));
     const { fleet, berth } = await start(guests, (policy) => policy.replaceAll("'MiB'>16<", `'MiB'>${memoryMib}<`));

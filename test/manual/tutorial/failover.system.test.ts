@@ -1,4 +1,7 @@
-/** The tutorial from the Debian package on stock hosts, where db1 is a real Linux guest that keeps writing to ext4. */
+/**
+ * Replays the tutorial with the Debian package on stock hosts. db1 is a real Linux guest that writes continuously to
+ * ext4.
+ */
 import { copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
@@ -16,7 +19,7 @@ const page = "docs/tutorial.md";
 const hosts = ["h1", "h2"] as const;
 const disk = "/srv/guests/db1.qcow2";
 const qemuUser = "libvirt-qemu";
-/** An emulated boot on a busy machine. */
+/** Long enough for an emulated boot on a busy machine. */
 const patience = { timeout: 240_000, interval: 500 };
 
 const room = new MachineRoom();
@@ -26,7 +29,7 @@ const steps = readTranscript(readFileSync(new URL(`../../../${page}`, import.met
 );
 let obstacle: string | undefined;
 
-/** Replays the page from where it was left, up to this command or to its end. */
+/** Continues the replay up to, but not including, this command, or to the end of the page. */
 async function replayUntil(command?: string): Promise<void> {
   const end =
     command === undefined ? steps.length : steps.findIndex((s) => s.kind === "typed" && s.command === command);
@@ -40,7 +43,7 @@ const qemuUserOn = (host: string) => on(host, "ps -o user:32= -p $(cat /run/libv
 const withoutRepeats = <T>(all: readonly T[]) => all.filter((one, index) => one !== all[index - 1]);
 const diskOutside = () => join(room.host("h1").share, "guests/db1.qcow2");
 
-/** Waits until db1 has synced ten more records on this host. @returns the boot that wrote the last one */
+/** Waits until db1 has synced ten more records on this host, and returns the id of the boot that wrote the last one. */
 async function writesOn(host: string): Promise<string | undefined> {
   const wanted = consoleOn(host).synced.length + 10;
   await expect.poll(() => consoleOn(host).synced.length, patience).toBeGreaterThanOrEqual(wanted);
@@ -51,9 +54,9 @@ beforeAll(async () => {
   await room.open([...hosts, "nas"]);
   on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
   for (const host of hosts) {
-    // The shared directory stands for NFS, where libvirt cannot count a disk's users in extended attributes.
+    // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
     on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd");
-    // As after Debian's installation: inactive, and with a UUID and MAC address of the host's own.
+    // Recreate the default network as Debian installs it: inactive, with a host-specific UUID and MAC address.
     on(
       host,
       "virsh net-destroy default; virsh net-undefine default; virsh net-define /usr/share/libvirt/networks/default.xml",
@@ -62,7 +65,7 @@ beforeAll(async () => {
   on("h1", "virsh net-start default && virsh net-autostart default");
   room.startGuest("h1", "web1");
   copyFileSync(linuxGuestImage(), diskOutside());
-  // The mode that virt-install gives to a disk that it creates.
+  // Mode 0600 is what virt-install gives a disk that it creates.
   on("h1", `chmod 600 ${disk} && ${virtInstallCommand({ name: "db1", disk, network: "default" })}`);
   recordDiskAccess(room.host("nas"), qemuUser, disk);
 }, 600_000);
@@ -71,7 +74,7 @@ beforeEach(({ skip }) => {
   if (obstacle !== undefined) skip(obstacle);
 });
 
-/** A test that leaves the hosts as the next one needs them: nothing runs after one that failed. */
+/** Declares a test that later tests depend on. If it fails, they are skipped. */
 function step(title: string, run: () => Promise<void>): void {
   it(title, async ({ onTestFailed }) => {
     onTestFailed(() => {
@@ -87,17 +90,18 @@ afterAll(() => room.close());
 const boots: { first?: string | undefined; second?: string | undefined } = {};
 let accessLost: string | undefined;
 
-step("imports the running guest and hands it to the fleet without restarting it", async () => {
+step("imports the running guest into the fleet without restarting it", async () => {
   boots.first = await writesOn("h1");
   expect(qemuUserOn("h1")).toBe(qemuUser);
   await replayUntil("berth policy push site.cf --wait");
-  // Not earlier, because the package restarts libvirtd. Until the push, h2 does not know the guest.
+  // Recording cannot start earlier, because installing the package restarts libvirtd. Nothing is missed, since h2 does
+  // not know the guest until the push.
   for (const host of hosts) recordQemuEvents(room.host(host));
   await replayUntil("ip link set eth0 down");
   expect(await writesOn("h1")).toBe(boots.first);
 });
 
-step("starts the network `default` on the second host, and shows it as it is", async () => {
+step("starts the network `default` on the second host, and reports it as active", async () => {
   await expect.poll(() => on("h2", "berth get promises"), patience).toMatch(/^default .*\bactive\b/m);
   expect(on("h2", "berth get promises")).not.toContain("failed");
   expect(on("h2", "virsh net-list --name")).toContain("default");
@@ -117,7 +121,7 @@ step("keeps running on h2 when h1 returns", async () => {
   expect(await writesOn("h2")).toBe(boots.second);
 });
 
-step("migrates live back to h1", async () => {
+step("live-migrates back to h1", async () => {
   await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), patience);
   expect(on("h1", "berth move db1 --to h1")).toContain("live to h1");
   await expect.poll(() => on("h2", "virsh domstate db1"), patience).toContain("shut off");

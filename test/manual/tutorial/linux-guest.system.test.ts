@@ -1,4 +1,4 @@
-/** The Linux guest and its reader, without Berth: the tutorial's verdict is only as good as they are. */
+/** Tests the Linux guest and its disk reader without Berth, because the tutorial test relies on both. */
 import { execFileSync } from "node:child_process";
 import { copyFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { consoleLogOf, linuxGuestImage, virtInstallCommand } from "../../support
 import { inspectDisk, lostRecords, parseConsole } from "../../support/linux-guest/records.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
 
-it("boots from UEFI and keeps its synced records through a crash; the reader notices a stale or damaged disk", async () => {
+it("the Linux guest boots from UEFI and keeps synced records across a crash, and the reader detects a stale or damaged disk", async () => {
   await using host = await SystemdHost.boot();
   const image = join(host.share, "guest.qcow2");
   copyFileSync(linuxGuestImage(), image);
@@ -24,7 +24,8 @@ it("boots from UEFI and keeps its synced records through a crash; the reader not
   copyFileSync(linuxGuestImage(), image);
   expect(lostRecords(synced(), inspectDisk(image).records)).toEqual(synced());
 
-  // Partition 2 begins at 49 MiB. This spares its superblock and group descriptors, and wipes the bitmaps and inodes behind them.
+  // Partition 2 begins at 49 MiB. Keep its superblock and group descriptors, and wipe the bitmaps and inodes after
+  // them.
   execFileSync("qemu-io", ["-c", `write -P 0 ${49 * 1024 + 256}k 1M`, image]);
   expect(inspectDisk(image).faults.join()).toContain("e2fsck");
 }, 600_000);

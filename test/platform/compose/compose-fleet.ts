@@ -1,4 +1,4 @@
-/** A fleet of docker-compose.yml, driven by deploy/compose.sh alone as a person would, with a recorder at each hypervisor. */
+/** The fleet of docker-compose.yml, driven only through deploy/compose.sh, with a recorder on each hypervisor. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
@@ -9,19 +9,17 @@ import { NodeRecorder, spansOf } from "./node-recorder.ts";
 
 const script = fileURLToPath(new URL("../../../deploy/compose.sh", import.meta.url));
 
-/** State by guest, as a node's own libvirtd says. */
+/** The state of each guest, as reported by a node's libvirtd. */
 export type States = ReadonlyMap<string, string>;
 
-/** What a fleet is made of. */
 export interface ComposeFleetInit {
   /** Nodes that run guests. */
   readonly hypervisors: readonly string[];
-  /** What the policy promises. */
+  /** Guests that the policy promises. */
   readonly guests: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
 }
 
-/** Up after `up`, away after `down`. */
 export class ComposeFleet {
   readonly hypervisors: readonly string[];
   readonly guests: readonly string[];
@@ -34,16 +32,16 @@ export class ComposeFleet {
     this.#environment = environment;
   }
 
-  /** Runs deploy/compose.sh. @returns what it printed. Rejects where it ends with another status than 0. */
+  /** Runs deploy/compose.sh and returns its output. Rejects if the exit code is not 0. */
   async compose(...args: readonly string[]): Promise<string> {
     const { stdout } = await promisify(execFile)(script, args, { env: this.#environment, maxBuffer: 16 << 20 });
     return stdout;
   }
 
-  /** The one command. @returns what it says when the fleet is up */
+  /** Starts a fresh fleet and returns the output of `compose.sh up`. */
   async up(...options: readonly string[]): Promise<string> {
     await this.down();
-    // Not built anew: the engine has no network any more, and a developer may be at work on the sources.
+    // Do not rebuild: the engine no longer has network access, and the sources may have changed.
     const said = await this.compose("up", "--no-build", ...options);
     for (const node of this.hypervisors) this.#listen(node);
     return said;
@@ -54,13 +52,13 @@ export class ComposeFleet {
     await this.compose("down");
   }
 
-  /** Cuts the power of a node: from then on it runs nothing, and no process is left to say so. */
+  /** Cuts a node's power. The end of its guests is recorded here, because no process is left to report it. */
   async kill(node: string): Promise<void> {
     await this.compose("kill", node);
     this.#recorder.cutOff(node, this.guests, Date.now());
   }
 
-  /** Powers everything on again, and waits until `node` answers. */
+  /** Powers all nodes on again, and waits until `node` responds. */
   async powerOn(node: string): Promise<void> {
     await this.compose("heal");
     await this.until(`${node} answers again`, 90_000, async () => {
@@ -69,9 +67,9 @@ export class ComposeFleet {
     });
   }
 
-  /** What `watch` shows first, up to its end and the beginning of the next. */
+  /** Returns the output of `watch` up to the beginning of its second refresh. */
   async firstLook(): Promise<string> {
-    // A group of its own, because the script sleeps in a child.
+    // Use a separate process group, so that the script's `sleep` child is killed too.
     const watch = spawn(script, ["watch"], {
       env: this.#environment,
       stdio: ["ignore", "pipe", "ignore"],
@@ -92,7 +90,7 @@ export class ComposeFleet {
     return text;
   }
 
-  /** Empty where the node's libvirtd does not answer. */
+  /** Returns an empty map if the node's libvirtd does not respond. */
   async states(node: string): Promise<States> {
     const list = ["virsh", "-q", "-c", "qemu:///system", "list", "--all"];
     const text = await this.compose("exec", node, ...list).catch(() => "");
@@ -105,7 +103,7 @@ export class ComposeFleet {
     throw new Error(`${guest} runs nowhere`);
   }
 
-  /** Waits until every guest runs on exactly one of `among`, and until `also` holds of their states. */
+  /** Waits until every guest runs on exactly one node of `among` and `also` is true for the nodes' states. */
   async settled(
     among: readonly string[] = this.hypervisors,
     also: (all: readonly States[]) => boolean = () => true,
@@ -116,7 +114,7 @@ export class ComposeFleet {
     });
   }
 
-  /** @throws Error with what every node and the logs say, where it does not come true in time */
+  /** @throws Error on timeout, with the state and the logs of all nodes */
   async until(what: string, withinMs: number, holds: () => Promise<boolean>): Promise<void> {
     const endMs = performance.now() + withinMs;
     while (!(await holds())) {
@@ -129,13 +127,16 @@ export class ComposeFleet {
     }
   }
 
-  /** Times in which a guest ran twice. @throws Error where nothing was recorded at all: that shows nothing */
+  /**
+   * Returns the periods in which a guest ran on two nodes.
+   * @throws Error if no events were recorded, because an empty result would then prove nothing
+   */
   overlaps(): readonly Overlap[] {
     if (this.#recorder.events.length === 0) throw new Error("no node told of any guest's life");
     return overlapsOf(spansOf(this.#recorder.events, Date.now()));
   }
 
-  /** How many changes in guests' lives were told so far. */
+  /** Number of lifecycle events recorded so far. */
   get changes(): number {
     return this.#recorder.events.length;
   }

@@ -1,4 +1,4 @@
-/** docker-compose.yml as a user meets it: one command up, and what the README claims of a fleet. */
+/** Tests docker-compose.yml as it is documented: it starts with one command and behaves as the README describes. */
 import { execFile } from "node:child_process";
 import { existsSync, mkdtempDisposableSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -27,7 +27,7 @@ beforeAll(async () => {
     BERTH_NET: "10.78.78",
     BERTH_IMAGE: "berth-test-node",
     BERTH_BASE: base,
-    // All that the image needs, so that the layers above it are made without a network, but for the npm packages.
+    // The base image has all required packages, so that the layers above it need the network only for npm.
     BERTH_BASE_PACKAGES:
       "libvirt-daemon-system,libvirt-clients,qemu-system-x86,dnsmasq-base,iproute2,iptables,nftables,procps,tini",
     BERTH_PROFILE: "lan",
@@ -46,20 +46,20 @@ afterAll(() => engine?.stop(), 90_000);
 describe("the fleet of docker-compose.yml", () => {
   const fleet = useFleet(["h1", "h2", "h3"]);
 
-  it("is up with one command, each guest on exactly one node, executing as fast as this machine can", async () => {
+  it("starts with one command and runs each guest on exactly one node, with KVM if available", async () => {
     await fleet().settled();
     expect(await fleet().compose("exec", "h1", "berth", "get", "hosts", "-o", "name")).toMatch(/h1.*h2.*h3/s);
     const owner = await fleet().ownerOf("web1");
     expect(await accelerator(fleet(), owner)).toBe(existsSync("/dev/kvm") ? "kvm" : "tcg");
   }, 120_000);
 
-  it("can be watched: what each node's hypervisor runs, and the fleet's own word", async () => {
+  it("shows each node's guests and the fleet status in `watch`", async () => {
     const look = await fleet().firstLook();
     for (const guest of guests) expect(look).toContain(`${guest}: running`);
     expect(look).toMatch(/as h1 sees it:\n(.+\n)*.*\b3\b/);
   }, 90_000);
 
-  it("pauses the guests of a node whose cable is pulled and runs them on another, never two at once", async () => {
+  it("pauses the guests of a partitioned node and fails them over without overlap", async () => {
     const owner = await fleet().ownerOf("web1");
     const rest = fleet().hypervisors.filter((node) => node !== owner);
     await fleet().compose("partition", owner);
@@ -68,7 +68,7 @@ describe("the fleet of docker-compose.yml", () => {
     expect(fleet().overlaps()).toEqual([]);
   }, 120_000);
 
-  it("is whole again when it heals, each guest once", async () => {
+  it("has one copy of each guest after the partition heals", async () => {
     await fleet().compose("heal");
     await fleet().settled(
       undefined,
@@ -77,12 +77,12 @@ describe("the fleet of docker-compose.yml", () => {
     expect(fleet().overlaps()).toEqual([]);
   }, 120_000);
 
-  it("does not start a guest by hand on the wrong node, and names the right one", async () => {
+  it("refuses a manual start on the wrong node, and names the owner", async () => {
     const owner = await fleet().ownerOf("web1");
     const known = await Promise.all(fleet().hypervisors.map((node) => fleet().states(node)));
     const wrong = fleet().hypervisors.find((node, index) => node !== owner && known[index]?.has("web1"));
     if (wrong === undefined) throw new Error("no other node has the definition of web1");
-    // A node that was cut off learns the new owner by gossip, after it has dropped its copy.
+    // A node that was partitioned learns the new owner by gossip, after it has dropped its copy.
     const guestsSeen = async () =>
       JSON.parse(await fleet().compose("exec", wrong, "berth", "get", "guests", "-o", "json")).items;
     await expect.poll(guestsSeen, { interval: 500 }).toContainEqual(expect.objectContaining({ name: "web1", owner }));
@@ -91,7 +91,7 @@ describe("the fleet of docker-compose.yml", () => {
     expect((await fleet().states(wrong)).get("web1")).toBe("shut off");
   }, 60_000);
 
-  it("runs the guests of a node without power on the others, and takes the node back", async () => {
+  it("fails over the guests of a node that lost power, and lets the node rejoin", async () => {
     const victim = await fleet().ownerOf("web1");
     await fleet().kill(victim);
     await fleet().settled(fleet().hypervisors.filter((node) => node !== victim));
@@ -100,7 +100,7 @@ describe("the fleet of docker-compose.yml", () => {
     expect(fleet().overlaps()).toEqual([]);
   }, 240_000);
 
-  it("is taken away with one command, the state of its nodes included", async () => {
+  it("removes all containers, volumes and networks with one command", async () => {
     await fleet().down();
     const label = "label=com.docker.compose.project=berth-test";
     for (const kind of ["container", "volume", "network"]) {
@@ -120,8 +120,8 @@ describe("the nodes' image", () => {
     return run("docker", "run", ...alone, `--entrypoint=${program}`, name, ...args);
   };
 
-  it("has the package that hosts get: made of the checkout, or a given file", async () => {
-    // In the checkout, because the engine gets no other files.
+  it("contains the Debian package, either built from the checkout or given as a file", async () => {
+    // The file must be in the checkout, which is the build context.
     using directory = mkdtempDisposableSync(join(checkout, ".package-"));
     const given = join(directory.path, "given.deb");
     otherRelease(buildDebianPackage(directory.path), given, { version: "0.3.0+given" });
@@ -134,7 +134,7 @@ describe("the nodes' image", () => {
     await run("docker", "rmi", image);
   }, 900_000);
 
-  it("is not made of a file that is not there", async () => {
+  it("fails to build if the given package file is missing", async () => {
     await expect(build("absent.deb")).rejects.toThrow("there is no file absent.deb");
   }, 300_000);
 });
@@ -142,14 +142,14 @@ describe("the nodes' image", () => {
 describe("two hosts and a witness, without /dev/kvm in the containers", () => {
   const fleet = useFleet(["h1", "h2"], { options: ["--witness"], environment: { BERTH_WITHOUT_KVM: "yes" } });
 
-  it("are up with one command: three votes, and no guest or hypervisor at the witness", async () => {
+  it("start with one command, with three voters and no guest or libvirtd on the witness", async () => {
     await fleet().settled();
     expect(await fleet().compose("exec", "w", "berth", "status", "-o", "json")).toMatch(/"voters_total": 3/);
     expect(await fleet().compose("watch", "--once")).toMatch(/^w {2}no guest$/m);
     await expect(fleet().compose("exec", "w", "pgrep", "libvirtd")).rejects.toThrow();
   }, 120_000);
 
-  it("have their guests executed, emulated, and say so", async () => {
+  it("run their guests under emulation and log that", async () => {
     const owner = await fleet().ownerOf("web1");
     await expect(fleet().compose("exec", owner, "test", "-e", "/dev/kvm")).rejects.toThrow();
     expect(await accelerator(fleet(), owner)).toBe("tcg");
@@ -157,7 +157,7 @@ describe("two hosts and a witness, without /dev/kvm in the containers", () => {
     expect(await fleet().compose("logs", owner)).toContain("emulates");
   }, 120_000);
 
-  it("run on where they are while the witness's cable is pulled", async () => {
+  it("leave their guests undisturbed while the witness is partitioned", async () => {
     const owners = await Promise.all(guests.map((guest) => fleet().ownerOf(guest)));
     const before = fleet().changes;
     await fleet().compose("partition", "w");
@@ -168,7 +168,7 @@ describe("two hosts and a witness, without /dev/kvm in the containers", () => {
     await fleet().until("h1 counts three voters", 90_000, () => countsVoters(fleet(), 3));
   }, 240_000);
 
-  it("become one host and the witness when a host loses its power, and that one runs every guest", async () => {
+  it("run every guest on the remaining host when one host loses power", async () => {
     const victim = await fleet().ownerOf("web1");
     const rest = fleet().hypervisors.filter((node) => node !== victim);
     await fleet().kill(victim);
@@ -180,7 +180,7 @@ describe("two hosts and a witness, without /dev/kvm in the containers", () => {
   }, 240_000);
 });
 
-/** A fleet that is up for the cases of one block. */
+/** Starts a fleet for the tests of one `describe` block. */
 function useFleet(
   hypervisors: readonly string[],
   more: { readonly options?: readonly string[]; readonly environment?: NodeJS.ProcessEnv } = {},
@@ -197,7 +197,7 @@ function useFleet(
   };
 }
 
-/** How QEMU executes the guest `web1` of a node. */
+/** Returns the QEMU accelerator of `web1` on a node. */
 async function accelerator(fleet: ComposeFleet, node: string): Promise<string | undefined> {
   const words = await fleet.compose(
     "exec",
@@ -209,13 +209,13 @@ async function accelerator(fleet: ComposeFleet, node: string): Promise<string | 
   return /-accel (\w+)/.exec(words)?.[1];
 }
 
-/** The processor of the guest `web1`: halted at the end of its ROM, where only what was executed comes to. */
+/** Returns the CPU registers of `web1`. A halted CPU shows that the guest executed its ROM to the end. */
 function registers(fleet: ComposeFleet, node: string): Promise<string> {
   const words = ["virsh", "-q", "-c", "qemu:///system", "qemu-monitor-command", "web1", "--hmp", "info registers"];
   return fleet.compose("exec", node, ...words);
 }
 
-/** Whether so many voters answered the host h1 when it last renewed its lease. */
+/** Whether `count` voters responded to h1's last lease renewal. */
 async function countsVoters(fleet: ComposeFleet, count: number): Promise<boolean> {
   const status = await fleet.compose("exec", "h1", "berth", "status", "-o", "json").catch(() => "");
   return status.includes(`"voters_heard": ${count}`);

@@ -1,18 +1,20 @@
 #!/bin/bash
-# Becomes pid 1 of a room for a container engine: called by engine.ts inside fresh mount and pid namespaces. What the engine
-# mounts and starts is in here only. Prints this process's pid as the machine outside sees it, then waits on stdin: when the
-# test process dies, for whatever reason, stdin ends, pid 1 ends, and the kernel kills all that runs in here, containers too.
-#   engine-room.sh IMAGES     the folder for images; memory takes its place where no layer can lie on its file system
+# The init process of the namespaces that contain a private container engine and everything that it mounts or starts. It
+# runs in new mount and pid namespaces, prints its pid in the outer namespace, and then waits on stdin. When the test
+# process dies for any reason, stdin closes, pid 1 exits, and the kernel kills the engine and its containers.
+#   engine-room.sh IMAGES
+# IMAGES is the image directory. A tmpfs is mounted on it if it is on overlayfs, which cannot hold image layers.
 set -e
 images=$1
-# /proc is still the one from outside, so this is the outer pid; a builtin, because a child would name itself.
+# /proc is still the outer one, so this reads the outer pid. It must be a builtin, because a child would read its own
+# pid.
 read -r outer_pid _ < /proc/self/stat
 mount -t proc proc /proc
 
-# dockerd would take the machine's own containerd, where there is one.
+# Hide the machine's containerd, which dockerd would otherwise use.
 [ ! -d /run/containerd ] || mount -t tmpfs tmpfs /run/containerd
 
-# A minimal machine or a sandbox may have mounted no control groups; those that the kernel has can be looked at again.
+# A minimal machine or a sandbox may have no cgroups mounted. Mount the hierarchies that the kernel has.
 if ! grep -q ' /sys/fs/cgroup\S* cgroup' /proc/mounts; then
   mount -t tmpfs -o mode=0755 tmpfs /sys/fs/cgroup
   for controller in $(awk '$2 > 0 && $4 == 1 { print $1 }' /proc/cgroups); do
@@ -22,7 +24,7 @@ if ! grep -q ' /sys/fs/cgroup\S* cgroup' /proc/mounts; then
   grep -q ' /sys/fs/cgroup/' /proc/mounts || mount -t cgroup2 cgroup2 /sys/fs/cgroup
 fi
 
-# Empty groups of a test that was killed are all that is left of it; one that is in use stays.
+# Remove the empty cgroups that killed tests left behind. rmdir fails for those in use.
 find /sys/fs/cgroup -depth -type d -path '*/berth-compose-*' -exec rmdir {} + 2> /dev/null || true
 
 mkdir -p "$images"
@@ -35,5 +37,5 @@ if [ "$(stat -f -c %T "$images")" = overlayfs ]; then
 fi
 
 echo "$outer_pid"
-# tini reaps: the shims of containers whose parent is gone would stay as zombies.
+# tini reaps orphaned container shims, which would otherwise remain as zombies.
 exec tini -- cat > /dev/null

@@ -1,4 +1,4 @@
-/** The namespaces in which a test's own dockerd runs (`engine-room.sh`), and the dockerd in them. */
+/** A test's private dockerd and the namespaces that it runs in (`engine-room.sh`). */
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,12 +10,12 @@ import { promisify } from "node:util";
 const script = fileURLToPath(new URL("engine-room.sh", import.meta.url));
 
 /**
- * `machine`: builds reach Debian and npm as this machine does, and no container can have a network of its own. `own`: the bridges of
- * containers are in a network namespace that no other process sees, without a way out.
+ * With `machine`, builds use this machine's network to reach Debian and npm, and containers cannot have their own
+ * networks. With `own`, container bridges are in an isolated network namespace without external access.
  */
 export type EngineNetwork = "machine" | "own";
 
-/** A room with at most one dockerd in it. `close` ends all that runs there; the end of this process does too. */
+/** Namespaces with at most one dockerd. Everything in them is killed by `close` or when this process exits. */
 export class EngineRoom {
   readonly environment: Readonly<Record<string, string>>;
   readonly #directory: string;
@@ -35,7 +35,7 @@ export class EngineRoom {
     this.environment = { DOCKER_HOST: `unix://${this.#directory}/sock` };
   }
 
-  /** @throws Error with what the kernel refused */
+  /** @throws Error with the script's stderr if the namespaces cannot be created */
   static async open(images: string): Promise<EngineRoom> {
     const unshare = ["-m", "-p", "--fork", "--kill-child", "--propagation", "private", script, images];
     const init = spawn("unshare", unshare, { stdio: ["pipe", "pipe", "pipe"] });
@@ -52,14 +52,14 @@ export class EngineRoom {
     return new EngineRoom(init, gone, pid, images);
   }
 
-  /** Starts dockerd. @throws Error with the last thing it said */
+  /** Starts dockerd. @throws Error with its last log line if it does not start */
   async start(network: EngineNetwork): Promise<void> {
     const options = {
       "data-root": this.#images,
       "exec-root": join(this.#directory, "exec"),
       pidfile: join(this.#directory, "pid"),
       host: this.environment.DOCKER_HOST,
-      // Without it dockerd would copy every layer whole.
+      // Without overlay2, dockerd would copy every layer in full.
       "storage-driver": "overlay2",
       "cgroup-parent": `/${this.#controlGroup}`,
       bridge: "none",
@@ -85,20 +85,20 @@ export class EngineRoom {
     }
   }
 
-  /** Ends dockerd in order, and its containers with it; images stay. */
+  /** Stops dockerd and its containers gracefully. Images are kept. */
   async end(): Promise<void> {
     const daemon = this.#daemon;
     this.#daemon = undefined;
     if (daemon === undefined || daemon.exitCode !== null || daemon.signalCode !== null) return;
     const gone = new Promise((resolve) => daemon.once("exit", resolve));
-    // Not the child itself: that is nsenter, which passes no signal on.
+    // Signal dockerd itself, because the child is nsenter, which does not forward signals.
     await this.#run("sh", "-c", `kill -TERM "$(cat ${join(this.#directory, "pid")})"`);
     await Promise.race([gone, delay(60_000, undefined, { ref: false })]);
   }
 
   async close(): Promise<void> {
     await this.end().catch(() => {});
-    // The one thing that a control group's end does not end.
+    // Cgroups outlive the namespaces and must be removed explicitly.
     const groups = `find /sys/fs/cgroup -depth -type d -path '*/${this.#controlGroup}*' -exec rmdir {} \\;`;
     await this.#run("sh", "-c", groups).catch(() => {});
     this.#init.stdin?.end();

@@ -10,14 +10,14 @@ const run = promisify(execFile);
 const images = "/var/cache/berth-compose/engine";
 
 export interface Engine {
-  /** What docker and docker-compose need in their environment. */
+  /** Environment variables for docker and docker-compose. */
   readonly environment: Readonly<Record<string, string>>;
-  /** To be called when all is built, which needs the machine's network; containers get one of their own. */
+  /** Restarts the engine in an isolated network. Call it after all builds, which need the machine's network. */
   seclude(): Promise<void>;
   stop(): Promise<void>;
 }
 
-/** @throws Error with what the kernel or the engine refused */
+/** @throws Error if the kernel or the engine cannot run containers */
 export async function startEngine(): Promise<Engine> {
   const room = await EngineRoom.open(images);
   try {
@@ -40,9 +40,9 @@ function ownEngine(room: EngineRoom): Engine {
 }
 
 /**
- * Starts the smallest container that there can be, with what docker-compose.yml asks for, in a second: a sandbox that refuses it
- * would else be found out after the minutes that an image takes.
- * @returns the engine's own words; undefined where it works
+ * Starts a minimal container with the privileges that docker-compose.yml requests. This takes a second, and detects a
+ * restrictive sandbox before minutes are spent on building an image.
+ * @returns the engine's error message, or undefined on success
  */
 async function containerRefusal(engineEnvironment: Readonly<Record<string, string>>): Promise<string | undefined> {
   const probe = "berth-test-probe";

@@ -1,24 +1,24 @@
-/** What each node's libvirtd tells of its guests' lives, with the clock that all containers of a machine share. */
+/** Records the guest lifecycle events of each node's libvirtd, timed by the clock that all containers share. */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Span } from "../../support/fleet/run-record.ts";
 
-/** A change in one guest's life on one node. */
+/** A lifecycle event of one guest on one node. */
 export interface LifeEvent {
   readonly host: string;
   readonly guest: string;
-  /** libvirt's word: Started, Suspended, Resumed, Stopped and so on. */
+  /** libvirt's event name, such as Started, Suspended, Resumed or Stopped. */
   readonly event: string;
   readonly atMs: number;
 }
 
 const line = /^(\S+ \S+?)\+0000: event 'lifecycle' for domain '([^']+)': (\w+)/;
 
-/** Listens to nodes. `close` ends all of it. */
+/** Collects lifecycle events from nodes until `close` is called. */
 export class NodeRecorder {
   readonly events: LifeEvent[] = [];
   readonly #listeners = new Map<string, ChildProcess>();
 
-  /** Begins to listen on a node, through `command`, which runs words on it. */
+  /** Starts listening on a node. `command` is the prefix that runs a command on that node. */
   listen(host: string, command: readonly [string, ...string[]], env: NodeJS.ProcessEnv): void {
     this.#listeners.get(host)?.kill("SIGKILL");
     const [file, ...args] = command;
@@ -41,7 +41,7 @@ export class NodeRecorder {
     this.events.push({ host, guest, event, atMs: Date.parse(`${time.replace(" ", "T")}Z`) });
   }
 
-  /** A node without power runs nothing from then on, and no process is left to say so. */
+  /** Records that all guests stopped on a node that lost power, since the node cannot report that itself. */
   cutOff(host: string, guests: readonly string[], atMs: number): void {
     for (const guest of guests) this.events.push({ host, guest, event: "Stopped", atMs });
   }
@@ -51,15 +51,18 @@ export class NodeRecorder {
   }
 }
 
-/** A start that is told as suspended this soon was a paused one: libvirt tells both in one go. Later, the guest ran in between. */
+/**
+ * A Suspended event this soon after Started means that the guest was started paused, because libvirt emits both
+ * together.
+ */
 const pausedWithinMs = 20;
 
-/** Events that say whether a guest executes; others, such as Defined, come while it does. */
+/** Events that change whether a guest executes. Others, such as Defined, are ignored. */
 const tellsOfExecution = new Set(["Started", "Resumed", "Suspended", "PMSuspended", "Stopped", "Crashed"]);
 
 /**
- * Stretches in which guests executed. A guest that is started paused is told as Started and at once as Suspended: it
- * executed nothing in between.
+ * Returns the intervals in which guests executed. A guest that is started paused emits Started and immediately
+ * Suspended, and does not count as having executed.
  */
 export function spansOf(events: readonly LifeEvent[], nowMs: number): readonly Span[] {
   const keys = [...new Set(events.map(({ host, guest }) => JSON.stringify([host, guest])))];

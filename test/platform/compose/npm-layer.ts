@@ -13,8 +13,8 @@ COPY node /usr/local/bin/
 `;
 
 /**
- * Puts npm and this node into an image: npm's own package is there in a second, Debian's comes with four hundred others and takes
- * a minute.
+ * Adds npm and this Node binary to an image. npm's own tarball installs in a second, whereas Debian's package pulls in
+ * 400 others and takes a minute.
  */
 export async function addNpm(image: string, environment: NodeJS.ProcessEnv): Promise<void> {
   const context = mkdtempSync(join(tmpdir(), "berth-npm-"));

@@ -1,4 +1,7 @@
-/** A fleet in the middle of an upgrade: h1 has this machine's Debian, h2 has Debian 13. The tests build on each other. */
+/**
+ * A fleet in the middle of an upgrade: h1 has this machine's Debian release, and h2 has Debian 13. The tests depend on
+ * their order.
+ */
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
@@ -25,7 +28,7 @@ beforeAll(async () => {
   cpSync(agentGuestFiles(), join(guests, "db1"), { recursive: true });
   writeFileSync(join(guests, "db1.xml"), agentGuestXml("db1", "/srv/guests/db1"));
   writeFileSync(join(guests, "web1.xml"), web1);
-  // QEMU's user may have another id on each Debian, so the files are open to all.
+  // QEMU's user id may differ between Debian releases, so the files are accessible to all users.
   for (const host of ["h1", "h2"]) on(host, "echo 'dynamic_ownership = 0' >> /etc/libvirt/qemu.conf");
   for (const host of ["h1", "h2", "nas"]) on(host, "dpkg -i /share/*.deb && systemctl restart libvirtd");
   on(
@@ -48,16 +51,17 @@ const secondsBehind = () => Date.now() / 1e3 - Number(/\d+/.exec(on("h1", "virsh
 it("advances the clock of a guest that is behind when it resumes", async () => {
   await succeeds("h1", `virsh domtime db1 --time ${Math.floor(Date.now() / 1e3) - 3600}`);
   expect(secondsBehind()).toBeGreaterThan(3000);
-  // Soon after its start the agent takes a pause for its own, and may be the first to resume the guest.
+  // Shortly after its start, the agent treats a pause as its own and may resume the guest first.
   on("h1", "virsh suspend db1 && { virsh resume db1 || true; }");
   await expect.poll(secondsBehind, patience).toBeLessThan(30);
 });
 
-it("suspends a guest while libvirt waits for its hung agent", async () => {
+it("suspends a guest while libvirt waits for its hung guest agent", async () => {
   const stop = { execute: "guest-exec", arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $PPID"] } };
   room.host("h1").run(`timeout 20 virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
   await succeeds("h1", "! timeout 20 virsh domtime db1");
-  // Each resume makes Berth call the agent, for which libvirt waits 5 s. Behind those calls, the suspends would take 50 s.
+  // Each resume makes Berth call the guest agent, for which libvirt waits 5 s. If the suspends queued behind those
+  // calls, they would take 50 s.
   on("h1", "timeout 40 sh -ec 'for _ in $(seq 10); do virsh suspend db1; virsh resume db1 || true; done'");
 });
 
@@ -74,9 +78,9 @@ it("migrates a guest to Debian 13 and back", async () => {
   expect(on("h2", "virsh dumpxml --inactive web1")).toContain("itco");
 });
 
-it("fails back from Debian 13, also when QEMU 10 cannot release the disk", async () => {
+it("fails over from Debian 13, even if QEMU 10 cannot release the disk", async () => {
   await succeeds("h1", "grep -l itco /var/lib/berth/definitions/web1.definition");
-  // To give up its lock QEMU opens the file again, which it may no longer do.
+  // QEMU reopens the file to release its lock, so revoking its access makes the release fail.
   on("h2", "chmod 600 /srv/guests/web1.qcow2; ip link set eth0 down");
   await succeeds("h2", "journalctl -u berth-dead-man | grep 'KILLED.*web1'");
   on("h1", "chmod 666 /srv/guests/web1.qcow2");

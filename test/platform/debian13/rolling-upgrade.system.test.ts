@@ -1,4 +1,4 @@
-/** A fleet goes from Debian 12 to 13 host by host, while the recorder watches its guests. */
+/** Upgrades a fleet from Debian 12 to 13 one host at a time, while the recorder observes the guests. */
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ const hosts = ["h1", "h2", "h3"] as const;
 const machines = { web1: "pc", db1: "q35", mail1: "pc" } as const;
 const guests = Object.keys(machines);
 const patience = { timeout: 180_000, interval: 1_000 };
-/** What a distribution upgrade leaves as it is. */
+/** Paths that a distribution upgrade preserves. */
 const kept = "etc/berth var/lib/berth etc/libvirt/qemu etc/machine-id";
 
 const room = new MachineRoom();
@@ -32,7 +32,7 @@ const placesOfGuests = async () => {
 };
 
 async function install(host: string): Promise<void> {
-  // The shared directory stands for NFS, where libvirt cannot count a disk's users in extended attributes.
+  // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
   on(host, `echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd`);
   on(host, `mkdir ${ticksFolder} && mount --bind /share/ticks/${host} ${ticksFolder} && dpkg -i /root/berth_*.deb`);
   await recorder.watch(host, `qemu+unix:///system?socket=/proc/${room.host(host).pid}/root/run/libvirt/libvirt-sock`);
@@ -67,7 +67,7 @@ beforeAll(async () => {
   for (const host of hosts) await install(host);
   for (const [name, machine] of Object.entries(machines)) startGuest(name, machine);
 
-  // While one host is away, a late answer of another would pause the guests: a busy machine needs a long lease.
+  // Use a long lease: while one host is down, a slow response from another on a busy machine would pause the guests.
   const tokens = on("h1", "berth fleet init --profile standard --tokens 2").match(/^\S{40,}$/gm) ?? [];
   on("h2", `BERTH_TOKEN=${tokens[0]} berth fleet join`);
   on("h3", `BERTH_TOKEN=${tokens[1]} berth fleet join`);
@@ -112,7 +112,7 @@ it("migrates a guest that booted on Debian 12 between two hosts with Debian 13",
     .toEqual([expect.stringMatching(/^h[12]$/), "h3", expect.stringMatching(/^h[12]$/)]);
 });
 
-it("finds the guests as the policy from Debian 12 describes them", async () => {
+it("plans no changes for the policy that was imported on Debian 12", async () => {
   for (const host of hosts) await eventually(host, "berth plan --detailed-exitcode");
 });
 

@@ -1,4 +1,4 @@
-/** The system tier with Debian 13's libvirt, QEMU and tools. `SYSTEM_TESTS="takeover live-move"` selects files. */
+/** Runs the system tier with Debian 13's libvirt, QEMU and tools. `SYSTEM_TESTS="takeover live-move"` selects files. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -9,7 +9,7 @@ import { debian13Root } from "../../repo/setup/prerequisites.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
 const filters = process.env.SYSTEM_TESTS?.match(/\S+/g) ?? [];
-/** No root file system can make up for these. */
+/** Skip reasons that depend on the kernel rather than on the root file system. */
 const kernelLimits = /: (this kernel mounts no |there is no \/dev\/fuse)/;
 
 async function runOnDebian13(...command: readonly string[]): Promise<{ status: number | null; output: string }> {
@@ -35,7 +35,7 @@ async function runOnDebian13(...command: readonly string[]): Promise<{ status: n
   return { status, output };
 }
 
-it("runs commands on Debian 13, also in the namespaces that they enter", async () => {
+it("runs commands on Debian 13, even after they enter another mount namespace", async () => {
   const { output } = await runOnDebian13("nsenter", "--target=1", "--mount", "cat", "/etc/debian_version");
   expect(output).toMatch(/^13\./);
 });

@@ -1,4 +1,4 @@
-/** The Ansible role on two private hosts with systemd: the first founds the fleet, and the second joins it. */
+/** Runs the Ansible role on two private hosts with systemd. The first bootstraps the fleet, and the second joins it. */
 import { execFile } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +17,7 @@ beforeAll(async () => {
   for (const number of [1, 2]) {
     const host = await SystemdHost.boot();
     hosts.push(host);
-    // An index of manuals is made anew after each installation, for minutes on a busy machine.
+    // man-db would rebuild its index after each installation, which takes minutes on a busy machine.
     host.must(`hostname h${number}; rm -f /var/lib/man-db/auto-update`);
   }
   const [first, second] = hosts;
@@ -27,7 +27,7 @@ beforeAll(async () => {
   ]);
   for (const [index, host] of hosts.entries())
     host.must(`ip addr add 10.79.1.${index + 1}/24 dev wire && ip link set wire up`);
-  // In ssh's place: its last two words are host and command.
+  // A replacement for ssh. Its last two arguments are the host and the command.
   const door = join(directory, "enter");
   writeFileSync(
     door,
@@ -50,7 +50,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
-/** Runs the playbook. @returns its last lines, one for each host */
+/** Runs the playbook and returns its recap, which has one line per host. */
 async function play(...variables: readonly string[]): Promise<string> {
   const args = ["-i", join(directory, "hosts"), playbook, ...variables.flatMap((one) => ["-e", one])];
   const env = { ...process.env, HOME: directory, ANSIBLE_SSH_ARGS: "", ANSIBLE_NOCOLOR: "1" };
@@ -62,7 +62,7 @@ async function play(...variables: readonly string[]): Promise<string> {
   return stdout.slice(stdout.indexOf("PLAY RECAP"));
 }
 
-it("installs host after host into one fleet, and changes only what is new the second time", async () => {
+it("installs two hosts into one fleet, and applies only differences on later runs", async () => {
   const variables = [`berth_package=${buildDebianPackage(directory)}`, `berth_policy=${join(directory, "site.cf")}`];
   const settings = (name: string) => JSON.stringify({ berth_config: { classes: [name] } });
   const agents = () => hosts.map((host) => host.must("systemctl show -P MainPID berth-agent"));
@@ -84,6 +84,6 @@ it("installs host after host into one fleet, and changes only what is new the se
   for (const [index, pid] of agents().entries()) expect(pid).not.toBe(before[index]);
 }, 1_800_000);
 
-it("says what is missing where no package is named", async () => {
+it("asks for berth_package if it is not set", async () => {
   await expect(play()).rejects.toThrow("Set berth_package to the file");
 }, 300_000);

@@ -23,7 +23,7 @@ import { fleetPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.
 import { startCloud } from "../../../packages/agent/test/drivers/cloud/cloud-standin.ts";
 
 const checkout = fileURLToPath(new URL("../../..", import.meta.url));
-/** A copy of the checkout, so that sources may be changed. What npm installed is shared. */
+/** A copy of the checkout whose sources the tests may change. It shares the installed npm packages. */
 const copy = mkdtempSync(join(tmpdir(), "berth-bundle-"));
 const cli = join(copy, "packages", "cli");
 afterAll(() => rmSync(copy, { recursive: true }));
@@ -45,7 +45,7 @@ beforeAll(() => {
   symlinkSync("../packages/node-libvirt", join(modules, "node-libvirt"));
   rmSync(join(cli, "dist"), { recursive: true, force: true });
   expect(run(process.execPath, join(cli, "build", "bundle.ts"))).toMatchObject({ status: 0 });
-  // So the bundle says that it runs.
+  // Add a marker that shows when the bundle runs instead of the sources.
   appendFileSync(join(cli, "dist", "berth.mjs"), `\nprocess.stderr.write("bundled\\n");\n`);
 }, 120_000);
 
@@ -57,14 +57,14 @@ function run(command: string, ...args: string[]): { status: number | null; stdou
 describe("the bundle", () => {
   const launcher = join(cli, "bin", "berth.js");
 
-  it("does what the sources do, the demonstration included", () => {
+  it("runs the demo", () => {
     const { status, stdout, stderr } = run(launcher, "demo", "--one-host");
     expect(status).toBe(0);
     expect(stderr).toMatch(/^bundled\n/);
     expect(stdout).toMatch(/shop-web1 +test +running +create/);
   });
 
-  it("has the daemon and all libraries in it, the store with its compiled part too", () => {
+  it("includes the agent and all libraries, including the store's native module", () => {
     const directory = join(cli, "dist");
     const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
     const imported = code.flatMap((text) => [...text.matchAll(/^(?:import|export) .*from "([^."][^"]*)";$/gm)]);
@@ -74,7 +74,7 @@ describe("the bundle", () => {
     expect({ status, stderr }).toMatchObject({ status: 1, stderr: expect.stringMatching(/^bundled\n.*no\.yaml/) });
   });
 
-  it("checks alike without compiled code, with it, with a broken one, and with no place for it", () => {
+  it("gives the same result with a cold, warm, corrupt or unwritable compile cache", () => {
     const check = (cache: string) => {
       const env = { ...process.env, NODE_COMPILE_CACHE: cache };
       const args = ["check", "--config", join(copy, "deploy/config.yaml"), join(copy, "deploy/examples/web-shop.cf")];
@@ -95,7 +95,7 @@ describe("the bundle", () => {
     check(join(launcher, "no-folder"));
   });
 
-  it("checks a policy that needs what is loaded late: YAML, a hash, a command", () => {
+  it("checks a policy that needs lazily loaded modules: YAML, hashing and commands", () => {
     const policy = join(copy, "late.cf");
     const vars = `"d" data => parseyaml("a: b"); "h" string => hash("$(d[a])", "md5"); "s" string => execresult("/bin/echo $(h)", "noshell");`;
     const guest = `"g" environment_host => "any", environment_state => "$(s)";`;
@@ -104,7 +104,7 @@ describe("the bundle", () => {
     expect({ status, stdout }).toEqual({ status: 1, stdout: expect.stringContaining('not "92eb5ffee6ae2fec') });
   });
 
-  it("converges a guest in a cloud from its compiled scripts, and names the SDK where that is missing", async () => {
+  it("converges a cloud guest, and names the SDK package if it is missing", async () => {
     const cloud = await startCloud();
     onTestFinished(() => cloud.close());
     const policy = join(copy, "cloud.cf");
@@ -120,13 +120,13 @@ describe("the bundle", () => {
     await expect(converge()).rejects.toThrow(/npm install .* @aws-sdk\/client-ec2/);
   }, 60_000);
 
-  it("is left alone as soon as a source differs from what it was made of", () => {
+  it("is bypassed as soon as a source file has changed", () => {
     const manifest = join(copy, "packages", "agent", "package.json");
     writeFileSync(manifest, readFileSync(manifest, "utf8").replace(/"version": "[^"]*"/, '"version": "9.9.9"'));
     expect(run(launcher, "--version")).toEqual({ status: 0, stdout: "9.9.9\n", stderr: "" });
   });
 
-  it("is not missed where it was never made", () => {
+  it("is not required: the sources run if it was never built", () => {
     rmSync(join(cli, "dist"), { recursive: true });
     expect(run(launcher, "--version")).toEqual({ status: 0, stdout: "9.9.9\n", stderr: "" });
   });

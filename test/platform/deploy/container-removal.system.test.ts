@@ -7,10 +7,10 @@ import { containerXml } from "../../../packages/agent/test/drivers/container-hos
 import { startContainerLibvirtd } from "../../support/libvirtd.ts";
 
 const removal = fileURLToPath(new URL("../../../deploy/lib/removal.sh", import.meta.url));
-/** What set-up.sh gives to the part that it reads. */
+/** The definitions that set-up.sh provides to the scripts that it sources. */
 const surroundings = `set -eu; say() { printf '%s\\n' "$*"; }; fail() { say "$*" >&2; }; root=`;
 
-it("a removal by force switches off the containers that other hosts start then, and no others", async () => {
+it("a forced removal stops only the containers that other hosts will restart", async () => {
   await using libvirtd = await startContainerLibvirtd();
   const directory = mkdtempSync(join(tmpdir(), "berth-removal-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -1,4 +1,4 @@
-/** Going back to a release that ignores pushed policy, in a root of its own. */
+/** Downgrading to a release that ignores pushed policy, tested in a temporary root. */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,14 +34,14 @@ function sh(line: string, input = "") {
   return spawnSync("sh", ["-c", `${line} 2>&1`], { cwd: deploy, env, input, encoding: "utf8" });
 }
 
-it("set-up.sh back warns before it changes anything, and not on the way forward", () => {
+it("set-up.sh back warns before a downgrade, but not when it returns to the newer release", () => {
   push("/pushed/promises.cf");
   expect(sh("./set-up.sh back")).toMatchObject({ status: 0, stdout: expect.stringMatching(warning) });
   expect(readlinkSync(release("current"))).toBe("0.1.0-00000000");
   expect(sh("./set-up.sh back").stdout).not.toContain("warning");
 });
 
-it("set-up.sh back lets a person decline", () => {
+it("set-up.sh back lets the operator decline", () => {
   push("/pushed/promises.cf");
   expect(sh("script -qec './set-up.sh back' /dev/null", "n\n")).toMatchObject({
     status: 1,
@@ -50,7 +50,7 @@ it("set-up.sh back lets a person decline", () => {
   expect(readlinkSync(release("current"))).toBe("0.3.0-00000000");
 });
 
-it("the package warns before dpkg unpacks an older one, wherever the state directory is", () => {
+it("the package warns before dpkg unpacks an older version, even with a custom state directory", () => {
   mkdirSync(join(root, "etc/berth/conf.d"), { recursive: true });
   writeFileSync(join(root, "etc/berth/conf.d/state.yaml"), 'state_dir: "/srv/berth" # moved\n');
   push("/pushed/promises.cf", "/srv/berth");
@@ -61,7 +61,7 @@ it("the package warns before dpkg unpacks an older one, wherever the state direc
   expect(sh("sh debian/prerm upgrade 0.2.0+2026.abc")).toMatchObject({ status: 0, stdout: "" });
 });
 
-it("a host that reads its own policy is not warned", () => {
+it("a host that uses its local policy gets no warning", () => {
   expect(sh("sh debian/prerm upgrade 0.1.0")).toMatchObject({ status: 0, stdout: "" });
   push(null);
   expect(sh("sh debian/prerm upgrade 0.1.0")).toMatchObject({ status: 0, stdout: "" });

@@ -18,7 +18,7 @@ function host({ isMember = true } = {}) {
   const directory = mkdtempSync(join(tmpdir(), "berth-fence-peer-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   if (isMember) writeFileSync(join(directory, "fleet.json"), "{}");
-  // The kernel's own PATH.
+  // The PATH that the kernel gives to usermode helpers.
   const env = {
     HOME: directory,
     PATH: "/sbin:/usr/sbin:/bin:/usr/bin",
@@ -42,7 +42,7 @@ function host({ isMember = true } = {}) {
   };
 }
 
-test("it exits 4 once the mark is recorded, and waits through a restart of the agent for that", async () => {
+test("the fence-peer handler exits 4 once the peer is recorded as outdated, and keeps waiting across an agent restart", async () => {
   const { run, serve } = host();
   const waiting = Promise.withResolvers<void>();
   let asked = 0;
@@ -58,7 +58,7 @@ test("it exits 4 once the mark is recorded, and waits through a restart of the a
   expect(await run("r0")).toEqual({ code: 4, stderr: "" });
 });
 
-test("every failure exits 1, which DRBD does not act on", async () => {
+test("the fence-peer handler exits 1 on every failure, which DRBD does not act on", async () => {
   const member = host();
   await member.serve(() => ({ kind: "refused", why: "h1 does not own db" }));
   expect(await member.run("r0")).toEqual({ code: 1, stderr: expect.stringContaining("h1 does not own db") });

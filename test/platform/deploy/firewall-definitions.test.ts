@@ -28,6 +28,6 @@ it("the firewall definitions of berth-direct have the default range", () => {
   expect(read("berth.ufw").split("[berth-direct]")[1]).toContain(`ports=${ports[0]}:${ports.at(-1)}/tcp`);
 });
 
-it("the join port is the one that the listener uses", () => {
+it("the default join port is the one after the default peer port", () => {
   expect(withNextPort(defaultListen)).toEqual([`/ip4/0.0.0.0/tcp/${defaultPorts.join}`]);
 });

@@ -1,4 +1,4 @@
-/** deploy/host-shutdown.sh with stand-ins for systemctl, virsh and berth, which write down what they are asked. */
+/** Tests deploy/host-shutdown.sh with stubs for systemctl, virsh and berth that log their calls. */
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,14 +19,17 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** A command that writes its words into `asked` and then does as told. */
+/** Creates a stub command that appends its command line to the file `asked` and then runs `body`. */
 function standIn(path: string, does: string): void {
   writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${does}\n`, {
     mode: 0o755,
   });
 }
 
-/** What was asked of the stand-ins, as the host is in `state` and Berth does as told. */
+/**
+ * Runs the script and returns the logged calls. `state` is what systemctl reports, and `berth` is the body of the berth
+ * stub.
+ */
 function run(verb: string, state: string, berth: string): string[] {
   writeFileSync(join(directory, "asked"), "");
   standIn("path/systemctl", `echo ${state}`);
@@ -58,37 +61,37 @@ const status = (own: boolean, other: boolean) => `case $1 in status) cat <<'END'
 END
 esac`;
 
-describe("the last act of the agent's unit", () => {
-  test("does nothing where only the agent is stopped", () => {
+describe("host-shutdown.sh, which the agent's unit runs when it stops", () => {
+  test("does nothing if only the agent is stopped", () => {
     expect(run("leave", "running", "")).toEqual(["systemctl is-system-running"]);
     expect(isFinalStop()).toBe(false);
   });
 
-  test("drains a host that goes down, and takes that back after the boot, once", () => {
+  test("drains the host at shutdown, and undrains it once after the next boot", () => {
     expect(run("leave", "stopping", status(false, true)).at(-2)).toMatch(/^berth.js drain --anyway --wait/);
     expect([marked(), isFinalStop()]).toEqual([true, true]);
     expect(run("back", "running", "")).toEqual(["berth.js undrain"]);
     expect(run("back", "running", "")).toEqual([]);
   });
 
-  test("leaves a host drained that a person drained", () => {
+  test("does not undrain a host that an operator had drained", () => {
     run("leave", "stopping", status(true, false));
     expect(marked()).toBe(false);
   });
 
-  test("tries again at the next start where the host could not be taken back", () => {
+  test("retries the undrain at the next start if it failed", () => {
     run("leave", "stopping", status(false, false));
     run("back", "running", "exit 1");
     expect(marked()).toBe(true);
   });
 
-  test("leaves the guests of a held host to its agent, and switches them off only where that is not done in time", () => {
+  test("lets the agent stop the guests of a held host, and destroys them only if that times out", () => {
     const held = (exit: number) => run("leave", "stopping", `case $1 in drain) exit 6 ;; hold) exit ${exit} ;; esac`);
     expect(held(0).at(-1)).toBe("berth.js hold --switching-off");
     expect(held(1)).toContain("virsh -q -c qemu:///system destroy --graceful -- web1");
   });
 
-  test("switches off what is left of its own guests, and no other host's", () => {
+  test("destroys the remaining guests that the host owns, and no others", () => {
     const asked = run("leave", "stopping", "case $1 in drain) exit 1 ;; hold) exit 4 ;; esac").filter((line) =>
       line.includes("destroy"),
     );

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 const script = fileURLToPath(new URL("../../../deploy/libvirt-hook.sh", import.meta.url));
-/** What `berth hook` answers in this test, to be told from everything else. */
+/** Distinctive exit code of the `berth hook` stub, which shows that the script called it. */
 const asked = 7;
 
 let directory = "";
@@ -34,33 +34,33 @@ function ownStarts(pid: number, guest: string, ageSeconds = 0): void {
 }
 
 describe("libvirt's hook script", () => {
-  test("asks the agent before a start, and about nothing else", () => {
+  test("calls Berth only before a guest starts", () => {
     expect(hook("web1")).toBe(asked);
     expect(hook("web1", "stopped")).toBe(0);
   });
 
-  test("lets pass what the agent is starting itself, by its whole name", () => {
+  test("allows a start that the agent is making itself, matching the exact guest name", () => {
     ownStarts(process.pid, "web1");
     expect([hook("web1"), hook("web"), hook("web11"), hook(".*")]).toEqual([0, asked, asked, asked]);
   });
 
-  test("asks when the agent that wrote the list is gone", () => {
+  test("ignores the agent's list of its own starts if that agent has exited", () => {
     const { pid } = spawnSync("true");
     ownStarts(pid, "web1");
     expect(hook("web1")).toBe(asked);
   });
 
-  test("asks when the list is older than a start's first moments: its agent may be frozen, and its pid another's", () => {
+  test("ignores an old list of own starts, because the agent may be frozen or its pid reused", () => {
     ownStarts(process.pid, "web1", 10);
     expect(hook("web1")).toBe(asked);
   });
 });
 
-describe("libvirt's hook script, for a guest that no list of Berth's names", () => {
+describe("libvirt's hook script, for a guest that Berth does not list as promised or owned", () => {
   const answer = (script: string) =>
     writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
 
-  test("lets it start within a second when Berth hangs, fails or is broken", () => {
+  test("allows the start if Berth hangs, fails or is broken", () => {
     writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
     for (const script of ["exec sleep 20", "exit 127", "kill -9 $$", "echo SyntaxError >&2; exit 1", "exit 64"]) {
       answer(script);
@@ -68,7 +68,7 @@ describe("libvirt's hook script, for a guest that no list of Berth's names", () 
     }
   });
 
-  test("refuses it in Berth's own words, and waits for them where a list names the guest", () => {
+  test("honors an explicit refusal by Berth, and waits longer for a listed guest", () => {
     answer("cat > /dev/null; echo 'berth: stray has the disk of web1' >&2; exit 1");
     expect(hook("stray")).toBe(1);
     writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
@@ -78,8 +78,9 @@ describe("libvirt's hook script, for a guest that no list of Berth's names", () 
 });
 
 /**
- * Debian's AppArmor profile of libvirtd lets a hook start what lies in /usr/bin and /usr/sbin, and nothing else. Mounts without the right to
- * execute refuse the same on a kernel that has no AppArmor; shared libraries need it too.
+ * Imitates Debian's AppArmor profile for libvirtd, which lets a hook execute only programs in /usr/bin and /usr/sbin.
+ * `noexec` mounts have the same effect without AppArmor. The library directories stay executable, which shared
+ * libraries require.
  */
 const asConfined = `set -e
 for allowed in /usr/bin /usr/sbin /usr/lib /usr/lib64; do [ ! -d $allowed ] || mount --rbind $allowed $allowed; done
@@ -89,16 +90,16 @@ mount -o remount,bind,noexec "$1"
 shift
 exec /bin/sh "$@"`;
 
-describe("libvirt's hook script, where only the system's own programs may be started", () => {
+describe("libvirt's hook script, when only system programs may be executed", () => {
   const confined = (...args: readonly string[]) => {
     const env = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };
     const words = ["--mount", "sh", "-c", asConfined, "sh", directory, ...args];
     return spawnSync("unshare", words, { env, encoding: "utf8" });
   };
 
-  test("asks Berth all the same, about a guest that a list names and about any other", () => {
+  test("still consults Berth, for listed and unlisted guests", () => {
     writeFileSync(join(directory, "packages/cli/bin/berth.js"), "#!/bin/sh\necho 'berth: it runs on h2' >&2\nexit 1\n");
-    // Berth itself cannot be started there.
+    // Executing Berth directly is denied.
     expect(confined("-c", join(directory, "packages/cli/bin/berth.js")).status).toBe(126);
     for (const list of ["[]", '["web1"]']) {
       writeFileSync(join(directory, "promised-guests"), `00000000 ${list}`);

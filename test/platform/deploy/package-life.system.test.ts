@@ -1,6 +1,6 @@
 /**
- * The life of the Debian package on a host with systemd, libvirt and running guests: install, upgrade, a broken upgrade, back, downgrade,
- * removal and purge. Each case goes on where the one before has left the host.
+ * The lifecycle of the Debian package on a host with systemd, libvirt and running guests: installation, upgrade, failed
+ * upgrade, rollback, downgrade, removal and purge. Each test continues from the state that the previous one left.
  */
 import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -22,7 +22,8 @@ beforeAll(async () => {
   const at = (name: string) => join(host.share, `${name}.deb`);
   otherRelease(first, at("first"), { version: "0.3.0+1" });
   otherRelease(first, at("second"), { version: "0.3.0+2" });
-  // It answers to its version and cannot be an agent: once as soon as it is tried, once only where it takes over.
+  // Both releases report their version but fail as an agent: `broken` already in the trial run, `faulty` only when
+  // systemd starts it.
   const isAgent = `process.argv[2] === "agent"`;
   otherRelease(first, at("broken"), { version: "0.3.0+3", code: `if (${isAgent}) process.exit(1);` });
   const takesOver = `${isAgent} && process.env.NOTIFY_SOCKET`;
@@ -38,7 +39,10 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 }, 60_000);
 
-/** Each writes a byte fifty times a second into a file of its host, as long as it executes. Emulated: /dev/kvm may be root's alone. */
+/**
+ * A guest that writes a byte to a file on its host 50 times a second while it executes. It is emulated, because only
+ * root may have access to /dev/kvm.
+ */
 function guestXml(name: string): string {
   return [
     `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,
@@ -63,17 +67,20 @@ const guests = ["web1", "stray"];
 const ticks = () => guests.map((name) => Number(host.run(`stat -c %s /var/log/${name}`).output));
 const processes = () => guests.map((name) => host.must(`cat /run/libvirt/qemu/${name}.pid`));
 const release = () => host.must("readlink /usr/lib/berth/current");
-/** How often the dead-man has had to pause a guest. */
+/** Counts how often the dead-man had to pause a guest. */
 const pauses = () =>
   host.run("journalctl -u berth-dead-man --no-pager | grep -c 'DEADLINE_PASSED.* 1 protected'").output;
 
-/** Waits until both guests execute, from now on. */
+/** Waits until both guests have ticked again. */
 async function executing(): Promise<void> {
   const before = ticks();
   await expect.poll(() => ticks().every((count, index) => count > (before[index] ?? 0)), patient).toBe(true);
 }
 
-/** Does something to the host; its guests' processes must live through it unpaused, and libvirt's hook and the command answer all the while. */
+/**
+ * Runs `action` and checks that no guest is restarted or paused, and that the libvirt hook and the `berth` command work
+ * throughout.
+ */
 async function undisturbed(act: () => void): Promise<void> {
   const [before, paused] = [processes(), pauses()];
   const asking = host.start(`rm -f /run/enough /run/answers; while [ ! -e /run/enough ]; do
@@ -107,7 +114,7 @@ async function withSlowStart(work: () => Promise<void>): Promise<void> {
 }
 
 describe("the Debian package on a host with systemd and running guests", () => {
-  it("installs, and leaves a guest alone that runs already", async () => {
+  it("installs without disturbing a running guest", async () => {
     host.must("virsh define /share/stray.xml && virsh start stray");
     host.must("dpkg -i /share/first.deb");
     expect(host.must("systemctl is-enabled berth-agent berth-dead-man")).toBe("enabled\nenabled\n");
@@ -117,14 +124,14 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await executing();
   }, 300_000);
 
-  it("upgrades while both guests run on, and hook and command answer at every moment", async () => {
+  it("upgrades while both guests keep running, and the hook and the CLI work throughout", async () => {
     const before = release();
     await undisturbed(() => host.must("dpkg -i /share/second.deb"));
     expect(release()).not.toBe(before);
     expect(host.must("readlink /usr/lib/berth/previous")).toBe(before);
   }, 300_000);
 
-  it("pauses no guest over a restart or an upgrade whose agent takes longer than a lease to start", async () => {
+  it("pauses no guest during a restart or an upgrade, even if the agent takes longer than a lease to start", async () => {
     await withSlowStart(async () => {
       await undisturbed(() => host.must("systemctl restart berth-agent berth-dead-man"));
       await undisturbed(() => host.must("dpkg -i --force-downgrade /share/first.deb"));
@@ -132,7 +139,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await expect.poll(leaseSeconds, patient).toBeLessThanOrEqual(leaseOfProfile);
   }, 400_000);
 
-  it("holds the host during an upgrade from an agent that takes no long lease, and ends only that hold", async () => {
+  it("sets a hold while upgrading from an agent that does not extend its lease, and ends only that hold", async () => {
     const asReleased = `sed -i /final-stop/d /usr/lib/berth/current/deploy/host-shutdown.sh
       echo 'restart_grace: 0' > /etc/berth/conf.d/grace.yaml; systemctl restart berth-agent; rm /etc/berth/conf.d/grace.yaml`;
     host.must(asReleased);
@@ -146,7 +153,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
   }, 400_000);
 
   it.each(["broken", "faulty"])(
-    "keeps the release in use where the new one is %s, and says so",
+    "keeps the current release if the new one is %s, and reports that",
     async (name) => {
       const before = release();
       await undisturbed(() => {
@@ -161,7 +168,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     300_000,
   );
 
-  it("goes back to the release before with one command, and to an older package", async () => {
+  it("rolls back to the previous release with one command, and downgrades to an older package", async () => {
     const second = release();
     await undisturbed(() => host.must("/usr/lib/berth/current/deploy/set-up.sh back"));
     expect(release()).not.toBe(second);
@@ -190,7 +197,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     await expect.poll(() => host.run("berth uncordon").status, patient).toBe(0);
   }, 600_000);
 
-  it("is not removed while it owns guests; the last host leaves its fleet, and the guests run on without Berth", async () => {
+  it("refuses removal while it owns guests; after the last host leaves its fleet, guests keep running without Berth", async () => {
     const refused = host.run("dpkg -r berth");
     expect(refused).toMatchObject({ status: 1, output: expect.stringMatching(/"web1"[\s\S]*berth fleet leave/) });
     const before = processes();
@@ -202,7 +209,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(host.must("ls /etc/berth/policy")).toBe("promises.cf\n");
   }, 300_000);
 
-  it("leaves no guest behind, when it is removed by force, that another host may start", async () => {
+  it("on forced removal, stops every guest that another host may start", async () => {
     host.must("virsh destroy web1; dpkg -i /share/first.deb");
     host.must("berth fleet init --host h1 --listen /ip4/127.0.0.1/tcp/7946 --tokens 1 > /run/token");
     await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");

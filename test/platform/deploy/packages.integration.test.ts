@@ -1,4 +1,7 @@
-/** What users get: npm's package outside of any checkout, the libvirt client alone, and the Debian package in a root of its own. */
+/**
+ * Tests the distributed artifacts: the npm package outside a checkout, the standalone libvirt client, and the Debian
+ * package in a temporary root.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +14,10 @@ const checkout = fileURLToPath(new URL("../../..", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-packages-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Packs what is in `source`, and installs it into an empty project. Node is this one: nothing is fetched. */
+/**
+ * Packs `source` and installs it offline into an empty project, using the current Node. Returns the project's
+ * directory.
+ */
 function installed(source: string): string {
   const name = execFileSync("npm", ["pack", "--silent", "--pack-destination", directory, source], {
     cwd: checkout,
@@ -24,8 +30,8 @@ function installed(source: string): string {
   return project;
 }
 
-describe("npm's package", () => {
-  it("gives a berth that checks a policy, converges a host and watches it, with no checkout and no other package", () => {
+describe("the npm package", () => {
+  it("provides a working `berth` command without a checkout or any other package", () => {
     const project = installed(".");
     expect(readdirSync(join(project, "node_modules")).filter((name) => !name.startsWith("."))).toEqual(["berth"]);
     const berth = (...args: readonly string[]) => {
@@ -45,7 +51,7 @@ describe("npm's package", () => {
 });
 
 describe("node-libvirt", () => {
-  it("installs alone, and is imported by plain JavaScript, with its types beside it", () => {
+  it("installs on its own, imports from plain JavaScript, and includes its types", () => {
     execFileSync(process.execPath, ["packages/node-libvirt/build/package.ts"], { cwd: checkout });
     const project = installed("./packages/node-libvirt/dist");
     const program =
@@ -68,7 +74,7 @@ describe("the Debian package", { tags: "dpkg" }, () => {
       env: { ...process.env, DEB_COMPRESS: "-Znone", ...environment },
     }).trim();
   const dpkg = (...args: readonly string[]) => {
-    // An ordinary user has no sbin in PATH.
+    // `bad-path` is needed because an unprivileged user has no sbin directories in PATH.
     const force = "--force-script-chrootless,depends,not-root,bad-path";
     const all = [`--root=${root}`, force, "--log=/dev/null", ...args];
     const { status, stdout, stderr } = spawnSync("dpkg", all, { encoding: "utf8" });
@@ -83,12 +89,12 @@ describe("the Debian package", { tags: "dpkg" }, () => {
     file = build({});
   });
 
-  it("is the same bytes each time, whatever the time zone", () => {
+  it("builds reproducibly, regardless of the time zone", () => {
     const sum = (path: string) => createHash("sha256").update(readFileSync(path)).digest("hex");
     expect(sum(build({ TZ: "Asia/Tokyo" }))).toBe(sum(file));
   });
 
-  it("has a bill of materials: its Node, and the libraries in it as the lockfile has them, but no tool", () => {
+  it("has an SBOM that lists Node and the bundled libraries at their locked versions, but no development tools", () => {
     const unpack = 'dpkg-deb --fsys-tarfile "$0" | tar xO ./usr/share/doc/berth/sbom.cdx.json';
     const bom = JSON.parse(execFileSync("sh", ["-c", unpack, file], { encoding: "utf8" }));
     const listed = bom.components.map(({ name, version }: Record<string, string>) => `${name} ${version}`);
@@ -99,7 +105,7 @@ describe("the Debian package", { tags: "dpkg" }, () => {
     expect(listed).not.toContain(locked("vitest"));
   });
 
-  it("puts a whole host in place, with Node in it; leaves policy and keys when it is removed, and takes them in a purge", () => {
+  it("installs everything including Node, keeps state on removal, and deletes it on purge", () => {
     const into = dpkg("-i", file);
     expect(into, into.output).toMatchObject({ status: 0 });
     const berth = join(root, "usr/lib/berth/current/packages/cli/bin/berth.js");

@@ -1,4 +1,7 @@
-/** Every program that the sources and scripts run has a package in doctor's table, and the Debian package declares it. */
+/**
+ * Every program that the sources and scripts run must have a package in the table of `berth doctor`, and the Debian
+ * package must declare it.
+ */
 import { execFileSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,7 +15,7 @@ const bash = (...args: string[]) => execFileSync("bash", args, { cwd: checkout, 
 const captures = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map(([, word = ""]) => word);
 const known = new Set(Object.values(programPackages).flatMap(({ programs }) => programs.split(" ")));
 
-/** The script without its quoted text, but with the command substitutions in that. */
+/** Strips quoted strings from a shell script, but keeps the command substitutions inside them. */
 function withoutStrings(script: string): string {
   const open: string[] = [];
   let code = "";
@@ -35,10 +38,10 @@ function withoutStrings(script: string): string {
   return code;
 }
 
-it("knows each program that an installed script runs", () => {
+it("the table of programs has every program that an installed script runs", () => {
   const forDevelopers = ["deploy/deb.sh", "deploy/compose.sh"];
   const files = globSync("deploy/{*.sh,lib/*.sh,drbd-fence-peer,debian/*,fence/*}", { cwd: checkout });
-  // bash prints them without comments, and with each pattern of a `case` on a line of its own.
+  // `bash --pretty-print` drops comments and puts each `case` pattern on its own line.
   const scripts = files.filter((file) => !forDevelopers.includes(file)).map((file) => bash("--pretty-print", file));
   const code = scripts.map((script) => withoutStrings(script.replaceAll(/^[^(\n]*\)$|\$\(\(.*?\)\)/gm, ""))).join("\n");
   const own = new Set([...captures(code, /^\s*(?:function )?(\w+) \(\)/gm), ...bash("-c", "compgen -bk").split("\n")]);
@@ -49,7 +52,7 @@ it("knows each program that an installed script runs", () => {
   expect([...used].filter((word) => !own.has(word) && !known.has(word))).toEqual([]);
 });
 
-it("knows each program that the sources run", () => {
+it("the table of programs has every program that the sources run", () => {
   const files = globSync("packages/{agent,cli,drivers,p2p,runtime,storage}/src/**/*.ts", { cwd: checkout });
   const direct = /(?<![#.])\b(?:spawn|spawnSync|execFile|execFileSync|run)\(\s*"([\w-]+)"|#tool\("([\w-]+)"/g;
   const asList =
@@ -62,7 +65,7 @@ it("knows each program that the sources run", () => {
   expect(used.filter((name) => !known.has(name))).toEqual([]);
 });
 
-it("declares each package that Debian does not guarantee, and depends on none that a minimal witness lacks", () => {
+it("the Debian package declares every non-essential package, and depends on none that a minimal witness lacks", () => {
   const field = (name: string) => new RegExp(`^${name}: (.*)`, "m").exec(read("deploy/deb.sh"))?.[1]?.split(", ");
   for (const [name, { relation }] of Object.entries(programPackages))
     if (relation !== "essential") expect(field(relation)).toContain(name);

@@ -1,4 +1,4 @@
-/** deploy/set-up.sh on a root of its own (DESTDIR): nothing of this machine is touched, and nothing is started. */
+/** Tests deploy/set-up.sh in a temporary root (DESTDIR), so that nothing on this machine is changed or started. */
 import { execFile, spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -36,7 +36,7 @@ afterEach(() => {
 });
 
 describe("deploy/set-up.sh", () => {
-  it("puts units, hook, folders, command and a configuration in place, and says what comes next", () => {
+  it("installs the units, hook, directories, command and configuration, and prints the next steps", () => {
     const { status, output } = setUp();
     expect({ status, output }).toMatchObject({ status: 0 });
     expect(filesBelow(root).filter((path) => !path.startsWith(releases))).toEqual([
@@ -70,14 +70,14 @@ describe("deploy/set-up.sh", () => {
     expect(read("/etc/berth/config.yaml")).toBe("classes: [rack_b]\n");
   });
 
-  it("leaves another tool's hook beside its own where libvirt asks a folder of them", () => {
+  it("keeps another tool's hook if libvirt supports hook directories", () => {
     write(hookAlone, "#!/bin/sh\nexit 0\n");
     expect(setUp().status).toBe(0);
     expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
     expect(existsSync(join(root, hookInDirectory))).toBe(true);
   });
 
-  it("installs the one hook that an older libvirt asks, and never over another tool's", () => {
+  it("installs a single hook file for an older libvirt, and never overwrites another tool's", () => {
     expect(setUp({ BERTH_LIBVIRT_VERSION: "6.4.0" }).status).toBe(0);
     expect(read(hookAlone)).toContain(`berth="${launcher}"`);
     write(hookAlone, "#!/bin/sh\nexit 0\n");
@@ -89,7 +89,7 @@ describe("deploy/set-up.sh", () => {
     expect(read(hookAlone)).toBe("#!/bin/sh\nexit 0\n");
   });
 
-  it("keeps a whole release in a folder of its own, and the one before as the way back", () => {
+  it("installs each release in its own directory, and keeps the previous one for rollback", () => {
     setUp();
     const first = readlinkSync(join(root, releases, "current"));
     expect(first).toMatch(/^\d+\.\d+\.\d+.*-[0-9a-f]{8}$/);
@@ -106,7 +106,7 @@ describe("deploy/set-up.sh", () => {
     expect(readlinkSync(join(root, releases, "previous"))).toBe(second);
   });
 
-  it("takes away what it made and leaves configuration, policy and state", () => {
+  it("uninstalls its own files and keeps configuration, policy and state", () => {
     setUp();
     write("/var/lib/berth/host.key", "key");
     write("/etc/libvirt/hooks/qemu.d/10-other", "#!/bin/sh\nexit 0\n");
@@ -118,7 +118,7 @@ describe("deploy/set-up.sh", () => {
     ]);
   });
 
-  it("does not leave a host that still owns guests unless it is told twice", () => {
+  it("refuses to uninstall from a host that owns guests, unless forced", () => {
     setUp();
     write("/var/lib/berth/owned-guests", '["web1"]\n');
     const { status, output } = setUp({}, "uninstall");
@@ -128,37 +128,37 @@ describe("deploy/set-up.sh", () => {
   });
 });
 
-describe("the units", () => {
+describe("the systemd units", () => {
   const unit = (name: string) => readFileSync(`${checkout}/deploy/systemd/${name}.service`, "utf8");
 
-  it("are units that systemd accepts", { tags: "systemd" }, async () => {
+  it("pass systemd-analyze verify", { tags: "systemd" }, async () => {
     setUp();
     const directory = join(root, "/etc/systemd/system");
     const paths = readdirSync(directory)
       .filter((name) => name.startsWith("berth-"))
       .map((name) => join(directory, name));
-    // systemd looks whether the program is there, and on this machine it is in another root.
+    // systemd checks that the executable exists, so point the units into the temporary root.
     for (const path of paths)
       writeFileSync(path, readFileSync(path, "utf8").replaceAll(releases, join(root, releases)));
     const { stderr } = await promisify(execFile)("systemd-analyze", ["verify", ...paths]);
     expect(stderr).toBe("");
   });
 
-  it("end the agent before libvirt-guests at shutdown, and the dead-man after it", () => {
+  it("stop the agent before libvirt-guests at shutdown, and the dead-man after it", () => {
     expect(unit("berth-agent")).toMatch(/^After=libvirt-guests\.service$/m);
     expect(unit("berth-dead-man")).toMatch(/^Before=.*libvirt-guests\.service/m);
   });
 
-  it("start libvirt only once the dead-man has polled, and end a dead-man that is silent, also one that is stopped", () => {
+  it("start libvirt only after the dead-man has polled, and kill an unresponsive dead-man even if it is stopped", () => {
     const text = unit("berth-dead-man");
     expect(text).toMatch(/^Before=libvirtd\.service virtqemud\.service/m);
     expect(text).toMatch(/^Type=notify$/m);
     expect(text).toMatch(/^WatchdogSec=/m);
-    // SIGABRT would wait in a stopped process for ever.
+    // The default SIGABRT would stay pending forever in a stopped process.
     for (const name of ["berth-agent", "berth-dead-man"]) expect(unit(name)).toMatch(/^WatchdogSignal=SIGKILL$/m);
   });
 
-  it("never end the dead-man because the agent ends", () => {
+  it("never stop the dead-man when the agent stops", () => {
     expect(unit("berth-dead-man")).not.toMatch(/^(PartOf|BindsTo|Requires|Requisite|StopPropagatedFrom)=/m);
     expect(unit("berth-agent")).not.toMatch(/^(Conflicts|PropagatesStopTo|RefuseManualStart)=/m);
     for (const name of ["berth-agent", "berth-dead-man"]) {
@@ -166,10 +166,10 @@ describe("the units", () => {
     }
   });
 
-  it("start the agent once a fleet is there, and let it be stopped afterwards", () => {
+  it("start the agent when a fleet is created or joined, and allow stopping it afterward", () => {
     const path = readFileSync(`${checkout}/deploy/systemd/berth-agent.path`, "utf8");
     expect(path).toMatch(/^PathChanged=\/var\/lib\/berth\/fleet\.json$/m);
-    // PathExists would start it again at once.
+    // PathExists would restart a stopped agent immediately.
     expect(path).not.toMatch(/^PathExists=/m);
   });
 
@@ -185,13 +185,13 @@ describe("the units", () => {
     }
   });
 
-  it("let Node compile", () => {
+  it("allow the writable executable memory that Node's JIT compiler needs", () => {
     for (const name of ["berth-agent", "berth-dead-man"]) expect(unit(name)).not.toMatch(/^MemoryDenyWriteExecute=/m);
   });
 });
 
 describe("libvirt's hook", () => {
-  it("asks only before a guest starts, and only on a host of a fleet", () => {
+  it("calls Berth only before a guest starts, and only on a fleet member", () => {
     const state = join(root, "state");
     const place = join(root, "berth");
     write("/berth/packages/cli/bin/berth.js", '#!/bin/sh\necho "asked: $*"; cat\nexit 1\n', 0o755);
@@ -210,7 +210,8 @@ describe("libvirt's hook", () => {
       expect(hook(operation)).toMatchObject({ status: 0, stdout: "" });
     }
     expect(hook("prepare")).toMatchObject({ status: 1, stdout: "asked: hook qemu -- web1 prepare begin -\n<domain/>" });
-    // What a living agent says that it starts is not asked about; a dead one's word counts for nothing.
+    // The hook skips the call for a guest that a live agent lists as its own start, and ignores the list of a dead
+    // agent.
     write("/run/own-starts", `${process.pid}\nweb1\n`);
     expect(hook("prepare")).toMatchObject({ status: 0, stdout: "" });
     write("/run/own-starts", `${process.pid}\nweb10\n`);

@@ -1,4 +1,4 @@
-/** The agent's unit under a real systemd, with shell commands in the place of its programs. */
+/** Tests the agent's unit under a real systemd, with shell commands in place of its programs. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
@@ -8,7 +8,7 @@ vi.setConfig({ testTimeout: 300_000 });
 
 const unit = readFileSync(new URL("../../../deploy/systemd/berth-agent.service", import.meta.url), "utf8");
 
-/** Its handover takes a while, and then records whether the guest is still there. */
+/** Starts a fake agent that takes 2 s to stop and then records whether the guest is still running. */
 function startAgent(host: SystemdHost): void {
   const service = `[Service]
 ExecStart=/bin/sleep infinity
@@ -23,7 +23,7 @@ test("without libvirt-guests, a shutdown leaves the guests running until the age
   await using host = await SystemdHost.boot();
   host.must("systemctl mask --now libvirt-guests.service; systemctl stop virt-guest-shutdown.target");
   startAgent(host);
-  // With the ordering that libvirt asks for.
+  // Start a fake guest with the unit ordering that libvirt uses.
   const order = "-p After=libvirtd.service -p Before=virt-guest-shutdown.target";
   host.start(`exec systemd-run --scope --unit machine-guest ${order} sleep infinity`);
   await expect.poll(() => host.run("systemctl is-active machine-guest.scope").status, { timeout: 60_000 }).toBe(0);

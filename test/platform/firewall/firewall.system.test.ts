@@ -1,4 +1,7 @@
-/** Two systemd hosts with the Debian package, behind nftables rules, firewalld and ufw of their own. The tests build on each other. */
+/**
+ * Two systemd hosts with the Debian package, each behind its own nftables rules, firewalld or ufw. The tests depend on
+ * their order.
+ */
 import { execFile, execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -37,7 +40,7 @@ afterAll(async () => {
   rmSync(share, { recursive: true, force: true });
 });
 
-/** Established connections pass, as in real firewalls. */
+/** Installs nftables rules until the result is disposed of. Established TCP connections pass, as in real firewalls. */
 function filter(host: SystemdHost, ...rules: readonly string[]): Disposable {
   const chain = ["type filter hook input priority 0", "tcp flags & (syn | ack) != syn accept", ...rules].join("; ");
   host.must(`nft 'table inet wall { chain in { ${chain}; }; }'`);
@@ -52,7 +55,7 @@ function doctor(host: SystemdHost, part: string): string {
   return items.flatMap((item) => (item.part === part ? `${item.health}: ${item.text}; ${item.remedy}` : [])).join("\n");
 }
 
-/** Runs the role's tasks for one firewall. @returns Ansible's output */
+/** Runs the Ansible role's tasks for one firewall, and returns Ansible's output. */
 async function enableWithAnsible(host: SystemdHost, firewall: string): Promise<string> {
   const role = fileURLToPath(new URL("../../../deploy/ansible/roles/berth", import.meta.url));
   cpSync(role, join(share, "roles/berth"), { recursive: true });
@@ -74,7 +77,7 @@ it.each([
   ["tcp dport 7947 drop", /a firewall blocks port 7947\/tcp .* dropped.*--add-service=berth/],
   ["tcp dport 7946-7949 drop", /the host or its network is down, or a firewall drops/],
   ["tcp dport 7947 reject with tcp reset", /: no token is open there, or a firewall rejects/],
-])("a join behind `%s` says what is known", (rule, expected) => {
+])("a join that is blocked by `%s` reports the likely cause", (rule, expected) => {
   using _wall = filter(h1, rule);
   const { status, output } = h2.run("berth fleet join - --wait 1s < /share/token");
   expect(output).toMatch(expected);
@@ -90,7 +93,7 @@ it("a join reports a host that is down, and succeeds once it is back", async () 
   await expect.poll(() => doctor(h2, "port"), soon).toMatch(/^ok: reachable from h1/);
 });
 
-it("doctor proves the hook and the migration socket, and leaves no trace", () => {
+it("doctor verifies the hook and the migration socket, and leaves nothing behind", () => {
   expect(doctor(h1, "hook")).toMatch(/^ok: libvirt runs/);
   expect(doctor(h1, "migration")).toMatch(/^ok: .* the agent can connect/);
   expect(h1.must("virsh -q list --all; ls /run/libvirt/berth; berth events")).not.toContain("berth-doctor");
@@ -133,7 +136,7 @@ it("a blocked lease port is reported", async () => {
   expect(doctor(h1, "port")).toMatch(/^warning: from h2: port 7946\/udp/);
 });
 
-it("a stopped agent is not called a firewall", async () => {
+it("a stopped agent is not reported as a definite firewall block", async () => {
   h2.must("systemctl stop berth-agent.path berth-agent");
   await expect.poll(() => said(h1, "status"), soon).toMatch(/its agent is not running, or a firewall/);
   expect(said(h1, "status")).not.toContain("firewall blocks");
@@ -165,7 +168,7 @@ it.for([
     "firewall-cmd --permanent --remove-service=berth && firewall-cmd --reload",
     "firewall-cmd --list-services",
   ],
-] as const)("the Ansible role opens the ports in %s, once", async ([firewall, close, list], { skip }) => {
+] as const)("the Ansible role opens the ports in %s, and is idempotent", async ([firewall, close, list], { skip }) => {
   const missing = unmet(["ansible"]);
   skip(missing !== undefined, missing);
   h2.must(close);

@@ -1,4 +1,7 @@
-/** firewalld and ufw are only downloaded here. Test hosts install them, so that they never touch this machine's firewall. */
+/**
+ * firewalld and ufw are downloaded to this directory but installed only in test hosts, so that they never affect this
+ * machine's firewall.
+ */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 
@@ -9,7 +12,7 @@ export function downloadFirewallPackages(): void {
   const draft = mkdtempSync(`${firewallPackages}-`);
   try {
     execFileSync("sh", ["-c", `${download} || { apt-get update && ${download}; }`], { cwd: draft, stdio: "pipe" });
-    // Another checkout may have been faster.
+    // Another checkout may have completed the download first.
     if (!existsSync(firewallPackages)) renameSync(draft, firewallPackages);
   } finally {
     rmSync(draft, { recursive: true, force: true });

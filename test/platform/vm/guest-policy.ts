@@ -1,10 +1,13 @@
-/** The policy of a lab's machines: guests that any of them may run, each with its sign of life led out of the machine. */
+/** The policy of a lab's machines: ticking guests that any machine may run, with their ticks forwarded to the test. */
 import { uuidOf } from "../../support/fleet/fleet-policy.ts";
 
-/** Where every machine has the ROM (`tickingRom`). */
+/** Path of the ROM (`tickingRom`) on every machine. */
 export const romPath = "/var/lib/libvirt/images/ticking.rom";
 
-/** CFEngine text. The guests' only device is a serial port, which the board of the machine passes on (`Machine.ticks`). */
+/**
+ * Returns the policy text. Each guest's only device is a serial port, which the machine forwards to the test
+ * (`Machine.ticks`).
+ */
 export function guestPolicy(guests: readonly string[]): string {
   const promises = guests.map(
     (name) => `  "${name}"
@@ -23,7 +26,10 @@ ${promises.join("")}}
 ${bodies.join("")}`;
 }
 
-/** A guest whose serial port is that device. A machine without hardware acceleration has only QEMU's emulation for it. */
+/**
+ * Returns the XML of a guest whose serial port is the device `port`. The guest is emulated, because the machine has no
+ * hardware acceleration.
+ */
 export function guestXml(name: string, port: string): string {
   return [
     `<domain type='qemu'><name>${name}</name><uuid>${uuidOf(name)}</uuid>`,

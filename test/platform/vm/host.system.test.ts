@@ -1,16 +1,19 @@
 /**
- * A host as docs/installation.md makes it: a whole Debian machine with its own kernel, systemd, libvirt and watchdog device. It is emulated
- * and takes minutes, so it is an extended suite.
+ * A host installed as docs/installation.md describes: a complete Debian machine with its own kernel, systemd, libvirt
+ * and watchdog device. The machine is emulated and the tests take minutes, so they form an extended suite.
  */
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { Lab } from "./lab.ts";
 import type { Machine } from "./machine.ts";
 
 const guests = ["web1", "web2"];
-/** More than any profile allows, which the status says: an emulated processor needs ten seconds to start the dead-man anew. */
+/**
+ * Longer than any timing profile allows, which the status reports. The emulated CPU needs ten seconds to restart the
+ * dead-man.
+ */
 const watchdogSeconds = 60;
 const minutes = (count: number) => count * 60_000;
-/** Emulated, and beside whatever else this machine does: only what never comes is late. */
+/** Very generous, because the machine is emulated and shares its CPU with other work. */
 const patient = { timeout: minutes(20), interval: 500 };
 
 let lab: Lab | undefined;
@@ -26,7 +29,7 @@ afterAll(() => lab?.close(), 30_000);
 const show = async (unit: string, property: string) =>
   (await host.must(`systemctl show -P ${property} ${unit}`)).trim();
 
-/** Waits until every guest shows that it executes, from now on. */
+/** Waits until every guest has ticked again. */
 async function executing(): Promise<void> {
   const since = performance.now();
   const late = () => guests.filter((guest) => (host.ticks.get(guest)?.at(-1) ?? 0) <= since);
@@ -38,7 +41,7 @@ async function executing(): Promise<void> {
 }
 
 describe("a Debian host", { timeout: minutes(60) }, () => {
-  it("installs the package while systemd and libvirt run, and setting it up again changes nothing", async () => {
+  it("installs the package while systemd and libvirt run, and a second setup changes nothing", async () => {
     await host.must("cp /var/tmp/ticking.rom /var/lib/libvirt/images/");
     await host.must(`echo 'options i6300esb heartbeat=${watchdogSeconds}' > /etc/modprobe.d/berth-watchdog.conf`);
     await host.must("rmmod i6300esb && modprobe i6300esb");
@@ -48,7 +51,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     expect(await show("berth-agent", "ActiveState")).toBe("inactive");
   });
 
-  it("founds a fleet and runs its guests, with a fed watchdog device that the status names", async () => {
+  it("bootstraps a fleet, runs its guests, and reports the watchdog device as fed", async () => {
     await host.must("cp /var/tmp/promises.cf /etc/berth/policy/promises.cf");
     await host.must("printf 'watchdog: /dev/watchdog\\nshutdown_timeout: 1\\n' > /etc/berth/conf.d/test.yaml");
     await host.must("berth fleet init --profile wan");
@@ -58,7 +61,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     expect(status).toContain(`the watchdog device's timeout is ${watchdogSeconds}000 ms`);
   });
 
-  it("has its hook asked under libvirt's AppArmor profile: a promised guest is refused in Berth's words, any other starts", async () => {
+  it("runs the hook under libvirt's AppArmor profile: a guest promised down is refused, and an unmanaged one starts", async () => {
     expect(await host.must("cat /proc/$(cat /run/libvirtd.pid)/attr/current")).toContain("(enforce)");
     await host.must("virsh define /var/tmp/stray.xml && virsh start stray");
     await host.must("virsh destroy stray");
@@ -70,7 +73,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await executing();
   });
 
-  it("starts a killed agent and a killed dead-man again, and the guests run on", async () => {
+  it("restarts a killed agent and a killed dead-man, and the guests keep running", async () => {
     for (const unit of ["berth-agent", "berth-dead-man"]) {
       const before = await show(unit, "MainPID");
       await host.must(`systemctl kill -s KILL ${unit}`);
@@ -83,13 +86,13 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await executing();
   });
 
-  it("hands its guests over or switches them off when it is shut down, and runs them again after the boot", async () => {
+  it("stops its guests during shutdown, and runs them again after the reboot", async () => {
     const before = host.events.length;
     const atMs = performance.now();
     await host.run("systemctl --no-block reboot");
     await vi.waitFor(() => expect(host.events.slice(before).map(({ event }) => event)).toContain("RESET"), patient);
     console.log(`shutdown took ${((performance.now() - atMs) / 1000).toFixed(0)} s`);
-    // The device did not cut it short.
+    // The reset came from the reboot and not from the watchdog device.
     expect(host.events.slice(before).map(({ event }) => event)).not.toContain("WATCHDOG");
     await host.booted();
     await executing();
@@ -99,12 +102,13 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     expect(started[0]).toBeLessThan(started[1] ?? 0);
     const status = await host.must("berth status -o json");
     expect(status).toMatch(/^ {6}"draining": false/m);
-    // Its module was not there yet when the dead-man's unit started.
+    // The watchdog is fed even though its kernel module was not loaded yet when the dead-man's unit started.
     expect(status).toContain('"watchdog": "fed"');
   });
 
-  it("ends a dead-man that is stopped beside the agent, and the next one pauses the guests", async () => {
-    // Ended as soon as the dead-man, the agent could be back before its lease is over.
+  it("restarts a dead-man that is stopped together with the agent, and the new dead-man pauses the guests", async () => {
+    // Disable the agent's systemd watchdog. Otherwise the agent would be restarted along with the dead-man, and could
+    // be back before its lease expires.
     const directory = "/run/systemd/system/berth-agent.service.d";
     await host.must(`mkdir -p ${directory} && printf '[Service]\\nWatchdogSec=0\\n' > ${directory}/stays.conf`);
     await host.must("systemctl daemon-reload && systemctl restart berth-agent");
@@ -118,7 +122,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await executing();
   });
 
-  it("is reset by its watchdog device when systemd does not look after its services", async () => {
+  it("is reset by its watchdog device if both daemons are stopped and systemd's service watchdogs are off", async () => {
     await host.must("systemctl service-watchdogs off");
     const before = host.events.length;
     const atMs = performance.now();

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes the machine that the tests of this folder boot: Debian 12 with its own kernel, systemd, AppArmor, libvirt and QEMU, as a
-# host has them, and nothing of Berth. Needs root, mmdebstrap, e2fsprogs and Debian's mirror; takes some minutes.
+# Builds the machine image for the tests in this directory: Debian 12 with its own kernel, systemd, AppArmor, libvirt
+# and QEMU, but without Berth. Needs root, mmdebstrap, e2fsprogs and Debian's mirror, and takes a few minutes.
 #
 #   test/platform/vm/image.sh FOLDER        writes FOLDER/root.img, FOLDER/vmlinuz and FOLDER/initrd.img; the image last
 #   test/platform/vm/image.sh FOLDER xen    the same for a host of Xen, and the hypervisor as FOLDER/xen
@@ -21,20 +21,20 @@ case $hypervisor in
   *) echo "image.sh: $hypervisor is neither kvm nor xen" >&2; exit 64 ;;
 esac
 
-# Of the kernel's modules the first file system needs three; with all of them the emulated processor unpacks for a minute.
+# The initramfs needs only three kernel modules. With all of them, the emulated CPU would take a minute to unpack it.
 early='mkdir -p "$1/etc/initramfs-tools/conf.d" "$1/etc/initramfs-tools/hooks"
 printf "MODULES=list\nCOMPRESS=zstd\n" > "$1/etc/initramfs-tools/conf.d/berth"
 printf "#!/bin/sh\n[ \"\$1\" != prereqs ] || exit 0\n. /usr/share/initramfs-tools/hook-functions\nfor m in virtio_pci virtio_blk ext4; do force_load \$m; done\n" > "$1/etc/initramfs-tools/hooks/berth"
 chmod 755 "$1/etc/initramfs-tools/hooks/berth"'
 
-# root has no password: only this machine reaches it, and a person who looks at its console may want to come in.
+# root has no password, to allow debugging on the console. Only the test machine can reach the VM.
 late='rm -f "$1/etc/machine-id"; : > "$1/etc/machine-id"
 chroot "$1" passwd -q -d root
 printf "[Match]\nMACAddress=52:54:00:bb:00:01\n[Network]\nDHCP=yes\n" > "$1/etc/systemd/network/10-mirror.network"
 printf "nameserver 10.0.2.3\n" > "$1/etc/resolv.conf"
 chroot "$1" systemctl -q enable systemd-networkd'
 
-# It trusts whom this machine trusts: a machine behind a proxy often has an authority of its own.
+# Copy this machine's CA certificates, because a machine behind a proxy often has its own CA.
 mmdebstrap --quiet --variant=minbase --include="$packages" --essential-hook="$early" \
   --customize-hook='upload /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt' \
   --customize-hook="$late" bookworm "$tree"
@@ -42,11 +42,11 @@ cp "$(ls "$tree"/boot/vmlinuz-* | tail -n 1)" "$folder/vmlinuz"
 cp "$(ls "$tree"/boot/initrd.img-* | tail -n 1)" "$folder/initrd.img"
 if [ "$hypervisor" = xen ]; then
   gzip -dc "$tree"/boot/xen-*-amd64.gz > "$folder/xen"
-  # libvirt's Xen driver insists on a name for the processor, and the emulated one lacks a feature that even the oldest has.
+  # libvirt's Xen driver needs a matching CPU model, but the emulated CPU lacks vme, which even the oldest model has.
   sed -i /vme/d "$tree/usr/share/libvirt/cpu_map/x86_486.xml"
-  # As docs/hypervisors.md tells every host of Debian 12 to.
+  # docs/hypervisors.md requires this AppArmor rule on every Debian 12 host.
   echo '/usr/libexec/xen-qemu-system-i386 PUx,' >> "$tree/etc/apparmor.d/local/usr.sbin.libvirtd"
-  # Under an emulated Xen each of these takes many seconds.
+  # Each of these units takes many seconds under emulated Xen.
   chroot "$tree" systemctl -q mask systemd-networkd-wait-online e2scrub_reap systemd-binfmt getty.target timers.target
 fi
 rm -rf "$tree"/boot/* "$tree"/var/cache/apt/archives/*.deb

@@ -1,8 +1,8 @@
-/** One JSON value a line over a unix socket, as QEMU's monitor (QMP) and its guest agent both speak. */
+/** Newline-delimited JSON over a Unix socket, as used by QEMU's monitor (QMP) and its guest agent. */
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 
-/** What arrives: an answer, an error or an event. */
+/** A response, an error or an event. */
 export interface Message {
   readonly id?: number;
   readonly return?: unknown;
@@ -11,7 +11,10 @@ export interface Message {
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/** Answers are matched by number: those to what a machine was asked before a reset may come late or never. */
+/**
+ * Matches responses to requests by id, because a response to a request from before a machine reset may come late or
+ * never.
+ */
 export class JsonSocket {
   readonly #socket: Socket;
   readonly #onEvent: (message: Message, atMs: number) => void;
@@ -27,14 +30,14 @@ export class JsonSocket {
     socket.on("close", () => this.forget("the machine is gone"));
   }
 
-  /** @throws the socket's error where no process listens yet */
+  /** @throws the socket's error if no process is listening yet */
   static async open(path: string, onEvent: (message: Message, atMs: number) => void = () => {}): Promise<JsonSocket> {
     const socket = connect(path);
     await new Promise<void>((resolve, reject) => socket.once("connect", resolve).once("error", reject));
     return new JsonSocket(socket, onEvent);
   }
 
-  /** @throws Error with what the other side says */
+  /** Sends a command and resolves with its result. @throws Error with the error description from the other end */
   ask(execute: string, args: object = {}): Promise<unknown> {
     const answer = Promise.withResolvers<unknown>();
     answer.promise.catch(() => {});
@@ -44,7 +47,7 @@ export class JsonSocket {
     return answer.promise;
   }
 
-  /** Waits no longer for answers to what was asked so far. */
+  /** Rejects all pending requests. */
   forget(why: string): void {
     for (const { reject } of this.#waiting.values()) reject(new Error(why));
     this.#waiting.clear();
@@ -66,7 +69,7 @@ export class JsonSocket {
   }
 }
 
-/** A guest agent that was cut off in the middle of a line leaves half of one. */
+/** Tolerates the partial line that a guest agent leaves when it is interrupted. */
 function parsed(line: string): Message | undefined {
   try {
     return JSON.parse(line.replace(/^[^{]*/, "")) as Message;

@@ -1,4 +1,4 @@
-/** What machines need before they can be switched on: the image, and a disk with Berth's package. */
+/** Prepares and starts emulated machines: the Debian image, and a second disk with Berth's package. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,12 +9,13 @@ import { guestPolicy, guestXml } from "./guest-policy.ts";
 import { debianImage } from "./image.ts";
 import { Machine, type MachineInit } from "./machine.ts";
 
-/** Machines of one test, on one wire. */
+/** The machines of one test, on one shared network. */
 export class Lab {
   readonly folder = mkdtempSync(join(tmpdir(), "berth-vm-"));
   readonly guests: readonly string[];
   readonly #machines: Machine[] = [];
-  // Two runs side by side hear each other otherwise.
+  // The UDP multicast port of the network. It depends on the pid, so that concurrent runs do not receive each other's
+  // frames.
   readonly #wire = 20_000 + (process.pid % 20_000);
 
   constructor(init: { readonly guests: readonly string[] }) {
@@ -22,7 +23,7 @@ export class Lab {
     this.#packLoad();
   }
 
-  /** A machine of its own disk, switched on, with Berth's package in /var/tmp, and nothing installed. */
+  /** Boots a machine with its own disk. Berth's package is in /var/tmp, but is not installed. */
   async machine(name: string, more: Partial<MachineInit> = {}): Promise<Machine> {
     const directory = join(this.folder, name);
     const image = debianImage("kvm");
@@ -50,7 +51,10 @@ export class Lab {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  /** What a person copies to a host: the package. With it go the guests' ROM, their policy, and their definitions for starts by hand. */
+  /**
+   * Packs the files that each machine gets: the package, the guests' ROM, the policy, and a definition for manual
+   * starts.
+   */
   #packLoad(): void {
     const tree = join(this.folder, "load");
     mkdirSync(tree);

@@ -1,6 +1,7 @@
 /**
- * A whole machine: its own kernel, clock, systemd and libvirt, in QEMU without acceleration, so that it runs wherever QEMU does.
- * Commands are run by QEMU's guest agent; a power cut is the end of the process; what the board does is told by QEMU's monitor.
+ * A complete machine with its own kernel, clock, systemd and libvirt. It runs in QEMU without acceleration, so it works
+ * wherever QEMU does. Commands run through QEMU's guest agent, a power cut kills the QEMU process, and hardware events
+ * come from QEMU's monitor.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, openSync, readFileSync } from "node:fs";
@@ -9,46 +10,48 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { JsonSocket, type Message } from "./json-socket.ts";
 
-/** What one machine differs in. */
 export interface MachineInit {
   readonly name: string;
-  /** 1 to 250: its address on the wire is 10.79.0.NUMBER. */
+  /** From 1 to 250. The machine's address is 10.79.0.NUMBER. */
   readonly number: number;
-  /** Kernel and initial file system (`image.sh`). */
+  /** Directory with the kernel and initrd (`image.sh`). */
   readonly image: string;
-  /** Folder of this machine; its disk is `disk.img` there. */
+  /** The machine's directory, which contains its `disk.img`. */
   readonly folder: string;
-  /** A file that it sees as a second disk. */
+  /** A file that is attached as a second, read-only disk. */
   readonly load: string;
-  /** What the machines of a test share: a UDP port on the loopback interface, or a network namespace with a tap of each one's name. */
+  /**
+   * The shared network: either a UDP multicast port on loopback, or a network namespace with a tap device named after
+   * each machine.
+   */
   readonly wire: number | { readonly namespace: string };
-  /** Xen boots first, and gives Linux so much of the memory. @default no Xen */
+  /** If set, the machine boots Xen and gives dom0 this much memory. @default no Xen */
   readonly dom0Mib?: number;
-  /** Whether the board has a watchdog that resets it. */
+  /** Whether the machine has a watchdog device that resets it. */
   readonly watchdog: boolean;
-  /** Guests whose signs of life come out (`ticks`). */
+  /** Guests whose ticks are forwarded to the test (`ticks`). */
   readonly guests: readonly string[];
   /** @default 1024 */
   readonly memoryMib?: number;
 }
 
-/** An event of the board: `RESET`, `WATCHDOG`, `SHUTDOWN` and so on. */
+/** A QMP event of the machine, such as `RESET`, `WATCHDOG` or `SHUTDOWN`. */
 export interface BoardEvent {
   readonly event: string;
   readonly atMs: number;
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** What a command said. */
+/** The exit status of a command and its merged stdout and stderr. */
 export interface Said {
   readonly status: number;
   readonly out: string;
 }
 
-/** One machine, off until `powerOn`. Times are `performance.now()` of this process. */
+/** An emulated machine, off until `powerOn`. All times are `performance.now()` of this process. */
 export class Machine {
   readonly events: BoardEvent[] = [];
-  /** By guest: when each sign of life of it came out of this machine. */
+  /** Arrival times of each guest's ticks from this machine. */
   readonly ticks = new Map<string, number[]>();
   readonly #init: MachineInit;
   #qemu: ChildProcess | undefined;
@@ -64,12 +67,12 @@ export class Machine {
     return this.#init.name;
   }
 
-  /** What its console said so far. */
+  /** The serial console output so far. */
   get console(): string {
     return readFileSync(join(this.#init.folder, "console.log"), "utf8");
   }
 
-  /** Starts it, and returns when its agent answers. */
+  /** Starts the machine and resolves when its QEMU guest agent responds. */
   async powerOn(): Promise<void> {
     const { folder, guests, wire } = this.#init;
     mkdirSync(folder, { recursive: true });
@@ -97,7 +100,7 @@ export class Machine {
     await this.booted();
   }
 
-  /** Returns when the operating system's agent answers: after a start, or after a reset. */
+  /** Waits until the QEMU guest agent responds, after a start or a reset. */
   async booted(withinMs = 3_600_000): Promise<void> {
     const endMs = performance.now() + withinMs;
     for (;;) {
@@ -107,7 +110,7 @@ export class Machine {
     }
   }
 
-  /** Runs a line of shell as root. */
+  /** Runs a shell command as root. */
   async run(line: string, withinMs = 1_800_000): Promise<Said> {
     const agent = this.#agent;
     if (agent === undefined) throw new Error(`${this.name} is off`);
@@ -121,25 +124,24 @@ export class Machine {
         const out = Buffer.from(status["out-data"] ?? "", "base64").toString("utf8");
         return { status: status.exitcode ?? 128 + (status.signal ?? 0), out };
       }
-      // The longer it takes, the more rarely it is asked: each answer costs the emulated processor time.
+      // Poll less often the longer the command takes, because each response costs emulated CPU time.
       await delay(Math.min(50 + (performance.now() - beganMs) / 4, 2_000));
     }
     throw new Error(`${this.name}: not done within ${withinMs / 1000} s: ${line}`);
   }
 
-  /** The same, for a command that must succeed. */
+  /** Like {@link run}, but throws if the command fails. */
   async must(line: string, withinMs?: number): Promise<string> {
     const { status, out } = await this.run(line, withinMs);
     if (status !== 0) throw new Error(`${this.name}: ${line}: ended with ${status}\n${out}`);
     return out;
   }
 
-  /** Pulls its cable, or plugs it in. */
+  /** Sets the machine's network link up or down. */
   async link(up: boolean): Promise<void> {
     await this.#monitor?.ask("set_link", { name: "wire", up });
   }
 
-  /** Cuts its power. */
   async powerOff(): Promise<void> {
     const qemu = this.#qemu;
     this.#qemu = undefined;
@@ -160,7 +162,7 @@ export class Machine {
       return ["-cpu", "max", "-kernel", kernel, "-initrd", initrd, "-append", `${words} console=ttyS0`];
     }
     return [
-      // Few features: Xen 4.17 does not start with smap as QEMU emulates it.
+      // Enable few CPU features, because Xen 4.17 does not start with QEMU's emulation of SMAP.
       ...[
         "-cpu",
         "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+rdrand,+fsgsbase",
@@ -176,7 +178,8 @@ export class Machine {
   #board(): string[] {
     const { name, number, folder, load, wire, watchdog, memoryMib = 1024 } = this.#init;
     const mac = `52:54:00:aa:00:${number.toString(16).padStart(2, "0")}`;
-    // Nothing is lost with the process but what the machine itself had not written yet: as with the power of a real one.
+    // Even with cache=unsafe, killing QEMU loses only what the machine itself had not yet written, as in a real power
+    // cut.
     const disk = `file=${folder}/disk.img,format=raw,if=virtio,cache=unsafe`;
     const cable =
       typeof wire === "number"
@@ -185,7 +188,7 @@ export class Machine {
     return [
       ...["-name", name, "-uuid", `be570000-0000-4000-8000-0000000000${number.toString(16).padStart(2, "0")}`],
       ...["-machine", "pc", "-accel", "tcg,tb-size=256", "-smp", "1", "-m", String(memoryMib)],
-      // Its clock goes by what its processor has done: where that is short of time, nothing inside is late for it.
+      // Tie the machine's clock to executed instructions, so that a starved emulator causes no timeouts inside.
       ...["-icount", "shift=0,sleep=on"],
       ...["-display", "none", "-nodefaults", "-no-user-config", "-serial", `file:${folder}/console.log`],
       ...["-drive", disk, "-drive", `file=${load},format=raw,if=virtio,readonly=on`],

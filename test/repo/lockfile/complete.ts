@@ -1,11 +1,11 @@
-/** `npm run lockfile`, after every `npm install`: puts into package-lock.json what npm left out. */
+/** `npm run lockfile` adds the entries that npm omitted from package-lock.json. Run it after every `npm install`. */
 import { writeFileSync } from "node:fs";
 import { type LockedPackage, lockfilePath, missingPackages, packagesWithEngines, readLockfile } from "./lockfile.ts";
 
 const systems = ["android", "darwin", "freebsd", "linux", "netbsd", "openbsd", "openharmony", "sunos", "win32"];
 const processors = ["arm64", "arm", "ia32", "loong64", "ppc64", "riscv64", "s390x", "x64"];
 
-/** Platform packages say in their name what they are for: `@biomejs/cli-darwin-arm64`. */
+/** Derives the platform from a package name such as `@biomejs/cli-darwin-arm64`. */
 function platformOf(name: string): Pick<LockedPackage, "os" | "cpu"> {
   const words = name.split(/[-/]/);
   const os = systems.filter((system) => words.includes(system));

@@ -7,11 +7,11 @@ test("every optional package of every platform is in the lockfile", () => {
   expect(missingPackages(readLockfile()), remedy).toEqual([]);
 });
 
-test("no optional package is left out by an npm that runs on an older node", () => {
+test("no optional package declares engines, for which npm on an older Node would skip it", () => {
   expect(packagesWithEngines(readLockfile()), remedy).toEqual([]);
 });
 
-test("a lockfile that npm left incomplete is noticed", () => {
+test("the checks detect an incomplete lockfile", () => {
   const lockfile: Lockfile = {
     packages: {
       "node_modules/tool": {

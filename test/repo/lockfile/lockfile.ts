@@ -1,13 +1,15 @@
 /**
- * What npm leaves out of a lockfile, and what Debian's npm trips over.
+ * Detects two problems in package-lock.json.
  *
- * A registry mirror may lack optional packages of foreign platforms; `npm install` then drops them from the lockfile and
- * `npm ci` fails elsewhere. And npm 9 skips an optional package whose `engines` its own older node does not meet, although
- * Berth runs on the node it brings along; so optional packages stand here without them.
+ * A registry mirror may lack the optional packages of other platforms. `npm install` then drops them from the lockfile,
+ * and `npm ci` fails on those platforms.
+ *
+ * Debian's npm 9 skips an optional package whose `engines` the system's older Node does not satisfy, although Berth
+ * runs on its own bundled Node. Optional packages are therefore locked without `engines`.
  */
 import { readFileSync } from "node:fs";
 
-/** The parts of an entry of package-lock.json (lockfileVersion 3) that matter here. */
+/** The relevant fields of an entry in package-lock.json (lockfileVersion 3). */
 export interface LockedPackage {
   version?: string;
   optional?: boolean;
@@ -24,16 +26,15 @@ export interface Lockfile {
 
 export const lockfilePath = new URL("../../../package-lock.json", import.meta.url);
 
-/** @throws SyntaxError when the file is no JSON */
+/** @throws SyntaxError if the file is not valid JSON */
 export function readLockfile(): Lockfile {
   return JSON.parse(readFileSync(lockfilePath, "utf8")) as Lockfile;
 }
 
-/** An optional dependency without an entry of its own. */
 export interface MissingPackage {
   readonly name: string;
   readonly version: string;
-  /** Only packages for development ask for it. */
+  /** Whether only development dependencies require the package. */
   readonly dev: boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * `npm run test:setup -- [--strict] [NAME...]`: installs what the three tiers need, and the named extended suites.
- * It leaves out what could not run here anyway, and says so. With `--strict` anything that stays missing is an error.
+ * `npm run test:setup -- [--strict] [NAME...]` installs the prerequisites of the three tiers and of the named extended
+ * suites. It skips and reports suites that cannot run on this machine. With `--strict`, any missing prerequisite is an
+ * error.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
@@ -38,11 +39,12 @@ function installPackages(packages: readonly string[]): void {
     return;
   }
   console.error(`Installing ${packages.join(" ")}`);
-  // The tests start their own daemons. The packages' would add bridges and firewall rules to this machine.
+  // Keep the packages from starting their daemons, which would add bridges and firewall rules to this machine. The
+  // tests start their own.
   const policy = "/usr/sbin/policy-rc.d";
   const isOurs = !existsSync(policy);
   if (isOurs) writeFileSync(policy, "#!/bin/sh\nexit 101\n", { mode: 0o755 });
-  // Ctrl-C ends apt-get; this process stays to remove the policy.
+  // Ctrl-C stops apt-get, but this process must survive to remove policy-rc.d.
   process.on("SIGINT", () => {});
   const env = { ...process.env, DEBIAN_FRONTEND: "noninteractive" };
   const { status } = spawnSync("sh", ["-c", command], { stdio: ["ignore", "ignore", "inherit"], env });

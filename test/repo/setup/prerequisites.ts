@@ -1,4 +1,7 @@
-/** What tests need of the machine. Probing changes nothing; only `npm run test:setup` (install.ts) provides what is missing. */
+/**
+ * The prerequisites of the tests. Probing for them changes nothing; only `npm run test:setup` (install.ts) installs
+ * them.
+ */
 import "./temporary-directory.ts";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -24,12 +27,12 @@ import { systemdHostProblem } from "../../support/systemd-host.ts";
 type Packages = Readonly<Record<string, string>>;
 
 export interface Prerequisite {
-  /** Why this user or machine cannot have it, whatever is installed. */
+  /** Returns why the prerequisite is unavailable to this user or machine, regardless of what is installed. */
   readonly obstacle?: () => string | undefined;
   readonly packages?: Packages;
-  /** Further packages, by the release of Debian that needs them. */
+  /** Additional packages, keyed by the Debian release that needs them. */
   readonly packagesOn?: Readonly<Record<string, Packages>>;
-  /** Something that is not installed as a package. */
+  /** A file that is downloaded or built rather than installed as a package. */
   readonly download?: { readonly path: () => string; readonly fetch: () => void };
 }
 
@@ -165,7 +168,7 @@ const table = {
     },
     download: { path: () => labPackages, fetch: unpackLabPackages },
   },
-  // Unpacked from Debian's package, whose installation would enable a Prometheus server.
+  // Only unpacked from Debian's package, because installing it would enable a Prometheus server.
   promtool: { download: { path: findPromtool, fetch: unpackPromtool } },
   systemd: { packages: { systemd: "/usr/bin/systemd-analyze" } },
   "systemd-host": {
@@ -191,7 +194,7 @@ const table = {
 export type PrerequisiteName = keyof typeof table;
 export const prerequisites: Readonly<Record<PrerequisiteName, Prerequisite>> = table;
 
-/** Small ones that single tests of the three tiers name in their tags. */
+/** Small prerequisites that individual tests of the three tiers declare as tags. */
 export const taggedPrerequisites = [
   "cfengine",
   "dpkg",
@@ -223,25 +226,28 @@ function packagesOf(name: PrerequisiteName, release = ""): Packages {
   return { ...packages, ...packagesOn?.[release] };
 }
 
-/** This machine's, such as "12"; undefined on another distribution. */
+/** Returns this machine's Debian release, such as "12", or undefined on another distribution. */
 export function debianRelease(): string | undefined {
   const text = existsSync("/etc/os-release") ? readFileSync("/etc/os-release", "utf8") : "";
   return /^ID=debian$/m.test(text) ? /^VERSION_ID="(\d+)"$/m.exec(text)?.[1] : undefined;
 }
 
-/** What the system tier and the hosts of the tutorial need. */
+/** The prerequisites of the system tier and of the tutorial's hosts. */
 const debian13Prerequisites = ["libvirt", "systemd-host", "linux-guest", ...taggedPrerequisites] as const;
 
 function debian13Packages(): string[] {
   return [...new Set(debian13Prerequisites.flatMap((name) => Object.keys(packagesOf(name, "13"))))];
 }
 
-/** The root for `SystemdHost` and `MachineRoom`. A suite gets it by needing `debian13`. */
+/**
+ * Returns the Debian 13 root for `SystemdHost` and `MachineRoom`. A suite that uses it must declare the need
+ * `debian13`.
+ */
 export function debian13Root(): string {
   return rootWith(debian13Packages());
 }
 
-/** Why tests with these needs cannot run here; undefined if they can. */
+/** Returns why tests with these prerequisites cannot run on this machine, or undefined if they can. */
 export function unmet(needs: readonly PrerequisiteName[]): string | undefined {
   const obstacle = needs.map(obstacleTo).find((problem) => problem !== undefined);
   if (obstacle !== undefined) return obstacle;

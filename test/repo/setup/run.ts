@@ -6,7 +6,7 @@ import { unmet } from "./prerequisites.ts";
 import { requireSuites, suites } from "./suites.ts";
 
 const args = process.argv.slice(2);
-// The first argument must name a suite; after the names come options and file filters.
+// The first argument must name a suite. Options and file filters follow the suite names.
 const end = args.findIndex((arg, index) => arg.startsWith("-") || (index > 0 && !Object.hasOwn(suites, arg)));
 const names = end < 0 ? args : args.slice(0, end);
 requireSuites(names, "test:extended");
@@ -18,7 +18,8 @@ const vitest = [
   ...names.map((name) => `--project=${name}`),
   ...args.slice(names.length).map((arg) => (arg === "--strict" ? "--mode=strict" : arg)),
 ];
-// Tests kill whole hosts. Where pid 1 reaps no orphans, as in many containers, such a host would never be gone.
+// Run under tini as a subreaper. Tests kill whole hosts, which would never disappear if pid 1 did not reap orphans, as
+// in many containers.
 const tini = "/usr/bin/tini";
 const isolated = names.every((name) => suites[name]?.loopbackOnly && unmet(suites[name].needs) === undefined);
 const command = isolated ? inLoopbackNamespace(vitest) : vitest;

@@ -26,7 +26,7 @@ it("puts every test file into exactly one suite", () => {
   expect(testFiles.filter((path) => suitesOf(path).length !== 1)).toEqual([]);
 });
 
-it("finds no misspelt tier in a file name", () => {
+it("has no test file with a misspelled tier suffix", () => {
   expect(testFiles.filter((path) => !/\/[^./]+(\.property|\.integration|\.system)?\.test\.ts$/.test(path))).toEqual([]);
 });
 
@@ -35,7 +35,7 @@ it("has no glob that matches nothing", () => {
   expect(globs.filter((glob) => !testFiles.some((path) => matchesGlob(path, glob)))).toEqual([]);
 });
 
-it.each([[[]], [["nonsense"]]])("lists the extended suites when asked for %j", (args) => {
+it.each([[[]], [["nonsense"]]])("prints the list of extended suites for the arguments %j", (args) => {
   const { status, stderr } = spawnSync(process.execPath, ["test/repo/setup/run.ts", ...args], {
     cwd: root,
     encoding: "utf8",

@@ -1,6 +1,6 @@
 /**
- * Which test file belongs to which suite. Its suffix puts a file into one of the three tiers that `npm test` runs,
- * unless an extended suite lists it. Each suite is a Vitest project.
+ * Assigns test files to suites. A file's suffix puts it into one of the three tiers that `npm test` runs, unless an
+ * extended suite lists it. Each suite is a Vitest project.
  */
 import type { PrerequisiteName } from "./prerequisites.ts";
 
@@ -8,11 +8,11 @@ export interface Suite {
   readonly description: string;
   /** Globs, relative to the repository's root. */
   readonly files: readonly string[];
-  /** What every test of the suite needs. A single test or file names more with Vitest's `tags` or `@module-tag`. */
+  /** Prerequisites of every test in the suite. A test or file can add more with Vitest's `tags` or `@module-tag`. */
   readonly needs: readonly PrerequisiteName[];
-  /** One file at a time, because each keeps two CPUs busy. */
+  /** Runs one file at a time, because each keeps two CPUs busy. */
   readonly serial?: true;
-  /** When it runs alone, the tests themselves run in a network namespace that has only loopback. */
+  /** If no other kind of suite is selected, runs the tests in a network namespace that has only loopback. */
   readonly loopbackOnly?: true;
 }
 
@@ -26,7 +26,7 @@ export const tiers = {
   system: { description: "real libvirt and QEMU", files: ["**/*.system.test.ts"], needs: ["libvirt"] },
 } as const satisfies Record<string, Suite>;
 
-/** Too slow for `npm test`, or in need of large packages: `npm run test:extended -- NAME`. */
+/** Suites that are too slow for `npm test` or need large packages. Run one with `npm run test:extended -- NAME`. */
 export const extendedSuites: Readonly<Record<string, Suite>> = {
   ansible: {
     description: "the Ansible playbook on two systemd hosts",
@@ -157,7 +157,7 @@ export function excludedFrom(name: string): readonly string[] {
   return name === "unit" ? [...tiers.integration.files, ...tiers.system.files, ...extended] : extended;
 }
 
-/** Ends the process with the list of suites unless `names` has at least one, and only known ones. */
+/** Prints the list of suites and exits, unless `names` is non-empty and contains only known suites. */
 export function requireSuites(names: readonly string[], command: string): void {
   const unknown = names.filter((name) => !Object.hasOwn(suites, name));
   if (names.length > 0 && unknown.length === 0) return;

@@ -3,16 +3,16 @@ import type { Reporter, TestCase, TestModule } from "vitest/node";
 import { extendedSuites } from "./suites.ts";
 
 export interface SummaryOptions {
-  /** A skipped test fails the run. */
+  /** Whether a skipped test fails the run. */
   readonly strict: boolean;
-  /** By suite or tag: the prerequisite that it lacks. */
+  /** The missing prerequisite of each suite. `unmetByTag` has the same for each tag. */
   readonly unmetBySuite: ReadonlyMap<string, string | undefined>;
   readonly unmetByTag: ReadonlyMap<string, string | undefined>;
   /** Where to write each file's duration, as tab-separated seconds, suite and path. */
   readonly durationsFile: string | undefined;
 }
 
-/** Ends a run with what was skipped and why, and with one line of totals. */
+/** Prints the skipped tests with their reasons, and one line of totals, at the end of a run. */
 export class SummaryReporter implements Reporter {
   readonly #options: SummaryOptions;
 
@@ -39,7 +39,7 @@ export class SummaryReporter implements Reporter {
       lines.push("Failed: --strict allows no skipped test.");
       process.exitCode = 1;
     }
-    // A file that does not load, a failed hook and an unhandled error are failures without a failed test.
+    // Also count files that fail to load, failed hooks and unhandled errors, none of which shows as a failed test.
     const containers = modules.flatMap((module) => [module, ...module.children.allSuites()]);
     const failed = tests("failed").length + containers.filter((one) => one.errors().length > 0).length + errors.length;
     lines.push(`${tests("passed").length} passed, ${failed} failed, ${skipped.length} skipped`);

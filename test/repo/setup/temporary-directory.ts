@@ -1,6 +1,6 @@
 /**
- * Importing this moves the temporary directory of the tests to a disk. Debian 13 keeps `/tmp` in memory, where the doctor rightly
- * refuses a host's state, and where disk images would use up the memory.
+ * Importing this module moves the tests' temporary directory to a disk if it is on tmpfs, as on Debian 13. `berth
+ * doctor` rejects a state directory on tmpfs, and disk images would exhaust the memory.
  */
 import { statfsSync } from "node:fs";
 import { tmpdir } from "node:os";

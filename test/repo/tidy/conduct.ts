@@ -1,8 +1,10 @@
-/** How code and tests behave: errors carry codes, tests wait for conditions, and none is left disabled. */
+/** Coding rules: errors carry codes, file reads are bounded, tests wait for conditions, and no test is disabled. */
 import { packageOf } from "./imports.ts";
 import { type Finding, findingAt, isNode, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
-/** `new Error(...)` and thrown texts in the packages' sources: callers tell failures apart by class and code. */
+/**
+ * Finds `new Error(...)` and thrown strings in the packages' sources. Callers distinguish failures by class and code.
+ */
 export function checkErrors(files: readonly SourceFile[]): Finding[] {
   return files.filter(isPackageSource).flatMap((file) => {
     const findings: Finding[] = [];
@@ -18,7 +20,10 @@ export function checkErrors(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/** The bounded reader itself, files that ship with Berth, and the simulator, which cannot import the runtime. */
+/**
+ * Exempt from the bounded-read rule: the bounded reader itself, files that ship with Berth, and the simulator, which
+ * cannot import the runtime.
+ */
 const mayReadFreely = /^packages\/(?:runtime\/src\/state\/read-file|agent\/src\/api\/page\/page-assets|sim\/)/;
 
 export function checkUnboundedReads(files: readonly SourceFile[]): Finding[] {
@@ -41,7 +46,9 @@ function isPackageSource(file: SourceFile): boolean {
   return file.path.startsWith(`packages/${packageOf(file.path)}/src/`);
 }
 
-/** Tests that wait for time instead of a condition. A pause inside a loop is a poll, and fine. */
+/**
+ * Finds tests that sleep instead of waiting for a condition. A sleep inside a loop counts as polling and is allowed.
+ */
 export function checkSleeps(files: readonly SourceFile[]): Finding[] {
   return files
     .filter((file) => isTestFile(file.path))
@@ -87,7 +94,7 @@ function isInLoop(ancestors: readonly SyntaxNode[]): boolean {
   return ancestors.some((ancestor) => loops.has(ancestor.type));
 }
 
-/** Tests that run on no machine, or that keep the others from running. */
+/** Finds tests marked `.only`, `.skip`, `.todo` or `.fails`. */
 export function checkSkips(files: readonly SourceFile[]): Finding[] {
   return files
     .filter((file) => isTestFile(file.path))

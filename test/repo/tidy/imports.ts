@@ -1,8 +1,8 @@
-/** Who imports whom: dependency direction, declared packages, cycles. */
+/** Import rules: dependency direction, declared packages and cycles. */
 import { dirname, join, normalize } from "node:path/posix";
 import { type Finding, findingAt, isNode, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
-/** Which workspaces each package may import; the table of docs/architecture.md. */
+/** The workspaces that each package may import. It matches the table in docs/architecture.md. */
 export const layers: Readonly<Record<string, readonly string[]>> = {
   model: [],
   policy: ["model"],
@@ -40,7 +40,7 @@ export const agentLayers: readonly string[] = [
 
 const againstLayers = "move the shared code to a lower layer, or emit an event that the higher layer subscribes to";
 
-/** Imports from one directory of the agent to another that is not in a lower layer. */
+/** Finds imports from one directory of the agent into another that is not in a lower layer. */
 export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
   const directoryOf = (path: string) => /^packages\/agent\/src\/([^/]+)\//.exec(path)?.[1];
   const layerOf = (directory: string) => agentLayers.indexOf(directory);
@@ -58,10 +58,10 @@ export function checkAgentLayers(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/** Workspaces whose interface is the list in `exports`. */
+/** Workspaces that must list each exported module in `exports`. */
 const explicitExports = ["runtime", "storage", "drivers", "p2p", "agent"];
 
-/** Wildcard exports where the interface must be listed, and exports of files that do not exist. */
+/** Finds wildcard exports in workspaces that must list their modules, and exports of files that do not exist. */
 export function checkExports(manifests: ReadonlyMap<string, Manifest>, paths: readonly string[]): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>
     Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
@@ -91,7 +91,7 @@ export interface Import {
   readonly offset: number;
 }
 
-/** All imports of a file, those of types and `import()` included. */
+/** Returns all imports of a file, including type imports and `import()`. */
 export function importsOf(file: SourceFile): Import[] {
   const found: Import[] = [];
   walk(file.ast, (node) => {
@@ -115,13 +115,16 @@ export function packageOf(path: string): string | undefined {
   return /^packages\/([^/]+)\//.exec(path)?.[1];
 }
 
-/** The workspace behind an import by name: `agent` for `@berth/agent/config`, undefined for third-party packages. */
+/**
+ * Returns the workspace of an import, such as `agent` for `@berth/agent/config`, or undefined for a third-party
+ * package.
+ */
 function workspaceOf(target: string): string | undefined {
   const name = /^@berth\/([^/]+)/.exec(target)?.[1] ?? /^(node-libvirt)(\/|$)/.exec(target)?.[1];
   return name !== undefined && name in layers ? name : undefined;
 }
 
-/** Imports that go against the layers, whether by name or by a path that leaves the package. */
+/** Finds imports that violate the layering, either by package name or by a relative path that leaves the package. */
 export function checkDirection(files: readonly SourceFile[]): Finding[] {
   return files.flatMap((file) => {
     const own = packageOf(file.path);
@@ -152,7 +155,7 @@ function checkRelative(file: SourceFile, own: string, target: string, offset: nu
   return [findingAt(file, offset, `${target} leaves its package`, "import the other package by its name, @berth/...")];
 }
 
-/** Dependencies in a package.json that go against the layers. */
+/** Finds dependencies in a package.json that violate the layering. */
 export function checkManifests(manifests: ReadonlyMap<string, Manifest>): Finding[] {
   return [...manifests].flatMap(([own, manifest]) =>
     Object.keys({ ...manifest.dependencies, ...manifest.devDependencies }).flatMap((dependency) => {
@@ -169,7 +172,7 @@ export function checkManifests(manifests: ReadonlyMap<string, Manifest>): Findin
   );
 }
 
-/** Packages that a file imports and that its package.json (or the root's, for tests) does not declare. */
+/** Finds imported packages that the file's package.json does not declare. Tests may also use the root's. */
 export function checkDeclared(
   files: readonly SourceFile[],
   manifests: ReadonlyMap<string, Manifest>,
@@ -178,7 +181,7 @@ export function checkDeclared(
   return files.flatMap((file) => {
     const own = packageOf(file.path);
     const manifest = own === undefined ? root : manifests.get(own);
-    // Tests and builds may use what the root declares for development.
+    // Tests and build scripts may use the root's devDependencies.
     const inSource = own !== undefined && /^packages\/[^/]+\/(src|bin)\//.test(file.path);
     const declared = new Set([
       manifest?.name,
@@ -199,7 +202,7 @@ export function checkDeclared(
   });
 }
 
-/** Groups of files that import each other in a cycle, types and `import()` included. */
+/** Finds import cycles between files, including type imports and `import()`. */
 export function checkCycles(files: readonly SourceFile[], manifests: ReadonlyMap<string, Manifest>): Finding[] {
   const graph = new Map(files.map((file) => [file.path, targetsOf(file, manifests)]));
   return cycles(graph).map((cycle) => ({
@@ -224,7 +227,7 @@ function exportedPath(target: string, manifest: Manifest | undefined): string | 
   return manifest.exports[key] ?? manifest.exports["./*"]?.replace("*", key.slice(2));
 }
 
-/** One shortest cycle through each file that is in one; each is reported once. */
+/** Returns a shortest cycle through each file that is part of one, without duplicates. */
 function cycles(graph: ReadonlyMap<string, readonly string[]>): string[][] {
   const reported = new Set<string>();
   const found: string[][] = [];

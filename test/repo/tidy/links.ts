@@ -1,8 +1,11 @@
-/** Links between the Markdown pages, and pages that comments name: each leads to a file, and to a heading where it names one. */
+/**
+ * Checks links between Markdown pages and mentions of pages in comments. Each must resolve to a file, and to a heading
+ * if it has an anchor.
+ */
 import { dirname, join, normalize } from "node:path/posix";
 import { type Finding, lineOf, type TextFile } from "./source-file.ts";
 
-/** Links and named pages that lead nowhere. `paths`: every file of the checkout. */
+/** Finds broken links. `paths` lists every file of the checkout. */
 export function checkLinks(files: readonly TextFile[], paths: readonly string[]): Finding[] {
   const pages = new Map(
     files.filter(({ path }) => path.endsWith(".md")).map((file) => [file.path, anchorsOf(file.text)]),
@@ -24,7 +27,10 @@ interface Target {
   readonly offset: number;
 }
 
-/** In a page its relative links; in any other text the pages below docs/ that a sentence names. A quoted name is data. */
+/**
+ * Returns the relative links of a Markdown page, or the pages under docs/ that another file mentions. Quoted paths are
+ * data and are ignored.
+ */
 function targetsOf({ path, text }: TextFile): Target[] {
   if (!path.endsWith(".md"))
     return [...text.matchAll(/(?<!["'`])\bdocs\/[\w/-]+\.md\b/g)].map((match) => ({
@@ -37,7 +43,7 @@ function targetsOf({ path, text }: TextFile): Target[] {
   }));
 }
 
-/** The names that a page's headings have as anchors: lower case, without punctuation, dashes for blanks. */
+/** Returns the anchors of a page's headings: lowercase, without punctuation, and with hyphens for spaces. */
 function anchorsOf(text: string): Set<string> {
   const prose = text.replace(/^```.*?^```/gms, "");
   return new Set(

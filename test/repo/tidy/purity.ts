@@ -1,4 +1,4 @@
-/** The pure packages get time, chance and the world as parameters: nothing in them may reach for these by itself. */
+/** Pure packages receive time, randomness and I/O results as parameters, and must not access them directly. */
 import { importsOf, packageOf } from "./imports.ts";
 import { type Finding, findingAt, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
@@ -20,13 +20,12 @@ const remedies: Readonly<Record<string, string>> = {
   globalThis: "take what you need of it as a parameter",
 };
 
-/** Whether a file belongs to the sources of a pure package. */
 export function isPureSource(path: string): boolean {
   const own = packageOf(path);
   return (purePackages as readonly (string | undefined)[]).includes(own) && path.startsWith(`packages/${own}/src/`);
 }
 
-/** Clocks, chance, timers, process, console and node:* in the sources of pure packages. */
+/** Finds uses of clocks, randomness, timers, `process`, `console` and `node:*` in the sources of pure packages. */
 export function checkPurity(files: readonly SourceFile[]): Finding[] {
   return files
     .filter((file) => isPureSource(file.path))
@@ -65,7 +64,7 @@ function bannedNames(file: SourceFile): Finding[] {
   return findings;
 }
 
-/** Functions, variables, parameters and imports of the file: such a name is not the global one. */
+/** Returns the names that the file declares or imports, which shadow globals. */
 function declaredNames(file: SourceFile): ReadonlySet<string> {
   const names = new Set<string>();
   walk(file.ast, (node) => {
@@ -81,7 +80,7 @@ function isMathRandom(node: SyntaxNode): boolean {
   return node.type === "MemberExpression" && nameOf(node.object) === "Math" && nameOf(node.property) === "random";
 }
 
-/** `x.process` and `{ process: 1 }` name a field, not the global. */
+/** Whether the identifier is a property name, as in `x.process` or `{ process: 1 }`, rather than the global. */
 function isLabel(node: SyntaxNode, parent: SyntaxNode | undefined): boolean {
   if (parent === undefined || parent.computed === true) return false;
   if (parent.type === "MemberExpression") return parent.property === node;

@@ -1,4 +1,4 @@
-/** Each rule sees what it forbids and lets its neighbour pass: small made-up sources, one for each side. */
+/** Tests each tidy rule with small synthetic sources: one that violates it, and a similar one that does not. */
 import { describe, expect, it } from "vitest";
 import { checkErrors, checkSkips, checkSleeps } from "./conduct.ts";
 import {
@@ -23,7 +23,7 @@ const manifests = new Map<string, Manifest>(
 );
 const root: Manifest = { name: "berth", devDependencies: { vitest: "1" } };
 
-/** One source, checked by one rule: the problems only. */
+/** Checks one source with one rule and returns the problem messages. */
 function problems(check: (files: SourceFile[]) => Finding[], path: string, text: string): string[] {
   return check([sourceFile(path, text)]).map(({ problem }) => problem);
 }
@@ -32,35 +32,35 @@ const pure = "packages/policy/src/a.ts";
 const store = "packages/agent/src/store/a.ts";
 const lines = (count: number): string => "  x();\n".repeat(count);
 
-describe("a rule that finds what it forbids", () => {
+describe("tidy rules on violating code", () => {
   it.each<[string, (files: SourceFile[]) => Finding[], string, string, string]>([
-    ["an import upwards", checkDirection, pure, 'import "@berth/agent";', "policy imports agent"],
-    ["an import of a type upwards", checkDirection, pure, 'type A = import("@berth/agent").A;', "policy imports agent"],
-    ["an import() upwards", checkDirection, pure, 'await import("@berth/agent/x");', "policy imports agent"],
-    ["a re-export from upwards", checkDirection, pure, 'export * from "node-libvirt";', "policy imports node-libvirt"],
+    ["an import from a higher layer", checkDirection, pure, 'import "@berth/agent";', "policy imports agent"],
+    ["a type import from a higher layer", checkDirection, pure, 'type A = import("@berth/agent").A;', "policy imports agent"],
+    ["an import() from a higher layer", checkDirection, pure, 'await import("@berth/agent/x");', "policy imports agent"],
+    ["a re-export from a higher layer", checkDirection, pure, 'export * from "node-libvirt";', "policy imports node-libvirt"],
     [
-      "a path out of the package",
+      "a relative import that leaves the package",
       checkDirection,
       pure,
       'import "../../model/src/a.ts";',
       "../../model/src/a.ts leaves",
     ],
-    ["an import upwards in the agent", checkAgentLayers, store, 'import "../api/a.ts";', "store imports api"],
+    ["an import from a higher layer of the agent", checkAgentLayers, store, 'import "../api/a.ts";', "store imports api"],
     ["a directory in no layer", checkAgentLayers, "packages/agent/src/new/a.ts", "", "new is in no layer"],
     ["an undeclared package", (files) => checkDeclared(files, manifests, root), pure, 'import "zod";', "zod is not"],
     ["a clock", checkPurity, pure, "const now = Date.now();", "Date in"],
     ["chance", checkPurity, pure, "const x = Math.random();", "Math.random in"],
     ["a timer", checkPurity, pure, "setTimeout(() => {}, 1);", "setTimeout in"],
-    ["the process", checkPurity, pure, "const { env } = process;", "process in"],
+    ["the process global", checkPurity, pure, "const { env } = process;", "process in"],
     ["printing", checkPurity, pure, 'console.log("x");', "console in"],
-    ["Node's modules", checkPurity, pure, 'import type { Stats } from "node:fs";', "imports node:fs"],
-    ["a global in short form", checkPurity, pure, "export const a = { process };", "process in"],
+    ["an import of a Node module", checkPurity, pure, 'import type { Stats } from "node:fs";', "imports node:fs"],
+    ["a global in a shorthand property", checkPurity, pure, "export const a = { process };", "process in"],
     ["a long file", checkFileLengths, pure, lines(501), "501 lines"],
     ["a long function", checkFunctionLengths, pure, `function f() {\n${lines(69)}}`, "f has 71 lines"],
     ["a long arrow function", checkFunctionLengths, pure, `const f = () => {\n${lines(69)}};`, "f has 71 lines"],
     ["a long test", checkFunctionLengths, "test/a.test.ts", `it("x", () => {\n${lines(69)}});`, "a function has 71"],
     ["a bare error", checkErrors, pure, 'throw new Error("x");', "a bare Error"],
-    ["a thrown text", checkErrors, pure, 'throw "x";', "a thrown text"],
+    ["a thrown string", checkErrors, pure, 'throw "x";', "a thrown text"],
     [
       "a sleep",
       checkSleeps,
@@ -68,17 +68,17 @@ describe("a rule that finds what it forbids", () => {
       "await new Promise((done) => setTimeout(done, 5));",
       "a test that sleeps",
     ],
-    ["a sleep in other words", checkSleeps, "packages/a/test/a.test.ts", "await sleep(5);", "a test that sleeps"],
-    ["a wrapped sleep", checkSleeps, "test/a.ts", "new Promise((r) => { setTimeout(r, 5); });", "a test that sleeps"],
+    ["a call of sleep()", checkSleeps, "packages/a/test/a.test.ts", "await sleep(5);", "a test that sleeps"],
+    ["a sleep in a block body", checkSleeps, "test/a.ts", "new Promise((r) => { setTimeout(r, 5); });", "a test that sleeps"],
     ["a skipped test", checkSkips, "test/a.test.ts", 'it.skip("x", () => {});', "a test with .skip"],
-    ["a lonely test", checkSkips, "test/a.test.ts", 'test.only("x", () => {});', "a test with .only"],
-  ])("sees %s", (_what, check, path, text, problem) => {
+    ["a test marked .only", checkSkips, "test/a.test.ts", 'test.only("x", () => {});', "a test with .only"],
+  ])("report %s", (_what, check, path, text, problem) => {
     const found = problems(check, path, text);
     expect(found).toHaveLength(1);
     expect(found[0]).toContain(problem);
   });
 
-  it("sees a cycle of imports, of types too, through names and paths", () => {
+  it("report an import cycle that includes type imports, package names and relative paths", () => {
     const cycle = [
       sourceFile("packages/model/src/index.ts", 'export * from "./a.ts";'),
       sourceFile("packages/model/src/a.ts", 'import type { B } from "../../policy/src/b.ts";'),
@@ -89,7 +89,7 @@ describe("a rule that finds what it forbids", () => {
     ]);
   });
 
-  it("sees a cycle through a subpath of a package", () => {
+  it("report a cycle through a subpath of a package", () => {
     const cycle = [
       sourceFile("packages/agent/src/a.ts", 'import "@berth/policy/b";'),
       sourceFile("packages/policy/src/b.ts", 'await import("@berth/agent/a");'),
@@ -97,14 +97,14 @@ describe("a rule that finds what it forbids", () => {
     expect(checkCycles(cycle, manifests)).toHaveLength(1);
   });
 
-  it("sees a package that declares what lies above it", () => {
+  it("report a declared dependency on a higher layer", () => {
     const upward = new Map<string, Manifest>([
       ["policy", { name: "@berth/policy", dependencies: { "@berth/agent": "1" } }],
     ]);
     expect(checkManifests(upward).map(({ problem }) => problem)).toEqual(["policy depends on agent"]);
   });
 
-  it("sees a wildcard export of the agent, and an export without its file", () => {
+  it("report a wildcard export of the agent, and an export of a missing file", () => {
     const found = checkExports(manifests, ["packages/agent/src/index.ts", "packages/model/src/index.ts"]);
     expect(found.map(({ at, problem }) => `${at} ${problem}`)).toEqual([
       "packages/policy/package.json:1 . exports ./src/index.ts, which does not exist",
@@ -116,20 +116,20 @@ describe("a rule that finds what it forbids", () => {
     ["docs/a.md", "see [b](b.md)", "docs/b.md is not there"],
     ["docs/a.md", "see [how](#how-it-ends)", "docs/a.md has no heading #how-it-ends"],
     ["packages/cli/src/a.ts", `// why: ${"docs"}/b.md`, "docs/b.md is not there"],
-  ])("sees the dead link of %s: %s", (path, text, problem) => {
+  ])("report a dead link in %s: %s", (path, text, problem) => {
     expect(checkLinks([{ path, text }], ["docs/a.md"])).toMatchObject([{ at: `${path}:1`, problem }]);
   });
 
-  it("names a remedy for every finding", () => {
+  it("give a remedy for every finding", () => {
     const findings = checkPurity([sourceFile(pure, "process.exit(); setInterval(f, 1); new Date();")]);
     expect(findings).toHaveLength(3);
     for (const { remedy } of findings) expect(remedy.length).toBeGreaterThan(10);
   });
 });
 
-describe("a rule that lets its neighbour pass", () => {
+describe("tidy rules on conforming code", () => {
   it.each<[string, (files: SourceFile[]) => Finding[], string, string]>([
-    ["an import downwards", checkDirection, pure, 'import type { Outcome } from "@berth/model";'],
+    ["an import from a lower layer", checkDirection, pure, 'import type { Outcome } from "@berth/model";'],
     [
       "a test that uses the shared support",
       checkDirection,
@@ -143,25 +143,25 @@ describe("a rule that lets its neighbour pass", () => {
       'import "vitest";',
     ],
     ["a field called process", checkPurity, pure, "export const a = { process: 1 }; a.process;"],
-    ["a function of its own called process", checkPurity, pure, "function process() {} process();"],
+    ["a local function called process", checkPurity, pure, "function process() {} process();"],
     ["a clock in the agent", checkPurity, "packages/agent/src/a.ts", "Date.now();"],
     ["a file at the limit", checkFileLengths, pure, lines(500)],
     ["a function at the limit", checkFunctionLengths, pure, `function f() {\n${lines(68)}}`],
     ["a long suite", checkFunctionLengths, "test/a.test.ts", `describe.each([1])("x", () => {\n${lines(90)}});`],
     [
-      "a suite that others run too",
+      "a long function that declares a suite",
       checkFunctionLengths,
       "test/a.ts",
       `function f() {\n describe("x", () => {\n${lines(90)}});}`,
     ],
     ["an error with a code", checkErrors, pure, 'throw new AgentError("X", "y");'],
     ["a bare error in a test", checkErrors, "test/a.ts", 'throw new Error("x");'],
-    ["a poll", checkSleeps, "test/a.ts", "while (!ready()) await new Promise((done) => setTimeout(done, 5));"],
-    ["a deadline", checkSleeps, "test/a.ts", "new Promise((_, reject) => setTimeout(() => reject(late), 5));"],
-    ["an import downwards in the agent", checkAgentLayers, "packages/agent/src/api/a.ts", 'import "../store/a.ts";'],
+    ["a sleep in a polling loop", checkSleeps, "test/a.ts", "while (!ready()) await new Promise((done) => setTimeout(done, 5));"],
+    ["a timeout that rejects", checkSleeps, "test/a.ts", "new Promise((_, reject) => setTimeout(() => reject(late), 5));"],
+    ["an import from a lower layer of the agent", checkAgentLayers, "packages/agent/src/api/a.ts", 'import "../store/a.ts";'],
     ["a conditional test", checkSkips, "test/a.test.ts", 'describe.skipIf(!ready)("x", () => {});'],
     ["a table of tests", checkSkips, "test/a.test.ts", 'it.each([1])("x", () => {});'],
-  ])("passes %s", (_what, check, path, text) => {
+  ])("accept %s", (_what, check, path, text) => {
     expect(problems(check, path, text)).toEqual([]);
   });
 });

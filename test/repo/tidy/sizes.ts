@@ -1,12 +1,10 @@
-/** Lengths: a file or a function that a reader cannot hold in the head is cut. */
+/** Length limits for files and functions. */
 import { type Finding, findingAt, lineOf, nameOf, type SourceFile, type SyntaxNode, walk } from "./source-file.ts";
 
-/** Lines at which a file must be cut. */
 export const fileLinesMax = 500;
-/** Lines at which a function must be cut, its braces included. */
+/** Includes the lines with the function's braces. */
 export const functionLinesMax = 70;
 
-/** Files that are too long. */
 export function checkFileLengths(files: readonly SourceFile[]): Finding[] {
   return files.flatMap((file) => {
     const lines = lineOf(file.text, file.text.trimEnd().length);
@@ -18,7 +16,7 @@ export function checkFileLengths(files: readonly SourceFile[]): Finding[] {
 
 const functionTypes = new Set(["FunctionDeclaration", "FunctionExpression", "ArrowFunctionExpression"]);
 
-/** Functions that are too long. Suites of tests (`describe`) and tests are counted by their inner functions only. */
+/** Finds functions that are too long. `describe` callbacks are exempt, but the functions inside them are checked. */
 export function checkFunctionLengths(files: readonly SourceFile[]): Finding[] {
   return files.flatMap((file) => {
     const findings: Finding[] = [];
@@ -34,7 +32,7 @@ export function checkFunctionLengths(files: readonly SourceFile[]): Finding[] {
   });
 }
 
-/** The function given to `describe`, or one that holds a whole `describe`: a folder of tests rather than a function. */
+/** Whether the function is a `describe` callback or contains a `describe` call, and so only groups tests. */
 function isSuite(node: SyntaxNode, parent: SyntaxNode | undefined): boolean {
   if (isDescribe(parent)) return true;
   let holdsOne = false;

@@ -1,9 +1,9 @@
-/** Sources as the checks see them: path, text and syntax tree, read once for all rules. */
+/** Source files with their syntax trees, parsed once for all rules. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { parseAst } from "rolldown/parseAst";
 
-/** Any node of the tree (ESTree with TypeScript's additions); rules look at the few fields that they know. */
+/** A syntax tree node: ESTree with TypeScript extensions. */
 export interface SyntaxNode {
   readonly type: string;
   readonly start: number;
@@ -11,7 +11,6 @@ export interface SyntaxNode {
   readonly [field: string]: unknown;
 }
 
-/** One TypeScript or JavaScript file of the repository. */
 export interface SourceFile {
   /** Relative to the repository's root, with slashes. */
   readonly path: string;
@@ -19,7 +18,7 @@ export interface SourceFile {
   readonly ast: SyntaxNode;
 }
 
-/** What a rule found: every finding names its remedy. */
+/** A rule violation with its remedy. */
 export interface Finding {
   /** `path:line` */
   readonly at: string;
@@ -27,7 +26,6 @@ export interface Finding {
   readonly remedy: string;
 }
 
-/** Parses one file; synthetic ones in the tests of the rules too. */
 export function sourceFile(path: string, text: string): SourceFile {
   const lang = path.endsWith(".js") ? "js" : "ts";
   return { path, text, ast: parseAst(text, { lang }, path) as unknown as SyntaxNode };
@@ -35,7 +33,7 @@ export function sourceFile(path: string, text: string): SourceFile {
 
 const leftOut = new Set(["node_modules", ".git", ".hosts", "bench-results", "coverage", "dist"]);
 
-/** Paths of all files below `root`, relative to it, without what is made rather than written. */
+/** Lists all files below `root` by relative path, skipping generated directories. */
 export function listFiles(root: string, directory = root): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !leftOut.has(entry.name))
@@ -47,7 +45,7 @@ export function listFiles(root: string, directory = root): string[] {
     .sort();
 }
 
-/** All sources below `root`. */
+/** Parses all TypeScript and JavaScript files below `root`. */
 export function readSources(root: string): SourceFile[] {
   return listFiles(root)
     .filter((path) => /\.(ts|js)$/.test(path))
@@ -59,7 +57,7 @@ export function findingAt(file: SourceFile, offset: number, problem: string, rem
   return { at: `${file.path}:${lineOf(file.text, offset)}`, problem, remedy };
 }
 
-/** Line of an offset, counted from 1. */
+/** Returns the 1-based line number of an offset. */
 export function lineOf(text: string, offset: number): number {
   let line = 1;
   for (let index = text.indexOf("\n"); index !== -1 && index < offset; index = text.indexOf("\n", index + 1)) line += 1;
@@ -81,7 +79,6 @@ function children(node: SyntaxNode): SyntaxNode[] {
   return Object.values(node).flatMap((value) => (Array.isArray(value) ? value : [value]).filter(isNode));
 }
 
-/** Whether a field of a node is a node itself. */
 export function isNode(value: unknown): value is SyntaxNode {
   return typeof value === "object" && value !== null && typeof (value as { type?: unknown }).type === "string";
 }
@@ -91,7 +88,6 @@ export function nameOf(node: unknown): string | undefined {
   return isNode(node) && node.type === "Identifier" ? (node.name as string) : undefined;
 }
 
-/** A text file of any kind. */
 export interface TextFile {
   readonly path: string;
   readonly text: string;

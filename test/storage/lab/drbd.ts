@@ -1,4 +1,4 @@
-/** A DRBD resource between two machines. The kernel's module is version 8.4. */
+/** A DRBD resource between two machines. The kernel module is version 8.4. */
 import type { Machine } from "./machine.ts";
 
 export interface DrbdResource {
@@ -12,7 +12,7 @@ export interface DrbdResource {
 
 export const drbdPort = (minor = 0): number => 7789 + minor;
 
-/** Returns the device. Both replicas are connected, up to date and secondary. */
+/** Creates the resource and returns its device. Both replicas are then connected, up to date and secondary. */
 export async function createDrbdPair(pair: readonly [Machine, Machine], resource: DrbdResource = {}): Promise<string> {
   const { name = "r0", minor = 0, settings = "net { protocol C; }" } = resource;
   const text = `resource ${name} {
@@ -37,7 +37,7 @@ export async function createDrbdPair(pair: readonly [Machine, Machine], resource
   return `/dev/drbd${minor}`;
 }
 
-/** What a host does when it boots. */
+/** Brings the resource up, as a host does at boot. */
 export async function startDrbd(machine: Machine, name = "all"): Promise<void> {
   await machine.run(`modprobe drbd; drbdadm up ${name}`);
 }

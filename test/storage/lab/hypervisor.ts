@@ -1,4 +1,4 @@
-/** libvirt and Berth on a lab machine. */
+/** Runs libvirt and Berth on a lab machine. */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBundle } from "../../../packages/cli/build/bundle.ts";
@@ -7,10 +7,16 @@ import { labPackages } from "./packages.ts";
 import { serviceScript } from "./unit.ts";
 
 const checkout = join(import.meta.dirname, "../../..");
-/** What libvirt has found out about QEMU, which takes it 10 s here. It discards what is outdated or incomplete. */
+/**
+ * libvirt's cache of QEMU capabilities, which take 10 s to probe in the lab. libvirt discards outdated or incomplete
+ * entries.
+ */
 const libvirtCache = `${labPackages}-libvirt`;
 
-/** Berth as its package installs it. From a checkout, each start would first compare every source file with the bundle. */
+/**
+ * A copy of Berth laid out as in its package. Running from a checkout would compare every source file with the bundle
+ * at each start.
+ */
 export class Installation {
   readonly directory: string;
   readonly command: string;
@@ -23,28 +29,29 @@ export class Installation {
   async build(): Promise<void> {
     for (const path of ["package.json", "deploy", "packages/cli/bin"])
       cpSync(join(checkout, path), join(this.directory, path), { recursive: true });
-    // A copy, because PrivateTmp hides a checkout under /tmp from the agent.
+    // Copy Node, because PrivateTmp hides a checkout under /tmp from the agent.
     cpSync(process.execPath, join(this.directory, "packages/cli/bin/node"));
     await buildBundle(join(this.directory, "packages/cli/dist"));
-    // The launcher takes a bundle as it is when there is neither this list nor a source.
+    // With an empty source list and no sources, the launcher uses the bundle without checking it.
     writeFileSync(join(this.directory, "packages/cli/dist/sources.json"), "[]");
   }
 
-  /** A file of `deploy/`, as the set-up fills it in. */
+  /** Returns a file from `deploy/` with the installation path filled in. */
   deployed(path: string): string {
     return readFileSync(join(this.directory, "deploy", path), "utf8").replaceAll("@BERTH@", this.directory);
   }
 }
 
 /**
- * With Berth's hook, and as Debian configures it but for one filter. Without it, libvirt asks QEMU for each of 400 CPU flags at every start,
- * which takes 12 s here.
+ * Starts libvirtd with Berth's hook and Debian's configuration, plus one capability filter. Without the filter, libvirt
+ * queries QEMU for each of 400 CPU flags at every start, which takes 12 s in the lab.
  */
 export async function startLibvirt(machine: Machine, berth: Installation): Promise<void> {
   const hook = join(machine.directory, "hook");
   if (!existsSync(hook)) {
     writeFileSync(hook, berth.deployed("libvirt-hook.sh"), { mode: 0o755 });
-    // The test machine's own guests and networks show through. Without polkit, root needs another way in.
+    // Remove the test machine's own guests and networks, which the shared root file system exposes. Authentication is
+    // off because there is no polkit.
     await machine.run(`
       rm -rf /etc/libvirt /etc/berth
       mkdir -p /etc/libvirt/hooks /var/log/libvirt /var/lib/libvirt/images
@@ -65,7 +72,10 @@ export async function startLibvirt(machine: Machine, berth: Installation): Promi
     virsh version`);
 }
 
-/** Its log is `NAME.log` in the machine's directory. `dropIn` has further lines for the unit. */
+/**
+ * Starts a daemon with the settings of its unit, plus the lines in `dropIn`. It logs to `NAME.log` in the machine's
+ * directory.
+ */
 export async function startService(
   machine: Machine,
   berth: Installation,

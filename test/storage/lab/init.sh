@@ -1,5 +1,5 @@
 #!/bin/bash
-# The first process of a lab machine (machine.ts). Its root is the test machine's, read-only.
+# The init process of a lab machine (machine.ts). The root file system is the test machine's, read-only.
 set -e
 export PATH=/usr/sbin:/usr/bin HOME=/run NO_COLOR=1
 mount -t proc proc /proc
@@ -36,7 +36,8 @@ address add $ADDRESS/24 dev eth0
 link set eth0 up
 LINKS
 
-# A connection names a script, and is answered with its exit status. Output goes to files, which a daemon may keep open.
+# The command server: each connection sends the path of a script and receives its exit status. Output goes to files,
+# because a daemon may keep it open.
 serve='read -r job; setsid bash -e "$job" </dev/null >"$job.out" 2>"$job.err"; echo $?'
 echo "lab machine is up"
 exec tini -- busybox nc -ll -p 23 -e /usr/bin/env --default-signal sh -c "$serve"

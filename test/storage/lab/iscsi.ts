@@ -16,7 +16,7 @@ export async function startIscsiTarget(server: Machine): Promise<void> {
     $admin --op bind --mode target -I ALL`);
 }
 
-/** Returns the devices in the order of their LUNs, which their names need not follow. */
+/** Logs in to the target and returns the devices in LUN order, which may differ from the order of their names. */
 export async function loginIscsi(client: Machine, server: Machine): Promise<string[]> {
   const devices = await client.run(`
     modprobe -a crc32c iscsi_tcp sd_mod
@@ -30,10 +30,12 @@ export async function loginIscsi(client: Machine, server: Machine): Promise<stri
   return devices.split("\n");
 }
 
-/** For the agent's unit: see {@link enableLvm}. */
+/** Drop-in line that lets the agent create device nodes on a machine without udev. See {@link enableLvm}. */
 export const withoutUdev = "CapabilityBoundingSet=CAP_MKNOD";
 
-/** The machines have no udev, so LVM makes the device nodes itself. Nothing is activated automatically. */
+/**
+ * Configures LVM to create device nodes itself, because the machines have no udev. Nothing is activated automatically.
+ */
 export async function enableLvm(machine: Machine): Promise<void> {
   await machine.run(`
     modprobe dm-mod
@@ -41,7 +43,7 @@ export async function enableLvm(machine: Machine): Promise<void> {
       devices { obtain_device_list_from_udev = 0 filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf`);
 }
 
-/** As on a stock host: udev makes the device nodes, and LVM waits for it. */
+/** Configures LVM as on a stock host, where udev creates the device nodes and LVM waits for it. */
 export async function enableLvmWithUdev(machine: Machine): Promise<void> {
   await machine.run(`
     echo 'devices { filter = [ "r|/dev/ubdp|" ] }' >/etc/lvm/lvm.conf
@@ -50,7 +52,7 @@ export async function enableLvmWithUdev(machine: Machine): Promise<void> {
     modprobe dm-mod`);
 }
 
-/** Returns the path of each volume, of 16 MiB. They are left inactive. */
+/** Creates a volume group with inactive volumes of 16 MiB, and returns their paths. */
 export async function createVolumeGroup(
   machine: Machine,
   group: string,

@@ -1,4 +1,4 @@
-/** A Berth fleet in the lab. Every system call is dear in User-mode Linux, so the witness and the commands run natively. */
+/** A Berth fleet in the lab. System calls are expensive in User-mode Linux, so the witness and the CLI run natively. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
@@ -15,13 +15,13 @@ const relayPort = 24;
 
 export interface HostSettings {
   readonly policy: string;
-  /** More lines for `config.yaml`. */
+  /** Additional lines for `config.yaml`. */
   readonly config?: readonly string[] | undefined;
-  /** More lines for the agent's unit. */
+  /** Additional lines for the agent's unit. */
   readonly dropIn?: string | undefined;
 }
 
-/** The hypervisor hosts `h1` and `h2`, and the witness `h3`. Dispose of it before its lab. */
+/** The hypervisor hosts `h1` and `h2`, and the witness `h3`. Dispose of the fleet before its lab. */
 export class LabFleet implements AsyncDisposable {
   readonly berth: Installation;
   readonly #lab: Lab;
@@ -45,7 +45,7 @@ export class LabFleet implements AsyncDisposable {
     await this.#startWitness();
   }
 
-  /** The agent's socket, for programs on the test machine. It works whatever links are cut. */
+  /** Path of the agent's socket for programs on the test machine. It is unaffected by cut links. */
   socketOf(host: HostName): string {
     return this.#path(host, "agent.sock");
   }
@@ -54,7 +54,7 @@ export class LabFleet implements AsyncDisposable {
     return startLibvirt(machine, this.berth);
   }
 
-  /** After each boot, when libvirt runs and the storage is attached. */
+  /** Starts the dead-man and the agent. Call it after each boot, once libvirt runs and the storage is attached. */
   async startBerth(machine: Machine, settings: HostSettings): Promise<void> {
     if (!this.#configured.has(machine.name)) await this.#configure(machine, settings);
     await machine.run(`socat TCP-LISTEN:${relayPort},fork,reuseaddr UNIX-CONNECT:/run/berth/agent.sock &`);
@@ -89,7 +89,7 @@ export class LabFleet implements AsyncDisposable {
     mkdirSync(join(directory, "run"));
     const paths = [`state_dir: ${directory}/state`, `run_dir: ${directory}/run`, `socket: ${this.socketOf(witness)}`];
     writeFileSync(config, fleetConfig(paths), { mode: 0o600 });
-    // It waits for its cable.
+    // The script waits on stdin until its network link has been added.
     const script = `ip link set lo up; echo >&3; exec 3>&-; read -r _; exec ${this.berth.command} witness --config ${config}`;
     const child = this.#spawn(join(directory, "agent.log"), ["unshare", "--net", "sh", "-c", script]);
     await once(child.stdio[3] ?? child, "data");

@@ -1,4 +1,4 @@
-/** Machines with kernels of their own, on a bridge in a network namespace that leads nowhere. Several labs can run at once. */
+/** Machines with their own kernels, on a bridge in an isolated network namespace. Several labs can run concurrently. */
 import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { between, Fabric } from "../../support/fleet/fabric.ts";
@@ -8,7 +8,7 @@ import { labPackages } from "./packages.ts";
 const prefix = `${labPackages}-lab-`;
 
 export class Lab implements AsyncDisposable {
-  /** Every machine can write here, at the same path. */
+  /** A directory that every machine can write to, at the same path. */
   readonly directory: string;
   readonly fabric: Fabric;
   readonly #machines = new Map<HostName, Machine>();
@@ -16,7 +16,7 @@ export class Lab implements AsyncDisposable {
   private constructor(fabric: Fabric) {
     this.fabric = fabric;
     this.directory = mkdtempSync(prefix);
-    // QEMU does not run as root.
+    // Make the directory accessible to QEMU, which does not run as root.
     chmodSync(this.directory, 0o755);
     const names = Object.keys(hostNumbers) as HostName[];
     const lines = ["127.0.0.1 localhost", ...names.map((name) => `${addressOf(name)} ${name}`)];
@@ -29,7 +29,7 @@ export class Lab implements AsyncDisposable {
     return new Lab(await Fabric.start("10.78.0.100"));
   }
 
-  /** A machine that has had a power cut boots with the disks that it had. */
+  /** Boots a machine. After a power cut it boots with its previous disks. */
   async boot(name: HostName, options: MachineOptions = {}): Promise<Machine> {
     const machine = this.#machines.get(name) ?? new Machine(name, this.directory, this.fabric, options);
     this.#machines.set(name, machine);
@@ -37,7 +37,7 @@ export class Lab implements AsyncDisposable {
     return machine;
   }
 
-  /** Silently drops all frames between the two, or those from and to one TCP or UDP port. Earlier cuts stay. */
+  /** Silently drops all frames between two machines, or only those of one TCP or UDP port. Earlier cuts remain. */
   cut(one: HostName, other: HostName, port?: number): Promise<void> {
     const cuts = between([one], [other]).map((cut) => (port === undefined ? cut : { ...cut, port }));
     return this.fabric.cut([...this.fabric.cuts, ...cuts]);
@@ -54,7 +54,7 @@ export class Lab implements AsyncDisposable {
   }
 }
 
-/** A test that was killed takes its machines along, but not their disks. No lab lasts a day. */
+/** Removes lab directories older than a day. A killed test takes its machines down but leaves their disks. */
 function removeAbandoned(): void {
   for (const name of readdirSync(dirname(prefix))) {
     const path = join(dirname(prefix), name);

@@ -1,4 +1,7 @@
-/** The kernel's iSCSI target. Unlike tgt it keeps a host's registration when that host logs in again, as SPC-3 requires. */
+/**
+ * LIO, the kernel's iSCSI target. Unlike tgt, it keeps a host's registration when that host logs in again, as SPC-3
+ * requires.
+ */
 import type { Machine } from "./machine.ts";
 
 /** Serves each of the machine's disks as a LUN. */

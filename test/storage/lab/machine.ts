@@ -1,4 +1,4 @@
-/** One machine of User-mode Linux: a kernel of its own, with the modules for NFS, iSCSI, LVM and DRBD. */
+/** A User-mode Linux machine with its own kernel and the modules for NFS, iSCSI, LVM and DRBD. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { labPackages } from "./packages.ts";
 
 const execute = promisify(execFile);
 
-/** The last byte of each address. Every machine resolves these names. */
+/** The last octet of each machine's address. Every machine resolves these names. */
 export const hostNumbers = { h1: 1, h2: 2, h3: 3, h4: 4, nas: 9 } as const;
 export type HostName = keyof typeof hostNumbers;
 
@@ -29,7 +29,7 @@ export interface CommandResult {
 }
 
 export interface RunOptions {
-  /** The command is not stopped then. @default 120_000 */
+  /** Time after which the call rejects. The command itself keeps running. @default 120_000 */
   readonly timeoutMs?: number;
 }
 
@@ -38,15 +38,15 @@ export function quote(word: string): string {
 }
 
 /**
- * It sees the test machine's files read-only, and the lab's directory writable at the same path. Its disks, and what it has synced to
- * `/etc`, `/usr`, `/var/lib` and `/var/log`, outlast a power cut. `/run` and `/mnt` do not.
+ * A machine sees the test machine's files read-only, and the lab's directory writable at the same path. Its disks and
+ * synced writes to `/etc`, `/usr`, `/var/lib` and `/var/log` survive a power cut. `/run` and `/mnt` do not.
  */
 export class Machine {
   readonly name: HostName;
   readonly address: string;
-  /** The files behind `/dev/ubda`, `/dev/ubdb` and so on. */
+  /** The files that back `/dev/ubda`, `/dev/ubdb` and so on. */
   readonly diskFiles: readonly string[];
-  /** On the test machine and inside. */
+  /** The machine's working directory, which has the same path inside it and on the test machine. */
   readonly directory: string;
   readonly #labDirectory: string;
   readonly #fabric: Fabric;
@@ -73,12 +73,12 @@ export class Machine {
     return this.#power !== undefined;
   }
 
-  /** The kernel's messages of all boots. */
+  /** Kernel messages of all boots. */
   get console(): string {
     return this.#console;
   }
 
-  /** Also after a power cut. No service starts by itself: run the set-ups again. */
+  /** Boots the machine. No service starts automatically, so repeat the setup functions after a power cut. */
   async boot(): Promise<void> {
     if (this.isOn) throw new Error(`${this.name} is already on`);
     const systemDisk = join(this.directory, "system");
@@ -99,7 +99,7 @@ export class Machine {
       throw new Error(`${this.name} did not boot:\n${this.#console.slice(-3_000)}`);
   }
 
-  /** Takes effect at once; resolves when the machine may boot again. Running commands are rejected. */
+  /** Kills the machine immediately, and resolves when it can boot again. Running commands are rejected. */
   async powerCut(): Promise<void> {
     const power = this.#power;
     if (power === undefined) return;
@@ -109,7 +109,10 @@ export class Machine {
     await power.gone;
   }
 
-  /** Runs a script with `bash -e` and returns its trimmed output. It works whatever links are cut. Background processes live on. */
+  /**
+   * Runs a script with `bash -e` and returns its trimmed output. It is unaffected by cut links. Background processes
+   * keep running.
+   */
   async run(script: string, options?: RunOptions): Promise<string> {
     const { status, stdout, stderr } = await this.attempt(script, options);
     if (status !== 0) throw new Error(`${this.name}: status ${status} of: ${script}\n${stdout}${stderr}`);
@@ -122,7 +125,7 @@ export class Machine {
     const job = join(this.directory, "jobs", String(++this.#jobs));
     writeFileSync(job, `${script}\n`);
     const read = (suffix: string) => (existsSync(job + suffix) ? readFileSync(job + suffix, "utf8") : "");
-    // Right after the boot, nothing may listen yet.
+    // Retry the connection, because the command server may not be listening yet right after boot.
     const client = `for _ in {1..100}; do exec 3<>/dev/tcp/${this.address}/23 && break; sleep 0.1; done; echo "$0" >&3; read -r status <&3; echo $status`;
     const [file, ...args] = this.#fabric.enter("bash", "-c", client, job);
     const answer = await execute(file, args, { timeout: timeoutMs, signal: this.#power.cut.signal }).then(
@@ -134,12 +137,12 @@ export class Machine {
     throw new Error(`${this.name}: ${reason} during: ${script}\n${read(".out")}${read(".err")}`);
   }
 
-  /** Runs a TypeScript file of the project with Node. Each module that it imports is slow to load here. */
+  /** Runs a TypeScript file of the project with Node. Each imported module is slow to load in User-mode Linux. */
   runScript(path: string, args: readonly string[] = [], options?: RunOptions): Promise<string> {
     return this.run(["node", path, ...args].map(quote).join(" "), options);
   }
 
-  /** Creates its directory too. */
+  /** Writes a file, creating its directory if necessary. */
   async writeFile(path: string, content: string): Promise<void> {
     await this.run(`mkdir -p "$(dirname ${quote(path)})"; printf %s ${quote(content)} >${quote(path)}`);
   }
@@ -156,9 +159,10 @@ export class Machine {
       ...[`PACKAGES=${labPackages}`, `NODE=${process.execPath}`],
     ];
     return [
-      // The kernel is many processes. A PID namespace ends them together, at the latest with the test.
+      // User-mode Linux consists of many processes. A PID namespace kills them together, at the latest when the test
+      // exits.
       ...["setpriv", "--pdeathsig=KILL", "unshare", "--pid", "--fork", "--kill-child"],
-      // Each system call is a switch between two processes, which is much faster on one CPU.
+      // Each system call is a context switch between two processes, which is much faster on a single CPU.
       ...["taskset", "-c", String(hostNumbers[this.name] % availableParallelism())],
       ...["tini", "--", join(labPackages, "usr/bin/linux.uml"), ...parameters],
     ];

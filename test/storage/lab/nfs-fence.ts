@@ -1,4 +1,6 @@
-/** The NFS fence of `deploy/fence`, set up as the manual says: sshd on the server, and a key with a forced command. */
+/**
+ * Sets up the NFS fence of `deploy/fence` as the manual describes: sshd on the server, and a key with a forced command.
+ */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,13 +10,13 @@ const scripts = join(import.meta.dirname, "../../../deploy/fence");
 
 export interface NfsFence {
   readonly agent: string;
-  /** What all hosts have in common. The files are in the lab's directory, so every machine has them. */
+  /** Parameters common to all hosts. The files that they name are in the lab's directory, which every machine sees. */
   readonly parameters: Readonly<Record<string, string>>;
-  /** A line for each host's configuration. */
+  /** The `fencing` line for each host's configuration. */
   readonly config: string;
 }
 
-/** @param moreAddresses that the key may expire, beside those of the hosts */
+/** @param moreAddresses further client addresses that the key may expire, besides those of the hosts */
 export async function startNfsFence(
   server: Machine,
   hosts: readonly HostName[],

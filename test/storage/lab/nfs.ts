@@ -1,7 +1,10 @@
-/** The Linux kernel's NFS server and client. Like every set-up of the lab, these are run again after a reboot. */
+/**
+ * The Linux kernel's NFS server and client. Like all setup functions of the lab, these must be run again after a
+ * reboot.
+ */
 import type { Machine } from "./machine.ts";
 
-/** On the server, in memory. */
+/** The exported directory on the server, on tmpfs. */
 export const nfsExport = "/mnt/export";
 
 const startRpc = `
@@ -9,7 +12,7 @@ const startRpc = `
   grep -q ^_rpc: /etc/passwd || echo _rpc:x:990:65534::/run/rpcbind:/bin/false >>/etc/passwd
   [ -e /run/rpcbind.lock ] || { rpcbind; rpc.statd; }`;
 
-/** Versions 3 and 4. The shortest lease is 10 s. */
+/** Serves NFSv3 and NFSv4. The minimum lease is 10 s. */
 export async function startNfsServer(server: Machine, { leaseSeconds = 90 } = {}): Promise<void> {
   await server.run(`
     modprobe nfsd; mount -t nfsd nfsd /proc/fs/nfsd

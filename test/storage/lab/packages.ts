@@ -1,4 +1,7 @@
-/** Debian's packages for the lab's machines. They are unpacked, because installing them would start storage servers on the test machine. */
+/**
+ * Debian packages for the lab's machines. They are only unpacked, because installing them would start storage servers
+ * on the test machine.
+ */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
@@ -21,7 +24,7 @@ const recipe = `
   ln -s uml/modules usr/lib/modules
   (exec -a depmod usr/bin/kmod --basedir "$PWD" "$(ls usr/lib/modules)")`;
 
-/** Shared by all checkouts, so it is named after its content. */
+/** The directory is shared by all checkouts, so its name is a hash of the recipe. */
 export const labPackages = `/var/tmp/berth-lab/${createHash("sha256").update(recipe).digest("hex").slice(0, 12)}`;
 
 export function unpackLabPackages(): void {
@@ -30,7 +33,7 @@ export function unpackLabPackages(): void {
   try {
     chmodSync(draft, 0o755);
     execFileSync("bash", ["-ec", recipe], { cwd: draft, stdio: "pipe" });
-    // Another checkout may have been faster.
+    // Another checkout may have finished unpacking first.
     if (!existsSync(labPackages)) renameSync(draft, labPackages);
   } finally {
     rmSync(draft, { recursive: true, force: true });

@@ -1,4 +1,7 @@
-/** The lab's machines have no systemd. This runs a service with the privileges and the file system that its unit file grants. */
+/**
+ * Runs a service with the privileges and file system restrictions of its unit file, because the lab's machines have no
+ * systemd.
+ */
 
 /**
  * A script that runs the service and restarts it. It applies `ProtectSystem=strict` with its exceptions, `PrivateTmp`, `ProtectKernelTunables`,

@@ -1,4 +1,4 @@
-/** The shared storages that run in User-mode Linux. */
+/** Shared storage setups that run in User-mode Linux. */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import {
@@ -19,7 +19,10 @@ import { diskXml } from "./writing-guest.ts";
 
 export const nfsLeaseSeconds = 20;
 
-/** A directory of the test machine. Berth could not tell that a file on hostfs is the same on both hosts, hence FUSE on top. */
+/**
+ * A shared directory of the test machine. It is mounted through FUSE, because on hostfs Berth could not tell that both
+ * hosts see the same file.
+ */
 const directorySetUp: LabStorageSetUp = async (lab, hosts) => {
   const image = join(lab.directory, "shared/db.img");
   mkdirSync(dirname(image));
@@ -27,7 +30,7 @@ const directorySetUp: LabStorageSetUp = async (lab, hosts) => {
   const attach = (host: Machine) => host.run(`modprobe fuse; mkdir /mnt/shared; bindfs ${dirname(image)} /mnt/shared`);
   await Promise.all(hosts.map(attach));
   return {
-    // hostfs has no direct I/O, but passes each write on at once.
+    // hostfs has no direct I/O, but passes each write through immediately.
     disk: diskXml("file", "<source file='/mnt/shared/db.img'/>", "writeback"),
     attach,
     cutPath: () => Promise.reject(new Error("a directory has no path to cut")),
@@ -79,7 +82,7 @@ const lvmSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   };
 };
 
-/** Starting a pool activates its volumes, except those with activation skip. */
+/** The volume has activation skip set, because starting a pool would otherwise activate it. */
 const lvmPoolSetUp: LabStorageSetUp = async (lab, [h1, h2]) => {
   const nas = await lab.boot("nas");
   await startIscsiTarget(nas);
@@ -108,5 +111,5 @@ export const nfs4Fenced: Storage = {
   start: () => startLabTestbed(nfsSetUp(4, { fenced: true })),
 };
 export const lvm: Storage = { name: "lvm", onPathLoss: "moves", start: () => startLabTestbed(lvmSetUp) };
-/** Without a fence. */
+/** An LVM storage pool without fencing. */
 export const lvmPool: Storage = { name: "lvm-pool", start: () => startLabTestbed(lvmPoolSetUp) };

@@ -1,4 +1,4 @@
-/** A testbed in User-mode Linux, for storage that needs a kernel's modules. */
+/** A testbed in User-mode Linux, for storage that needs kernel modules. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { profiles } from "@berth/claims";
@@ -9,23 +9,25 @@ import type { Machine } from "../lab/machine.ts";
 import { commonConfig, type Testbed } from "./testbed.ts";
 import { guestDirectory, type Host, WritingGuest } from "./writing-guest.ts";
 
-/** Storage that exists, and is attached to both hosts. */
+/** Storage that has been created and attached to both hosts. */
 export interface LabStorage {
   /** The guest's `<disk>`, of at least 8 MiB. */
   readonly disk: string;
-  /** More lines for each host's `config.yaml`. */
+  /** Additional lines for each host's `config.yaml`. */
   readonly config?: readonly string[];
-  /** More lines for the agent's unit. */
+  /** Additional lines for the agent's unit. */
   readonly dropIn?: string;
-  /** Attaches it again after a boot. */
+  /** Reattaches the storage after a boot. */
   attach(host: Machine): Promise<unknown>;
   cutPath(host: Host): Promise<void>;
   read(owner: Machine): Promise<Buffer>;
-  /** @default always */
+  /** Whether the storage is ready for the next fault. @default always true */
   isWhole?(): Promise<boolean>;
 }
 
-/** Berth is installed on the hosts, as `/usr/bin/berth` too, but does not run yet. */
+/**
+ * Creates the storage. When it is called, Berth is installed on the hosts as `/usr/bin/berth`, but is not running yet.
+ */
 export type LabStorageSetUp = (
   lab: Lab,
   hosts: readonly [Machine, Machine],
@@ -34,7 +36,10 @@ export type LabStorageSetUp = (
 
 const profile = profiles.lan;
 
-/** The guest's sectors in a file or device. `ddOptions` such as `iflag=direct` or `skip=1` (MiB). */
+/**
+ * Reads the guest's sectors from a file or device. `ddOptions` may be, for example, `iflag=direct` or `skip=1` (in
+ * MiB).
+ */
 export async function readSectors(machine: Machine, path: string, ddOptions = ""): Promise<Buffer> {
   const copy = join(machine.directory, "sectors");
   await machine.run(`dd if=${path} of=${copy} bs=1M count=4 ${ddOptions}`);

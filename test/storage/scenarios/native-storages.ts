@@ -1,4 +1,4 @@
-/** The shared storages that run on the test machine's own kernel. */
+/** Shared storage setups that run on the test machine's own kernel. */
 import { randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

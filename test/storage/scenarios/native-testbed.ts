@@ -10,12 +10,12 @@ import { guestDirectory, type Host, hostNames, WritingGuest } from "./writing-gu
 export interface NativeStorage {
   /** The guest's `<disk>`. */
   readonly disk: string;
-  /** The machine that serves it, which is no member of the fleet. */
+  /** The storage server, which is not a member of the fleet. */
   readonly server?: FleetHost;
   read(): Promise<Buffer>;
 }
 
-/** `setUp` is called when libvirtd runs on every host, and Berth does not yet. */
+/** `setUp` is called once libvirtd runs on every host, before Berth starts. */
 export async function startNativeTestbed(
   setUp: (fleet: Fleet, stack: AsyncDisposableStack) => Promise<NativeStorage>,
 ): Promise<Testbed> {

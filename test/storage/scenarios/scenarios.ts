@@ -1,4 +1,7 @@
-/** Faults that every storage must survive. Each begins and ends with a whole fleet, so that they can follow each other in one boot. */
+/**
+ * Faults that every kind of storage must survive. Each scenario begins and ends with a healthy fleet, so that they can
+ * run in sequence on one testbed.
+ */
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -16,7 +19,7 @@ export async function berth(bed: Testbed, host: Host, ...args: readonly string[]
   return stdout;
 }
 
-/** Waits for a value other than `undefined` and `false`. An error counts as not yet. */
+/** Polls until `probe` returns a value other than `undefined` or `false`. Errors are retried. */
 export async function until<T>(
   what: string,
   probe: () => T | undefined | false | Promise<T | undefined | false>,
@@ -34,7 +37,7 @@ export async function until<T>(
   }
 }
 
-/** The first write that is acknowledged after that moment, on that host or on any. */
+/** Waits for the first write that is acknowledged after `sinceMs`, on `host` if given. */
 export function nextWrite(bed: Testbed, host?: Host, sinceMs = performance.now()): Promise<Acknowledgement> {
   const find = () => bed.guest.acknowledged.find((one) => one.atMs > sinceMs && one.host === (host ?? one.host));
   return until(`the guest writes on ${host ?? "some host"}`, find, { everyMs: 100 });
@@ -63,9 +66,9 @@ async function isReady(bed: Testbed, host: Host, owner: Host): Promise<boolean> 
   return items.length === 1 && items.every(isProtected);
 }
 
-/** No acknowledged write is lost, none has landed late, and no two copies have written. */
+/** Checks that no acknowledged write was lost, no write landed late, and no two copies wrote concurrently. */
 export async function checkData(bed: Testbed, owner: Host): Promise<void> {
-  // The guest notices a foreign write with its next one, and records that with the one after.
+  // Wait for three writes: the guest detects a foreign write during its next one, and records that with the one after.
   for (let count = 0; count < 3; count += 1) await nextWrite(bed, owner);
   const acknowledged = [...bed.guest.acknowledged];
   const faults = dataFaults(acknowledged, await bed.readDisk(owner));
@@ -78,8 +81,10 @@ async function settleOn(bed: Testbed, expected: Host): Promise<void> {
 }
 
 /**
- * Returns the milliseconds until the first acknowledged write on the other host. The host stays off.
- * @param phase where in the lease's renewal period the power is cut, from 0 to 1. Renewals follow the wall clock.
+ * Cuts the owner's power and returns the milliseconds until the first acknowledged write on the other host. The former
+ * owner stays off.
+ * @param phase where in the lease's renewal period the power is cut, from 0 to 1; renewals are aligned to the wall
+ * clock
  */
 export async function timeFailover(bed: Testbed, owner: Host, phase = Math.random()): Promise<number> {
   const { renewMs } = bed.profile;
@@ -110,7 +115,7 @@ async function failOverFromIsolated(bed: Testbed, owner: Host): Promise<void> {
   await settleOn(bed, otherThan(owner));
 }
 
-/** A write is in flight when the host loses peers and storage, and may be sent again when it has them back. */
+/** The host loses its peers and its storage while a write is in flight, and may resend that write when they return. */
 export async function blackout(bed: Testbed): Promise<void> {
   const owner = await settle(bed);
   await bed.cutStorage(owner);
@@ -123,7 +128,7 @@ export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPat
   await bed.cutStorage(owner);
   const cutMs = performance.now();
   if (outcome === "moves") await nextWrite(bed, standby, cutMs);
-  // Later than any write that was under way.
+  // Wait 3 s, so that the acknowledgment cannot belong to a write from before the cut.
   if (outcome === "continues") await nextWrite(bed, owner, cutMs + 3_000);
   if (outcome === "waits") {
     const saysWhy = async () =>
@@ -131,7 +136,7 @@ export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPat
         ({ condition, condition_reason: why }) => condition === "storage-lost" && why?.includes("writes in flight"),
       );
     await until("the guest has lost its storage, and says why it stays", saysWhy, { everyMs: 2_000 });
-    // One more probe of the standby would prove that it reaches the storage.
+    // Allow time for the failover delay and for one more storage probe by the standby.
     const endMs = performance.now() + (storageFailoverAfter + 15) * 1_000;
     await until("the time for a failover has passed", () => performance.now() > endMs);
     if (bed.guest.acknowledged.some(({ host, atMs }) => host === standby && atMs > cutMs))
@@ -150,12 +155,12 @@ export async function liveMigration(bed: Testbed): Promise<void> {
   if ((await bootOf(bed, destination)) !== before) throw new Error("the guest has restarted instead of migrating");
 }
 
-/** The first number that the running copy wrote. */
+/** Identifies the running boot by the first sequence number that it wrote. */
 async function bootOf(bed: Testbed, owner: Host): Promise<number> {
   return (await bed.readDisk(owner)).readUInt32LE(8);
 }
 
-/** Status, explanation and the ends of the logs. */
+/** Returns the status, the guest's explanation and the tails of the logs, for failure reports. */
 export async function diagnose(bed: Testbed): Promise<string> {
   const questions = hostNames.flatMap((host) =>
     [["status"], ["explain", guestName]].map(async (args) => {

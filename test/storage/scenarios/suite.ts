@@ -4,7 +4,10 @@ import type { Storage, Testbed } from "./testbed.ts";
 
 export type Scenario = (bed: Testbed) => Promise<void>;
 
-/** All scenarios on one storage, in one boot. `more` are those that only this storage has, by title. */
+/**
+ * Declares all scenarios for one kind of storage, on one testbed. `more` has the scenarios specific to that storage, by
+ * title.
+ */
 export function describeFailover(storage: Storage, more: Readonly<Record<string, Scenario>> = {}): void {
   const { onPathLoss } = storage;
   const scenarios: Record<string, Scenario> = {
@@ -12,7 +15,7 @@ export function describeFailover(storage: Storage, more: Readonly<Record<string,
     "fails over from an isolated host, and the host returns": partition,
     ...(onPathLoss && { [`${onPathLoss} when its host loses the storage path`]: (bed) => pathLoss(bed, onPathLoss) }),
     ...(onPathLoss === "moves" && { "gets no late write from a host that loses peers and storage": blackout }),
-    // To the host that has just failed, which must have its storage back.
+    // The destination is the host that has just failed, so this also checks that it has its storage back.
     "migrates live": liveMigration,
     ...more,
   };

@@ -29,20 +29,20 @@ it("accepts a failover that continues after the last acknowledged write", () => 
   expect(dataFaults(writesOf([before, after]), diskOf([before, after]))).toEqual([]);
 });
 
-it("finds a successor that started from an older state", () => {
+it("detects a successor that started from an older state", () => {
   const early: Boot = ["h2", 4, 8];
   expect(dataFaults(writesOf([before, early]), diskOf([before, early]))).toEqual([
     "write 4 was acknowledged on h1 and h2: the first one is lost",
   ]);
 });
 
-it("finds an acknowledged write that the disk lacks", () => {
+it("detects an acknowledged write that the disk lacks", () => {
   expect(dataFaults(writesOf([["h1", 1, 5]]), diskOf([before]))).toEqual([
     "write 5 was acknowledged on h1, but the disk ends at 4",
   ]);
 });
 
-it("finds a write that landed late", () => {
+it("detects a write that landed late", () => {
   const disk = diskOf([before, after], [["h1", 1, 5]]);
   expect(dataFaults(writesOf([before, after]), disk)).toEqual([expect.stringContaining("another boot came between")]);
 });

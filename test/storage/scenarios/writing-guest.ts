@@ -1,4 +1,4 @@
-/** The scenarios' guest: its policy, and which writes were acknowledged to it on which host. */
+/** The guest of the storage scenarios: its policy, and a log of which of its writes were acknowledged on which host. */
 import { chmodSync, type FSWatcher, mkdirSync, readFileSync, watch, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { diskRecordOf } from "../../support/fleet/disk-record.ts";
@@ -6,7 +6,7 @@ import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";
 import { acknowledgingRom } from "./acknowledging-rom.ts";
 
 export const guestName = "db";
-/** On each host, a link to its {@link WritingGuest.directoryOf}. */
+/** On each host, a symlink to that host's {@link WritingGuest.directoryOf}. */
 export const guestDirectory = "/run/writing-guest";
 
 export const hostNames = ["h1", "h2"] as const;
@@ -15,7 +15,7 @@ export type Host = (typeof hostNames)[number];
 export interface Acknowledgement {
   readonly host: Host;
   readonly number: number;
-  /** By `performance.now()`. */
+  /** Arrival time by `performance.now()`. */
   readonly atMs: number;
 }
 
@@ -25,7 +25,7 @@ export function diskXml(type: "file" | "block" | "network" | "volume", source: s
 }
 
 export class WritingGuest implements Disposable {
-  /** In the order of their arrival. One that a power cut overtakes is missing. */
+  /** Acknowledgments in order of arrival. One that was in transit during a power cut is missing. */
   readonly acknowledged: Acknowledgement[] = [];
   readonly #directory: string;
   readonly #type: "kvm" | "qemu";
@@ -75,7 +75,10 @@ export class WritingGuest implements Disposable {
   }
 }
 
-/** Lost writes, late writes and second copies. `disk` was read after the last of these acknowledgements, maybe during further writes. */
+/**
+ * Detects lost writes, late writes and second copies. `disk` must have been read after the last acknowledgment; the
+ * guest may have kept writing.
+ */
 export function dataFaults(acknowledged: readonly Acknowledgement[], disk: Buffer): string[] {
   const head = disk.readUInt32LE(0);
   const faults = [...diskRecordOf(disk, { before: head, after: Number.POSITIVE_INFINITY }).faults];

@@ -1,5 +1,6 @@
 /**
- * A real Chromium without a window, driven by its DevTools protocol over a pipe: no port is opened, and it asks nobody but the page under test.
+ * Headless Chromium, driven by the DevTools protocol over a pipe. It opens no port and requests only the page under
+ * test.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -8,15 +9,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 
-/** Where Debian's package has it. */
+/** Path in Debian's package. */
 const chromium = "/usr/bin/chromium";
 
-/** Why no browser can be started here; undefined where one can. */
+/** Returns why a browser cannot be started on this machine, or undefined if it can. */
 export function browserProblem(): string | undefined {
   return existsSync(chromium) ? undefined : "chromium is not installed: npm run test:setup -- monitoring";
 }
 
-/** How a page is looked at. */
 export interface ViewOptions {
   readonly width?: number;
   readonly height?: number;
@@ -46,12 +46,12 @@ export class Browser {
   readonly #listeners = new Set<(answer: Answer) => void>();
   #lastId = 0;
   #session: string | undefined;
-  /** What the page complained of: scripts that fail, and what the content policy refused. */
+  /** Page errors: script exceptions and Content Security Policy violations. */
   readonly complaints: string[] = [];
 
   private constructor() {
     this.#folder = mkdtempSync(join(tmpdir(), "berth-chromium-"));
-    // It refuses to start as root with its sandbox, and then shows nothing but this test's own page.
+    // Chromium refuses to run its sandbox as root. The only page that it loads is the test's own.
     const asRoot = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
     const all = [...switches, ...asRoot, `--user-data-dir=${this.#folder}`, "about:blank"];
     this.#process = spawn(chromium, all, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
@@ -73,7 +73,7 @@ export class Browser {
     return browser;
   }
 
-  /** Size, colours, and whether scripts run. */
+  /** Sets the viewport size, the color scheme and whether scripts run. */
   async view({ width = 1440, height = 900, scripts = true, dark = false }: ViewOptions): Promise<void> {
     await this.#ask("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
     await this.#ask("Emulation.setScriptExecutionDisabled", { value: !scripts });
@@ -81,7 +81,7 @@ export class Browser {
     await this.#ask("Emulation.setEmulatedMedia", { features });
   }
 
-  /** Resolves once everything that the document names is loaded. */
+  /** Navigates to `url` and resolves on the page's load event. */
   async go(url: string): Promise<void> {
     const loaded = new Promise<void>((resolve) => {
       const listener = ({ method }: Answer) => {
@@ -95,7 +95,7 @@ export class Browser {
     await loaded;
   }
 
-  /** The value of an expression in the page; works without the page's own scripts as well. */
+  /** Evaluates an expression in the page, even if page scripts are disabled. */
   async value<T>(expression: string): Promise<T> {
     const { result, exceptionDetails } = await this.#ask("Runtime.evaluate", {
       ...{ expression, returnByValue: true, awaitPromise: true },
@@ -110,7 +110,7 @@ export class Browser {
     await this.value(`new Promise(${look.replace("EXPRESSION", () => expression)})`);
   }
 
-  /** A picture of what is seen, as PNG. */
+  /** Takes a PNG screenshot of the viewport. */
   async picture(): Promise<Buffer> {
     const { data } = await this.#ask("Page.captureScreenshot", { format: "png" });
     return Buffer.from(String(data), "base64");

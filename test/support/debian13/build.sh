@@ -1,5 +1,6 @@
 #!/bin/bash
-# build.sh DIRECTORY PACKAGE...: the root file system of a minimal Debian 13 with these packages. Needs root, mmdebstrap and apt's package lists.
+# build.sh DIRECTORY PACKAGE...: builds the root file system of a minimal Debian 13 with these packages. Needs root,
+# mmdebstrap and apt's package lists.
 set -euo pipefail
 root=${1:?usage: build.sh DIRECTORY PACKAGE...}
 shift
@@ -9,7 +10,7 @@ mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p
 draft=$(mktemp -d "$root.XXXXXX")
 trap 'rm -rf --one-file-system "$draft"' EXIT
 chmod 755 "$draft"
-# The machine's proxy, and its tolerance for a mirror that is a snapshot.
+# Pass on this machine's proxy settings, and its validity checks, which may be relaxed for a snapshot mirror.
 settings=$(apt-config dump --no-empty Acquire::http Acquire::https Acquire::Check-Valid-Until Acquire::Check-Date)
 
 # In a mount namespace, so that an interrupted build leaves no mount behind.

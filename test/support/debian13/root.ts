@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 
 const script = join(import.meta.dirname, "build.sh");
 
-/** Its path, which changes with the packages and the script. */
+/** Returns the path of the root file system. The path contains a hash of the package list and the build script. */
 export function rootWith(packages: readonly string[]): string {
   const version = hash("sha256", [readFileSync(script, "utf8"), ...packages.toSorted()].join("\n")).slice(0, 12);
   return join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "berth", `debian13-${version}`);

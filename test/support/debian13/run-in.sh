@@ -1,6 +1,7 @@
 #!/bin/bash
-# run-in.sh ROOT SCRATCH COMMAND...: runs a command in the current directory, with ROOT as its root file system. The kernel, devices and
-# network are this machine's. What it writes outside that directory goes to SCRATCH, and all that it starts ends with it or with the caller.
+# run-in.sh ROOT SCRATCH COMMAND...: runs a command in the current directory, with ROOT as its root file system. The
+# kernel, devices and network are this machine's. Writes outside the current directory go to SCRATCH. All processes are
+# killed when the command or the caller exits.
 set -euo pipefail
 
 enter() {
@@ -13,12 +14,12 @@ enter() {
   mount --rbind /sys "$root/sys"
   mount --rbind /dev "$root/dev"
   mount -t tmpfs -o mode=755 tmpfs "$root/run"
-  # As on an installed Debian 13: one is in memory, the other on a disk.
+  # As on an installed Debian 13, /tmp is in memory and /var/tmp is on a disk.
   mount -t tmpfs tmpfs "$root/tmp"
   mount --bind "$scratch/tmp" "$root/var/tmp"
   mkdir -p "$root$directory" "$root/before"
   mount --bind "$directory" "$root$directory"
-  # Not chroot: a process that joins a mount namespace would get this machine's root.
+  # Use pivot_root, because after a chroot a process that joins a mount namespace would get this machine's root.
   pivot_root "$root" "$root/before"
   cd "$directory"
   hash -r

@@ -1,75 +1,81 @@
-/** The host that a suite brings to the contract of hypervisors, and that host with its adapter opened. */
+/** Fixtures of the hypervisor contract tests: the host that each driver's suite provides, and its opened adapter. */
 import type { Step } from "@berth/planner";
 import type { Hypervisor } from "../../../packages/drivers/src/hypervisor.ts";
 import { AgentError } from "../../../packages/runtime/src/agent-error.ts";
 
-/** States of a guest from which each step is tried. */
+/** Guest states from which each step is tested. */
 export const startStates = ["absent", "off", "running", "paused", "transient", "managed save", "crashed"] as const;
-/** One of {@link startStates}. */
 export type StartState = (typeof startStates)[number];
 
-/** Start states that guests of a host can have. */
+/** Returns the start states that the host supports. */
 export function statesOf({ arrangeManagedSave, arrangeTransient }: ContractHost): readonly StartState[] {
   const never = [arrangeManagedSave ?? "managed save", arrangeTransient ?? "transient"];
   return startStates.filter((state) => !never.includes(state));
 }
 
-/** A host under test, with the means to bring a guest into a state that no step leads to. */
+/** A host under test, with hooks that put a guest into states that no step produces. */
 export interface ContractHost {
   open(): Promise<Hypervisor>;
   guestXml(name: string, init?: { uuid?: string; vcpus?: number; vcpusMaximum?: number; deaf?: boolean }): string;
   networkXml(name: string): string;
-  /** Brings an absent guest into a state by other means than the adapter. Absent where a guest that runs always outlives its stop. */
+  /** Creates a transient guest, bypassing the adapter. Absent if the hypervisor has no transient guests. */
   readonly arrangeTransient?: (name: string) => Promise<void>;
   /** Absent where the hypervisor cannot save the memory of a guest. */
   readonly arrangeManagedSave?: (name: string) => Promise<void>;
   arrangeCrashed(name: string): Promise<void>;
   /**
-   * Makes the state of a running guest unknowable to the adapter, without stopping the guest, and returns what undoes that.
-   * Absent only where a test cannot cause it.
+   * Makes the adapter unable to determine the state of a running guest, without stopping the guest. Returns a function
+   * that undoes this. Absent only if a test cannot cause the condition.
    */
   readonly arrangeUnknown?: (name: string) => Promise<() => Promise<void>>;
-  /** Absent where a network is active for as long as it is there. */
+  /** Absent if the hypervisor's networks are always active. */
   readonly arrangeTransientNetwork?: (name: string) => Promise<void>;
-  /** Undefining an active network: libvirt's network driver lets it run on, its test driver refuses. */
+  /**
+   * Outcome of undefining an active network: libvirt's network driver keeps it running, and its test driver refuses.
+   */
   readonly undefineOfActiveNetwork: "active transient" | "OPERATION_INVALID";
-  /** Rows of the contract that the hypervisor cannot do, and what it says. @default none */
+  /** Contract rows that the hypervisor does not support, each with the expected error message. @default none */
   readonly refuses?: Readonly<Record<string, RegExp>>;
-  /** What a step leads to where the hypervisor has a way of its own, by row and start state. @default as everywhere */
+  /** Hypervisor-specific outcomes, by contract row and start state. @default none */
   readonly differs?: Readonly<Record<string, Partial<Record<StartState, string>>>>;
-  /** Folder for new disks. */
+  /** Directory for new volumes. */
   readonly volumeFolder: string;
-  /** What their names end in. @default ".qcow2" */
+  /** File name extension of new volumes. @default ".qcow2" */
   readonly volumeEnding?: string;
   close(): Promise<void>;
 }
 
-/** What is true of all guests of a host. */
 export interface ContractTraits {
-  /** Every guest powers off as soon as it is asked, or is ended by its hypervisor, so that no test ever waits for one. */
+  /**
+   * Every guest powers off immediately on request, or is terminated by the hypervisor, so tests never wait for a
+   * shutdown.
+   */
   readonly guestsPowerOff: boolean;
-  /** They are instances in a cloud: it has no networks and disks of ours, no definitions in XML, and starts nothing by itself. */
+  /**
+   * Guests are cloud instances. A cloud has no Berth-managed networks or disks, no XML definitions and no autostart.
+   */
   readonly inCloud?: boolean;
-  /** A guest has one definition, which counts at once, and the hypervisor tells of no changes. @default false */
+  /**
+   * A guest has a single definition that takes effect immediately, and the hypervisor sends no change events. @default
+   * false
+   */
   readonly inVsphere?: boolean;
 }
 
-/** A step without the words for people. */
+/** A step without its descriptive fields. */
 export type StepInit = DistributiveOmit<Step, "reason" | "tag">;
 
-/** A step with the words for people filled in. */
+/** Fills in the descriptive fields of a step. */
 export function stepOf(step: StepInit): Step {
   return { reason: "contract", tag: "live", ...step } as Step;
 }
-/** Omits from each member of a union. */
 type DistributiveOmit<Union, Key extends PropertyKey> = Union extends unknown ? Omit<Union, Key> : never;
 
-/** States of a network from which each step is tried. */
+/** Network states from which each step is tested. */
 export const networkStates = ["absent", "inactive", "active", "transient"] as const;
-/** One of {@link networkStates}. */
 export type NetworkState = (typeof networkStates)[number];
 
-/** What the suites of the contract work on: one host, one adapter, opened once for all of them. */
+/** Fixture shared by the contract suites: one host and one adapter, opened once. */
 export class ContractGround {
   #host: ContractHost | undefined;
   #hypervisor: Hypervisor | undefined;
@@ -101,7 +107,6 @@ export class ContractGround {
     return this.#hypervisor;
   }
 
-  /** Start states that guests can have here. */
   get states(): readonly StartState[] {
     return statesOf(this.host);
   }
@@ -140,7 +145,7 @@ export class ContractGround {
     if (state === "active") await this.perform({ kind: "start-network", network: name });
   }
 
-  /** What the step leads to: the state after it, or the code of the refusal. */
+  /** Performs the step and returns the resulting state, or the error code if the step is refused. */
   async outcomeOf(step: StepInit, look: () => Promise<string>): Promise<string> {
     try {
       await this.perform(step);
@@ -151,7 +156,7 @@ export class ContractGround {
     return look();
   }
 
-  /** Takes a guest away, whatever it does. */
+  /** Destroys and undefines a guest in any state. */
   async remove(name: string): Promise<void> {
     await this.perform({ kind: "destroy-domain", domain: name });
     await this.perform({ kind: "undefine-domain", domain: name });

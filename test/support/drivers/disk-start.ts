@@ -1,13 +1,16 @@
-/** The start of a disk with a GUID partition table, as far as firmware looks at it. */
+/** Builds the first sectors of a GPT disk, with only the fields that firmware reads. */
 
-/** Types of partitions, as they are stored. */
+/** Partition type GUIDs in on-disk byte order. */
 export const partitionTypes = {
   efiSystem: "28732ac11ff8d211ba4b00a0c93ec93b",
   biosBoot: "4861682149646f6e744e656564454649",
   linux: "af3dc60f838472478e793d69d8477de4",
 } as const;
 
-/** One partition for each type. @param legacyBootable the first one says that a BIOS may start it */
+/**
+ * Builds one partition for each type.
+ * @param legacyBootable sets the legacy BIOS bootable attribute on the first partition
+ */
 export function diskStart(
   types: readonly (keyof typeof partitionTypes)[],
   sector = 512,

@@ -1,6 +1,9 @@
 import { isActive, type ObservedDomain } from "@berth/model";
 
-/** `running`, `paused` or `off`, with `transient` and `saved` where they apply; or `absent`. */
+/**
+ * Summarizes a domain as `absent`, or as `running`, `paused` or `off` followed by `transient` and `saved` if they
+ * apply.
+ */
 export function inWords(domain: ObservedDomain | undefined): string {
   if (domain === undefined) return "absent";
   const state = isActive(domain.state) ? domain.state : "off";

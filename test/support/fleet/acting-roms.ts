@@ -1,4 +1,4 @@
-/** Ticking guests that do one thing more, some ticks after their start. */
+/** Variants of the ticking guest that perform one additional action some time after they start. */
 
 import { tinyGuestType } from "../tiny-guest.ts";
 import { romFile, tickingRom, tickMs } from "./ticking-guest.ts";
@@ -30,13 +30,13 @@ function actingRom(name: string, afterMs: number, code: readonly number[]): stri
   return romFile(`${name}-${tinyGuestType()}`, rom);
 }
 
-/** Tells the hypervisor of a kernel panic. */
+/** A guest that reports a kernel panic to the hypervisor. */
 export const panicking = {
   devices: "<panic model='isa'/>",
   rom: () => actingRom("panicking", 1_000, out(0x505, 1, 1)),
 };
 
-/** Opens the guest agent's port, as qemu-ga does, by virtio's legacy registers. */
+/** A guest that opens the guest agent's port, as qemu-ga does, through virtio's legacy registers. */
 export const withAgent = {
   afterMs: 5_000,
   devices:
@@ -44,16 +44,16 @@ export const withAgent = {
     "<channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>",
   rom: (): string =>
     actingRom("agent", withAgent.afterMs, [
-      ...[...out(0xcf8, 0x8000_2810, 4), ...out(0xcfc, 0xc001, 4)], // slot 5 has its registers at 0xc000,
-      ...[...out(0xcf8, 0x8000_2804, 4), ...out(0xcfc, 5, 2)], // and may read memory
-      ...[...out(0xc004, 2, 4), ...out(0xc00e, 3, 2), ...out(0xc008, 1, 4)], // several ports; the control queue is at 0x1000
-      ...[...store(0x600, 1), ...store(0x604, 0x1_0006)], // the message: port 1 is open
-      ...[...store(0x1000, 0x600), ...store(0x1008, 8), ...store(0x1200, 0x1_0000)], // its descriptor, made available
-      ...[...out(0xc012, 7, 1), ...out(0xc010, 3, 2)], // the driver is ready, and rings
+      ...[...out(0xcf8, 0x8000_2810, 4), ...out(0xcfc, 0xc001, 4)], // map the registers of slot 5 at 0xc000
+      ...[...out(0xcf8, 0x8000_2804, 4), ...out(0xcfc, 5, 2)], // enable I/O and bus mastering
+      ...[...out(0xc004, 2, 4), ...out(0xc00e, 3, 2), ...out(0xc008, 1, 4)], // select multiport; put the control queue at 0x1000
+      ...[...store(0x600, 1), ...store(0x604, 0x1_0006)], // control message: port 1 is open
+      ...[...store(0x1000, 0x600), ...store(0x1008, 8), ...store(0x1200, 0x1_0000)], // make its descriptor available
+      ...[...out(0xc012, 7, 1), ...out(0xc010, 3, 2)], // set DRIVER_OK and notify the queue
     ]),
 };
 
-/** Sets its watchdog to 2 s, and never feeds it. */
+/** A guest that sets its watchdog to 2 s and never feeds it. */
 export const watchdogged = {
   devices: "<watchdog model='ib700' action='reset'/>",
   rom: () => actingRom("watchdogged", 1_000, out(0x443, 14, 1)),

@@ -1,12 +1,15 @@
-/** A writing guest that also answers over the network: at each tick it sends a UDP datagram back, with the last number that it wrote on its disk. */
+/**
+ * Extends the writing ROM to respond over the network. On each tick it answers a pending UDP datagram with the last
+ * sequence number that it wrote to disk.
+ */
 
-/** Where its NE2000 is plugged in, and the ports that the guest gives it. */
+/** PCI slot of the guest's NE2000 NIC. */
 export const cardSlot = 5;
 const ports = 0xc000;
-/** In the guest's memory: the frame, and the last number (`writing-rom.ts`). */
+/** Addresses in guest memory of the frame buffer and of the last sequence number (`writing-rom.ts`). */
 const [frame, lastNumber] = [0xa00, 0x600];
 const frameBytes = 60;
-/** In the ROM. */
+/** Offsets in the ROM. */
 const [startOffset, handlerOffset, setUpOffset, answerOffset] = [0xf000, 0xf080, 0xf400, 0xf500];
 
 const word = (value: number) => [value & 0xff, (value >> 8) & 0xff];
@@ -37,33 +40,33 @@ const swap = (one: number, other: number) => [
   0xa3,
   ...word(frame + one),
 ];
-/** Points the card's data port at its own memory; then mov dx, that port; mov cx, bytes. */
+/** Sets up the NIC's remote DMA at `page` and `offset`; then mov dx, data port; mov cx, frameBytes. */
 const reach = (page: number, offset: number) => [
   ...[...set(8, offset), ...set(9, page), ...set(10, frameBytes), ...set(11, 0)],
   ...[0xba, ...word(ports + 0x10), 0xb9, ...word(frameBytes)],
 ];
 const jump = (offset: number) => [0xea, ...word(offset), ...word(0xf000)];
-/** The next frame comes to page 0x47 again. */
+/** Resets the receive ring, so that the next frame arrives at page 0x47 again. */
 const rewind = [...set(7, 0xff), ...set(0, 0x62), ...set(7, 0x47), ...set(0, 0x22)];
 
 const setUp = [
-  ...[...configure(0x10, ports), ...configure(0x04, 1)], // its ports, switched on
-  ...[...set(0, 0x21), ...set(14, 0x48), ...set(1, 0x46), ...set(2, 0x80), ...set(3, 0x46), ...rewind], // byte by byte, and its ring
+  ...[...configure(0x10, ports), ...configure(0x04, 1)], // assign and enable the I/O ports
+  ...[...set(0, 0x21), ...set(14, 0x48), ...set(1, 0x46), ...set(2, 0x80), ...set(3, 0x46), ...rewind], // select byte-wide transfers and set up the receive ring
 ];
 
 const reply = [
   ...[...reach(0x47, 4), 0xbf, ...word(frame), 0xf3, 0x6c], // mov di, frame; rep insb
-  ...[...swap(0, 6), ...swap(2, 8), ...swap(4, 10), ...swap(26, 30), ...swap(28, 32), ...swap(34, 36)], // addresses and ports
+  ...[...swap(0, 6), ...swap(2, 8), ...swap(4, 10), ...swap(26, 30), ...swap(28, 32), ...swap(34, 36)], // swap addresses and ports
   ...[0xc7, 0x06, ...word(frame + 40), 0, 0], // no checksum
   ...[0xa1, ...word(lastNumber), 0xa3, ...word(frame + 42)],
   ...[...reach(0x40, 0), 0xbe, ...word(frame), 0xf3, 0x6e], // mov si, frame; rep outsb
   ...[...set(4, 0x40), ...set(5, frameBytes), ...set(6, 0), ...set(0, 0x26), ...rewind], // send
 ];
 
-/** pusha; has a frame come? if so, reply; popa */
+/** pusha; reply if a frame has arrived; popa */
 const answer = [0x60, 0xba, ...word(ports + 7), 0xec, 0xa8, 0x01, 0x0f, 0x84, ...word(reply.length), ...reply, 0x61];
 
-/** Puts the card's set-up before the ROM's start, and the answer before its interrupt. */
+/** Patches the ROM to initialize the NIC before its startup code, and to respond before its timer interrupt handler. */
 export function answeringRom(writing: Buffer): Buffer {
   const rom = Buffer.from(writing);
   rom.writeUInt16LE(setUpOffset, rom.lastIndexOf(Buffer.from(jump(startOffset))) + 1);

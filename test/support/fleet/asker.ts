@@ -1,4 +1,4 @@
-/** `node asker.ts ADDRESS`: asks an answering guest all the time, and prints each number that comes back. */
+/** `node asker.ts ADDRESS` polls an answering guest over UDP and prints each sequence number that it returns. */
 import { createSocket } from "node:dgram";
 
 const socket = createSocket("udp4").on("message", (answer) => console.log(answer.readUInt16LE()));

@@ -1,7 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { diskRecordOf } from "./disk-record.ts";
 
-/** Writes in the order in which they reach the disk: number, host, first number of that host's boot, strange writes that it found. */
+/**
+ * Builds a disk image from writes in arrival order. Each write has a sequence number, a host, the first sequence number
+ * of that boot, and the count of foreign writes that the boot has detected.
+ */
 function disk(writes: readonly (readonly [number, number, number, number?])[]): Buffer {
   const image = Buffer.alloc(32 * 512);
   for (const [number, host, first, strange = 0] of writes) {
@@ -15,8 +18,8 @@ function disk(writes: readonly (readonly [number, number, number, number?])[]): 
   return image;
 }
 
-describe("the record of a disk", () => {
-  it("has every boot that wrote, and no fault where one came after the other", () => {
+describe("diskRecordOf", () => {
+  it("lists every boot and reports no fault when the boots are sequential", () => {
     const image = disk([
       [1, 1, 1],
       [2, 1, 1],
@@ -34,7 +37,7 @@ describe("the record of a disk", () => {
     });
   });
 
-  it("shows a second copy", () => {
+  it("detects a second copy of the guest", () => {
     const image = disk([
       [1, 1, 1],
       [2, 1, 1],
@@ -45,7 +48,7 @@ describe("the record of a disk", () => {
     expect(diskRecordOf(image).faults).toEqual(["write 4 is h2's, whose boot began at 3: another boot came between"]);
   });
 
-  it("shows a second copy that wrote in step with the first, as soon as one of them noticed", () => {
+  it("detects a second copy that writes in lockstep, once either copy has seen a foreign write", () => {
     const image = disk([
       [1, 1, 1],
       [2, 2, 2],
@@ -57,7 +60,7 @@ describe("the record of a disk", () => {
     ]);
   });
 
-  it("shows an old write that lands after newer ones", () => {
+  it("detects a delayed write that lands after newer ones", () => {
     const image = disk([
       [1, 1, 1],
       [2, 2, 2],
@@ -69,7 +72,7 @@ describe("the record of a disk", () => {
     expect(faults).toContain("write 4 by h2 is there, but the last one is 2: it went back");
   });
 
-  it("shows a lost write", () => {
+  it("detects a lost write", () => {
     const image = disk([
       [1, 1, 1],
       [3, 1, 1],

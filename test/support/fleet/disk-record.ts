@@ -1,36 +1,40 @@
-/** What the disk of a writing guest tells of those that wrote on it (`writing-rom.ts`). */
+/** Reads the write history from the disk of a writing guest (`writing-rom.ts`). */
 import { closeSync, fstatSync, openSync, readSync, truncateSync, writeFileSync } from "node:fs";
 
 const sectorBytes = 512;
-/** Room for three hours of writes; the file is sparse. */
+/** Enough for three hours of writes. The file is sparse. */
 const diskBytes = 64 << 20;
 
-/** One boot of a guest, by what it wrote. */
+/** The range of sequence numbers that one boot of a guest wrote. */
 export interface WritingBoot {
-  /** `h1`. */
+  /** Host name, such as `h1`. */
   readonly host: string;
   readonly first: number;
   readonly last: number;
 }
 
-/** All boots in the order of their numbers, and what cannot be where one copy at a time wrote and none wrote late. */
+/**
+ * All boots in write order, and the anomalies that are impossible if only one copy wrote at a time and no write landed
+ * late.
+ */
 export interface DiskRecord {
   readonly boots: readonly WritingBoot[];
   readonly faults: readonly string[];
 }
 
-/** An empty disk. */
+/** Creates an empty disk. */
 export function makeDisk(path: string): void {
   writeFileSync(path, "");
   truncateSync(path, diskBytes);
 }
 
-/** Reads a disk on which a guest may be writing meanwhile: what it wrote since the beginning of the reading is not judged. */
+/** Reads a disk that a guest may still be writing to. Writes made after the read began are not checked. */
 export function readDisk(path: string): DiskRecord {
   const file = openSync(path, "r");
   try {
     const before = readHead(file);
-    // Behind the head there is nothing, or what a head that went back has left: some minutes of it are enough to see that.
+    // Sectors beyond the head are empty unless the head moved backward. A few minutes' worth of them is enough to
+    // detect that.
     const sectors = Math.min(fstatSync(file).size / sectorBytes, before + 4_096);
     const image = Buffer.alloc(sectors * sectorBytes);
     readSync(file, image, 0, image.length, 0);
@@ -40,14 +44,14 @@ export function readDisk(path: string): DiskRecord {
   }
 }
 
-/** The last number that was written. */
+/** Returns the last sequence number written, which sector 0 holds. */
 function readHead(file: number): number {
   const head = Buffer.alloc(sectorBytes);
   readSync(file, head, 0, sectorBytes, 0);
   return head.readUInt32LE(0);
 }
 
-/** The same from the bytes of a disk, and from its head as it was before and after they were read. */
+/** Analyzes a disk image. `head` is the last sequence number before and after the image was read. */
 export function diskRecordOf(
   image: Buffer,
   head = { before: image.readUInt32LE(0), after: image.readUInt32LE(0) },

@@ -1,7 +1,7 @@
 /**
- * The network between private hosts: one bridge in a namespace that belongs to the test, one cable to each host. A cut
- * drops frames on the bridge, in one direction, so neither end is told of it. The namespace's one process waits on a pipe
- * of the test's: when the test dies, for whatever reason, the bridge and all cables are gone.
+ * The network between private hosts: a bridge in a namespace owned by the test, with a veth link to each host. A cut
+ * silently drops frames on the bridge in one direction. The namespace's only process waits on a pipe from the test, so
+ * the bridge and all links disappear when the test dies for any reason.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 
 const run = promisify(execFile);
 
-/** Frames from one host to another that are dropped; `share` of them, from 0 to 1. @default 1 */
+/** A rule that drops frames from one host to another. `share` is the fraction dropped, from 0 to 1 (default 1). */
 export interface Cut {
   readonly from: string;
   readonly to: string;
@@ -18,7 +18,7 @@ export interface Cut {
   readonly port?: number;
 }
 
-/** The bridge with its cables. `await using` takes it down. */
+/** The bridge and its links to the hosts. */
 export class Fabric {
   readonly #holder: ChildProcess;
   #cuts: readonly Cut[] = [];
@@ -27,9 +27,9 @@ export class Fabric {
     this.#holder = holder;
   }
 
-  /** With an `address`, commands that {@link enter} its namespace reach every host, whatever is cut. */
+  /** If the bridge has an `address`, commands that {@link enter} its namespace reach every host regardless of cuts. */
   static async start(address?: string): Promise<Fabric> {
-    // Without a hardware address of its own, a bridge takes that of a port, and changes it as ports come and go.
+    // A bridge without its own MAC address adopts that of a port, and changes it as ports are added and removed.
     const bridge = "ip link add lan address 02:00:00:00:00:fe type bridge && ip link set lan up && ip link set lo up";
     const script = `${bridge} ${address === undefined ? "" : `&& ip addr add ${address}/24 dev lan`} && echo up && exec cat`;
     const holder = spawn("unshare", ["-n", "sh", "-c", script], { stdio: ["pipe", "pipe", "inherit"] });
@@ -41,10 +41,10 @@ export class Fabric {
     return new Fabric(holder);
   }
 
-  /** Lays a cable to the network namespace of the process `pid`; there it is `eth0` with this address. */
+  /** Adds a link to the network namespace of process `pid`, where it appears as `eth0` with this address. */
   async connect(host: string, pid: number, address: string, mac: string): Promise<void> {
     await this.disconnect(host);
-    // The same hardware address at every boot, as a real host has it: the others still have it in their tables.
+    // Keep the MAC address across boots, as a real host does, because the peers still have it in their ARP caches.
     const script = `ip link add ${host} type veth peer name eth0 address ${mac} netns ${pid} && ip link set ${host} master lan up`;
     await this.#inside(script);
     await run("nsenter", [
@@ -57,7 +57,7 @@ export class Fabric {
     ]);
   }
 
-  /** A port for a virtual machine, unless it exists. */
+  /** Adds a tap port for a virtual machine, unless it exists. */
   async addTap(host: string): Promise<void> {
     await this.#inside(
       `ip link show ${host} || { ip tuntap add ${host} mode tap && ip link set ${host} master lan up; }`,
@@ -69,12 +69,12 @@ export class Fabric {
     return ["nsenter", "-t", String(this.#holder.pid), "-n", ...command];
   }
 
-  /** Pulls the cable: from here on no frame, and so no farewell, leaves the host. */
+  /** Removes the host's link, so that no further frame leaves the host, not even a goodbye message. */
   async disconnect(host: string): Promise<void> {
     await this.#inside(`ip link del ${host} 2>/dev/null || true`);
   }
 
-  /** From now on exactly these frames are dropped; none for an empty list. */
+  /** Replaces all cuts. An empty list heals the network. */
   async cut(cuts: readonly Cut[]): Promise<void> {
     this.#cuts = cuts;
     const rules = cuts.flatMap(({ from, to, share = 1, port }) => {
@@ -91,7 +91,6 @@ export class Fabric {
     );
   }
 
-  /** What is cut now. */
   get cuts(): readonly Cut[] {
     return this.#cuts;
   }
@@ -108,7 +107,7 @@ export class Fabric {
   }
 }
 
-/** Both directions between every host of one side and every host of the other. */
+/** Returns the cuts that partition two groups of hosts from each other in both directions. */
 export function between(one: readonly string[], other: readonly string[]): readonly Cut[] {
   return one.flatMap((a) =>
     other.flatMap((b) => [

@@ -1,17 +1,16 @@
-/** The policy and the configuration of a test's fleet, as text. */
+/** Generates the policy and configuration files of a test fleet. */
 import { join } from "node:path";
 import { tickingGuestXml } from "./ticking-guest.ts";
 
 /**
- * A guest's disk on storage that all hosts share. `locked`: QEMU's locks reach the other hosts. `unlocked`: as on storage where they do not,
- * so that no lock hides a second copy.
+ * A guest's disk on shared storage. With `locked`, QEMU's image locks work across hosts. With `unlocked` they do not,
+ * so no lock can mask a second copy of the guest.
  */
 export type GuestDisk = "locked" | "unlocked";
 
-/** One promised guest. */
 export interface GuestPromise {
   readonly name: string;
-  /** Class expression of the hosts that may run it. @default "any" */
+  /** Class expression that selects the hosts allowed to run the guest. @default "any" */
   readonly host?: string;
   /** @default "running" */
   readonly state?: "create" | "running" | "suspended" | "down" | "delete";
@@ -19,25 +18,27 @@ export interface GuestPromise {
   readonly meta?: readonly string[];
   /** Further attributes, such as `handle => "db"`. @default none */
   readonly attributes?: readonly string[];
-  /** Elements put into `<devices>`; quotes are single ones. @default none */
+  /** Elements added to `<devices>`. They must use single quotes. @default none */
   readonly devices?: string;
-  /** It writes on it all the time. @default none: it only ticks */
+  /** Gives the guest a disk, to which it writes continuously. @default no disk */
   readonly disk?: GuestDisk;
-  /** Changes its whole definition. @default nothing */
+  /** Transforms the guest's domain XML. @default no change */
   readonly edit?: (xml: string) => string;
 }
 
-/** One promised network, on every host: a bridge that leads nowhere. */
+/** A network promised on every host: an isolated bridge. */
 export interface NetworkPromise {
   readonly name: string;
   /** @default "create" */
   readonly state?: "create" | "down" | "delete";
 }
 
-/** Classes that a host has while the file `/etc/berth/class-NAME` is there. */
+/** Classes that are set on a host while the file `/etc/berth/class-NAME` exists. */
 export const fileClasses = ["web", "store"] as const;
 
-/** A guest's definition, as policy has it and as people copy it to other hosts. `storage`: the folder that all hosts share. */
+/**
+ * Returns a guest's domain XML, for the policy and for manual starts. `storage` is the directory that all hosts share.
+ */
 export function fleetGuestXml(
   { name, devices = "", disk, edit = (xml) => xml }: GuestPromise,
   storage: string,
@@ -49,7 +50,6 @@ export function fleetGuestXml(
   );
 }
 
-/** The image of a guest's disk. */
 export function diskPath(guest: string, storage: string): string {
   return join(storage, `${guest}.img`);
 }
@@ -59,7 +59,7 @@ function diskXml(path: string, disk: GuestDisk): string {
   return `<disk type='file' device='disk'><driver name='qemu' type='raw'/><source file='${path}'/><target dev='hda' bus='ide'/>${more}</disk>`;
 }
 
-/** The same text on every host; quotes inside the XML are single ones. `storage`: where disks are, if a guest has one. */
+/** Returns the policy, which is identical on every host. `storage` is the directory of the guests' disks. */
 export function fleetPolicy(
   guests: readonly GuestPromise[],
   networks: readonly NetworkPromise[] = [],
@@ -97,12 +97,15 @@ ${[...lines, ...promises].join("\n")}}
 ${bodies.join("\n")}`;
 }
 
-/** A test's guests do not listen to a request to power off, so it is soon given up. Its hosts' uptime is the machine's. */
+/**
+ * Returns the agent configuration. The shutdown timeout is short because test guests ignore shutdown requests. The
+ * power-up wait is off because private hosts share the machine's uptime.
+ */
 export function fleetConfig(more: readonly string[]): string {
   return ["shutdown_timeout: 1", "power_up_wait: 0", 'http_listen: ""', ...more, ""].join("\n");
 }
 
-/** The same on every host, and known beforehand: guests are also started by hand in tests. */
+/** Derives a fixed UUID from the guest's name, so that manually started copies have the same UUID on every host. */
 export function uuidOf(guest: string): string {
   const digits = Buffer.from(guest).toString("hex").slice(-12).padStart(12, "0");
   return `be570000-0000-4000-8000-${digits}`;

@@ -1,4 +1,7 @@
-/** What the end-to-end tests rest on: that the recorder sees what guests do, and that cuts and power cuts are such. */
+/**
+ * Tests the harness of the end-to-end tests: the recorder observes guests correctly, and partitions and power cuts
+ * work.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdir, readFile, readlink } from "node:fs/promises";
@@ -10,7 +13,7 @@ const guests = [{ name: "g1", disk: "unlocked" }] as const;
 const soon = { withinMs: 30_000 };
 
 describe("a fleet of private hosts without Berth", () => {
-  it("is recorded: what executes where, pauses, two copies at once, and the end by a power cut", async () => {
+  it("records where a guest executes, its pauses, a second copy, and a power cut", async () => {
     await using fleet = await Fleet.start({ hosts: 2, guests, berth: false, hook: false });
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
     await h1.createByHand(fleet.xmlOf("g1"));
@@ -34,20 +37,21 @@ describe("a fleet of private hosts without Berth", () => {
 
     await h2.createByHand(fleet.xmlOf("g1"));
     await fleet.until("g1 executes twice", (r) => overlapMs(r.spans) >= 300, soon);
-    // Which of the two shows first depends on whose write comes in between.
+    // Which fault is reported first depends on how the writes interleave.
     const twoWriters = /another copy had written|another boot came between/;
     await vi.waitFor(() => expect(fleet.diskFaults()[0]).toMatch(twoWriters), soon.withinMs);
     const cutMs = await h1.powerCut();
     const record = await fleet.until("g1 on h2 only", (r) => presentOn(r, "g1").join() === "h2", soon);
     expect(overlapsOf(record.spans)).toMatchObject([{ guest: "g1", hosts: ["h1", "h2"] }]);
-    // The guest that was cut off gave no sign after the power was gone.
+    // The copy on h1 sent no ticks after the power cut.
     expect(overlapMs(record.spans, cutMs + 100)).toBe(0);
   });
 
-  it("can be cut apart in both directions, in one, and made whole; a host that boots is reached again", async () => {
+  it("can be partitioned in one or both directions and healed, and a rebooted host is reachable again", async () => {
     await using fleet = await Fleet.start({ hosts: 2, guests, berth: false, hook: false });
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
-    // No ping: its file's capabilities may be more than a sandbox has. A refused connection has been there and back too.
+    // ping is avoided because its file capabilities may exceed those of a sandbox. A refused connection also proves a
+    // round trip.
     const knock = `const door = require("node:net").connect({ host: "${h2.address}", port: 9 });
       door.setTimeout(Number(process.argv[1]), () => process.exit(1));
       door.on("connect", () => process.exit(0));
@@ -73,7 +77,7 @@ describe("a fleet of private hosts without Berth", () => {
     expect(await bootId()).not.toBe(before);
   });
 
-  it("ends with its test, recorder, bridge, hosts and guests, even when that is killed with SIGKILL", async () => {
+  it("leaves no recorder, bridge, host or guest behind when the test process is killed with SIGKILL", async () => {
     const source = (file: string) => JSON.stringify(new URL(file, import.meta.url).href);
     const program = `
       const { Fleet } = await import(${source("./fleet.ts")});
@@ -93,7 +97,7 @@ describe("a fleet of private hosts without Berth", () => {
   });
 });
 
-/** A process named by its pid and start, and everything below it; namespaces included by way of their first process. */
+/** Lists the descendants of `root`, including all processes in their pid namespaces, each as `pid/start time`. */
 async function familyOf(root: number): Promise<readonly string[]> {
   const all = await Promise.all((await readdir("/proc")).filter((name) => /^\d+$/.test(name)).map(statOf));
   const found = new Set([String(root)]);

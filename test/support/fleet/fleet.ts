@@ -1,6 +1,6 @@
 /**
- * A whole fleet on one machine: private hosts on one bridge, each with its own libvirtd and real guests, agents and
- * dead-men as real processes, and a recorder beside them. Everything ends with the test's process.
+ * A complete fleet on one machine: private hosts on one bridge, each with its own libvirtd, real guests, an agent
+ * process and a dead-man process, plus one recorder. Everything exits with the test process.
  */
 import { randomUUID } from "node:crypto";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
@@ -23,30 +23,29 @@ import {
 import { nowMs, Recorder } from "./recorder.ts";
 import { executingOn, presentOn, type RunRecord } from "./run-record.ts";
 
-/** What a fleet is made of. */
 export interface FleetInit {
   /** @default 3 */
   readonly hosts?: number;
   /** @default "fast" */
   readonly profile?: "fast" | "lan";
   readonly guests: readonly GuestPromise[];
-  /** Guests that a later policy promises: the recorder has to know their names beforehand. @default none */
+  /** Guests that a later policy will promise. The recorder needs their names in advance. @default none */
   readonly later?: readonly string[];
-  /** More lines for every host's configuration. @default none */
+  /** Additional lines for every host's configuration file. @default none */
   readonly config?: readonly string[];
-  /** An address on the bridge itself, which every host reaches whatever is cut. @default none */
+  /** An address for the bridge itself, which every host reaches regardless of cuts. @default none */
   readonly address?: string;
-  /** Departures from libvirt's stock `qemu.conf` on every host. @default none */
+  /** Overrides of libvirt's stock `qemu.conf` on every host. @default none */
   readonly qemuSettings?: readonly string[];
   /** Installs libvirt's hook. @default true */
   readonly hook?: boolean;
-  /** Done to the hosts before they are powered on, such as setting classes. @default nothing */
+  /** Called before the hosts are powered on, for example to set classes. */
   readonly prepare?: (hosts: readonly FleetHost[]) => void;
-  /** Hosts that can run Linux containers too. @default false */
+  /** Whether the hosts can also run Linux containers. @default false */
   readonly containers?: boolean;
-  /** Starts dead-men and agents; else only the hosts. @default true */
+  /** Whether to start the dead-man and the agent on each host. @default true */
   readonly berth?: boolean;
-  /** The checkout whose daemons and hook the hosts run. @default this one */
+  /** The checkout that provides the daemons and the hook. @default this checkout */
   readonly checkout?: string;
 }
 
@@ -135,7 +134,7 @@ export class Fleet {
     return found;
   }
 
-  /** What the policy promises now. */
+  /** The guest promises of the current policy. */
   get promises(): readonly GuestPromise[] {
     return this.#guests;
   }
@@ -144,7 +143,7 @@ export class Fleet {
     return this.#guests.map(({ name }) => name);
   }
 
-  /** Puts another policy on every host; agents notice the file, or on SIGHUP. */
+  /** Writes a new policy to every host and makes the agents reload it. */
   setPolicy(guests: readonly GuestPromise[], networks: readonly NetworkPromise[] = []): void {
     this.#guests = guests;
     this.#makeDisks();
@@ -152,24 +151,24 @@ export class Fleet {
     this.reload();
   }
 
-  /** The storage that all hosts share: guests' disks, with locks that work between hosts. */
+  /** The shared directory of the guests' disks. File locks in it work across hosts. */
   get storage(): string {
     return join(this.folder, "storage");
   }
 
-  /** A promised guest's definition, for starting a copy by hand. */
+  /** Returns a promised guest's domain XML, for starting a copy manually. */
   xmlOf(guest: string): string {
     const promise = this.#guests.find(({ name }) => name === guest);
     if (promise === undefined) throw new Error(`no guest ${guest}`);
     return fleetGuestXml(promise, this.storage);
   }
 
-  /** What the guest's disk tells of everything that ever wrote on it. */
+  /** Reads the write history from the guest's disk. */
   diskOf(guest: string): DiskRecord {
     return readDisk(diskPath(guest, this.storage));
   }
 
-  /** Second copies and late writes on any disk, as `guest: what`; empty where all is as it should be. */
+  /** Returns evidence of second copies and late writes on all disks, each as `guest: fault`. */
   diskFaults(): readonly string[] {
     const withDisk = this.#guests.filter(({ disk }) => disk !== undefined);
     return withDisk.flatMap(({ name }) => this.diskOf(name).faults.map((fault) => `${name}: ${fault}`));
@@ -182,29 +181,32 @@ export class Fleet {
     }
   }
 
-  /** Lets every agent look at its policy now. */
+  /** Makes every agent reload its policy. */
   reload(): void {
     for (const host of this.hosts) if (host.isUp) host.reload();
   }
 
-  /** No frame passes between the two sides, in either direction. Adds to what is cut. */
+  /** Drops all frames between the two groups, in addition to the existing cuts. */
   async partition(one: readonly string[], other: readonly string[]): Promise<number> {
     return this.cut(between(one, other));
   }
 
-  /** Adds these cuts. @returns the moment from which on they hold */
+  /** Adds cuts and returns the time from which they are in effect. */
   async cut(cuts: readonly Cut[]): Promise<number> {
     await this.fabric.cut([...this.fabric.cuts, ...cuts]);
     return nowMs();
   }
 
-  /** @returns the moment from which on every frame passes */
+  /** Removes all cuts and returns the time from which all frames pass. */
   async heal(): Promise<number> {
     await this.fabric.cut([]);
     return nowMs();
   }
 
-  /** Waits until `holds` is true of what was recorded since `sinceMs`. @throws Error after `withinMs`, with `what` and the logs' ends */
+  /**
+   * Waits until `holds` is true for the record since `sinceMs`.
+   * @throws Error after `withinMs`, with `what` and the state of the guests
+   */
   async until(
     what: string,
     holds: (record: RunRecord) => boolean | Promise<boolean>,
@@ -223,7 +225,7 @@ export class Fleet {
     }
   }
 
-  /** Waits until every one of these guests executes on exactly one host, has a process there only, and has so for `steadyMs`. */
+  /** Waits until each guest has executed on exactly one host, with no process on any other, for `steadyMs`. */
   async settled(
     guests: readonly string[],
     { withinMs, steadyMs = 500, on }: { withinMs: number; steadyMs?: number; on?: readonly string[] },
@@ -241,7 +243,8 @@ export class Fleet {
       async (record) => {
         sinceMs = isSettled(record) ? Math.min(sinceMs, record.nowMs) : Number.POSITIVE_INFINITY;
         if (record.nowMs - sinceMs < steadyMs) return false;
-        // Callers read the guests' hosts from the result, and a guest that waits for a CPU executes nowhere.
+        // Check the full record again before returning it: callers read the guests' hosts from it, and a guest that is
+        // waiting for a CPU appears to execute nowhere.
         whole = await this.recorder.look();
         return isSettled(whole);
       },
@@ -250,7 +253,7 @@ export class Fleet {
     return whole ?? last;
   }
 
-  /** Waits until these guests are settled, and every agent that is awake hears the others that are, and holds a lease from them. */
+  /** Waits until every awake agent reaches the other awake agents and holds a lease, and the guests are settled. */
   async calm(guests: readonly string[], withinMs = 120_000): Promise<void> {
     const endMs = nowMs() + withinMs;
     const awake = this.hosts.filter(({ isAwake }) => isAwake);
@@ -264,26 +267,26 @@ export class Fleet {
     await this.settled(guests, { withinMs: endMs - nowMs() });
   }
 
-  /** Incarnation of every host that is awake: a host that was fenced or has booted begins another one. */
+  /** Returns the incarnation of every awake host. It rises when a host is fenced or reboots. */
   async incarnations(): Promise<ReadonlyMap<string, number>> {
     const awake = this.hosts.filter(({ isAwake }) => isAwake);
     const each = awake.map(async (host) => [host.name, (await host.snapshot()).claims.inc] as const);
     return new Map(await Promise.all(each));
   }
 
-  /** Waits until the recorder's clock has passed `forMs` from now; for faults that last a certain time. */
+  /** Waits `forMs` by the recorder's clock. Used for faults of a fixed duration. */
   async pass(forMs: number): Promise<void> {
     const endMs = nowMs() + forMs;
     while (nowMs() < endMs) await delay(Math.min(100, Math.max(1, endMs - nowMs())));
   }
 
-  /** The one host that executes the guest; waits for it. */
+  /** Waits until exactly one host executes the guest, and returns that host. */
   async ownerOf(guest: string): Promise<FleetHost> {
     const record = await this.settled([guest], { withinMs: 120_000, steadyMs: 0 });
     return this.host(executingOn(record, guest)[0] ?? "");
   }
 
-  /** The same, once every agent that is awake names it as the guest's owner. */
+  /** Like {@link ownerOf}, but also waits until every awake agent reports that host as the owner. */
   async knownOwnerOf(guest: string): Promise<FleetHost> {
     await this.calm([guest]);
     const owner = await this.ownerOf(guest);
@@ -295,7 +298,7 @@ export class Fleet {
     return owner;
   }
 
-  /** Where everything is, for messages of failures. */
+  /** Summarizes guest locations and cuts for failure messages. */
   describe(record: RunRecord): string {
     const places = this.guests.map(
       (guest) => `${guest}: executes on [${executingOn(record, guest)}], present on [${presentOn(record, guest)}]`,
@@ -315,12 +318,12 @@ export class Fleet {
   }
 }
 
-/** No test lasts this long, ms. */
+/** Age at which a fleet directory is considered stale. No test runs this long. */
 const leftAfterMs = 24 * 3_600_000;
 
 /**
- * A test that was killed took its processes along, but not its files. Whether it still runs cannot be told by a pid: it may
- * live in another pid namespace that shares this folder.
+ * Removes the directories that killed tests left behind. Staleness is judged by age, because a pid says nothing about a
+ * test in another pid namespace that shares the temporary directory.
  */
 function removeLeftFolders(): void {
   for (const name of readdirSync(tmpdir())) {

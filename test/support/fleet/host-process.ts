@@ -1,4 +1,4 @@
-/** A daemon inside a private host: its log in a file, its pid as the machine outside sees it, signals straight to it. */
+/** A daemon inside a private host. It logs to a file and is signaled directly by its pid in the outer namespace. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,16 +6,15 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { PrivateLibvirtd } from "../libvirtd.ts";
 
-/** Kept between runs, as a unit would: it halves the time that an agent takes to start. */
+/** Node's compile cache. Keeping it between runs, as a systemd unit would, halves the agent's startup time. */
 const compileCache = join(tmpdir(), "berth-compile-cache");
 
-/** One running daemon. */
 export class HostProcess {
   readonly #entry: ChildProcess;
   readonly pid: number;
   readonly logFile: string;
   readonly ended: Promise<void>;
-  /** Where its part of the log begins: earlier lives wrote before it. */
+  /** Offset in the log file at which this process's output begins. Earlier runs wrote the part before it. */
   readonly #logStart: number;
   #stopped = false;
   #killed = false;
@@ -34,7 +33,7 @@ export class HostProcess {
     this.#logStart = parts.logStart;
   }
 
-  /** Starts `command` inside the host; it ends with the host at the latest. */
+  /** Starts `command` inside the host. The process cannot outlive the host. */
   static async start(
     host: PrivateLibvirtd,
     logFile: string,
@@ -56,12 +55,12 @@ export class HostProcess {
     return this.#entry.exitCode === null && this.#entry.signalCode === null;
   }
 
-  /** It was sent SIGSTOP, and no SIGCONT since. */
+  /** Whether the process was sent SIGSTOP and no SIGCONT since. */
   get stopped(): boolean {
     return this.#stopped;
   }
 
-  /** It was sent SIGKILL. On a busy machine {@link running} follows seconds later. */
+  /** Whether the process was sent SIGKILL. On a busy machine, {@link running} can stay true for seconds afterward. */
   get killed(): boolean {
     return this.#killed;
   }
@@ -71,33 +70,33 @@ export class HostProcess {
     process.kill(this.pid, name);
     this.#killed ||= name === "SIGKILL";
     if (name === "SIGSTOP" || name === "SIGCONT") this.#stopped = name === "SIGSTOP";
-    // nsenter stops itself when its child is stopped, and would never tell of its end.
+    // nsenter stops itself when its child stops, and would then never report the child's exit.
     if (name === "SIGCONT" || name === "SIGKILL") this.#entry.kill("SIGCONT");
   }
 
   /**
-   * The host goes down with everything in it. nsenter has to stay until it has taken note of its child's end: killed before
-   * that it would leave the zombie to the machine's first process, which in a container may not reap, and the kernel would
-   * wait for it before it lets go of the host. It may have stopped itself, and do so again at any moment.
+   * Call when the whole host goes down. nsenter must survive until it has reaped its child. Otherwise the zombie passes
+   * to the machine's init process, which in a container may never reap it, and the kernel would never release the
+   * host's namespace. nsenter can stop itself at any time, so it is sent SIGCONT until it exits.
    */
   forget(): void {
     const again = setInterval(() => this.#entry.kill("SIGCONT"), 20);
     void this.ended.then(() => clearInterval(again));
   }
 
-  /** Kills it and waits until it is gone. */
+  /** Kills the process and waits for it to exit. */
   async kill(): Promise<void> {
     this.signal("SIGKILL");
     await this.ended;
   }
 
-  /** What it said in this life. */
+  /** Returns the output of this run of the daemon. */
   log(): string {
     return readFileSync(this.logFile).subarray(this.#logStart).toString("utf8");
   }
 }
 
-/** `nsenter` stays as the parent of what it started in the host's pid namespace; that child is the daemon. */
+/** Returns the pid of the daemon, which is the child that `nsenter` forked in the host's pid namespace. */
 async function childOf(entry: ChildProcess): Promise<number> {
   const path = `/proc/${entry.pid}/task/${entry.pid}/children`;
   while (entry.exitCode === null && entry.signalCode === null) {

@@ -1,6 +1,6 @@
 /**
- * One thing that happens to a fleet, from the calm before it to the calm after it: what has to hold is checked on what the
- * recorder saw in between, and one line with the figures is printed.
+ * An incident is a fault in a test fleet, from the steady state before it to the steady state after it. Its invariants
+ * are checked against the recorder's observations, and one line of measurements is printed.
  */
 import { grantMs } from "@berth/claims";
 import { expect } from "vitest";
@@ -18,25 +18,24 @@ import {
   timeToExactlyOne,
 } from "./run-record.ts";
 
-/** What is allowed, and when it has to be over. */
+/** The expected outcome of an incident. */
 export interface Outcome {
-  /** Guests that have to execute on exactly one host each in the end. @default all of the fleet */
+  /** Guests that must each execute on exactly one host at the end. @default all guests of the fleet */
   readonly guests?: readonly string[];
-  /** Hosts that they have to be on. @default any */
+  /** Hosts on which the guests must end up. @default any */
   readonly on?: readonly string[];
-  /** Hypervisor processes that had to end, as `guest on host`. @default none */
+  /** Hypervisor processes that must have exited, as `guest on host`. @default none */
   readonly ended?: readonly string[];
-  /** Those that may have ended beside them, and beside all those of a host that was fenced or booted. @default none */
+  /** Further processes that may have exited. Those of a fenced or rebooted host always may. @default none */
   readonly mayEnd?: readonly string[];
-  /** Said aloud where it may be more. @default 0 */
+  /** Tolerated total time with two executing copies of a guest. @default 0 */
   readonly overlapMaxMs?: number;
-  /** From the fault to exactly one. @default {@link takeoverBoundMs} */
+  /** Time allowed from the fault until each guest is on exactly one host. @default {@link failoverBoundMs} */
   readonly withinMs?: number;
-  /** Guests that have to have executed all the time. @default none */
+  /** Guests that must have executed without interruption. @default none */
   readonly undisturbed?: readonly string[];
 }
 
-/** Figures of an incident. */
 export interface Figures {
   readonly overlapMs: number;
   readonly exactlyOneMs: number;
@@ -44,23 +43,24 @@ export interface Figures {
 }
 
 /**
- * From a fault to the guest running elsewhere: D_A, and for claim, fence and start what the formula of docs/protocol.md ("Failover") has, five times
- * over, because all hosts share two processors.
+ * Upper bound from a fault until the guest runs elsewhere: D_A plus five times what docs/protocol.md ("Failover")
+ * allows for claim, fence and start, because all hosts share two CPUs.
  */
 export function takeoverBoundMs(fleet: Fleet): number {
   return grantMs(fleet.profile) + fleet.profile.renewMs + 10_000;
 }
 
-/** A guest that shares two processors with three hosts may wait this long for its turn; it was not suspended. */
+/**
+ * A shorter gap in a guest's ticks counts as CPU starvation rather than a pause, because three hosts share two CPUs.
+ */
 const starvedMs = 1_500;
 
-/** The incident under way. */
 export class Incident {
   readonly #fleet: Fleet;
   readonly #title: string;
   readonly sinceMs: number;
   readonly #incarnations: ReadonlyMap<string, number>;
-  /** Left on the disks by earlier incidents that were allowed to. */
+  /** Disk faults left by earlier incidents that tolerated an overlap. */
   readonly #diskFaults: readonly string[];
   #faultMs: number;
 
@@ -73,23 +73,23 @@ export class Incident {
     this.#faultMs = this.sinceMs;
   }
 
-  /** Begins with every guest in `calm` on exactly one host, and every agent that is there in full possession of its powers. */
+  /** Starts an incident once each guest in `steadyGuests` is on exactly one host and every running agent is ready. */
   static async begin(fleet: Fleet, title: string, calm: readonly string[] = fleet.guests): Promise<Incident> {
     await fleet.calm(calm);
     return new Incident(fleet, title, await fleet.incarnations());
   }
 
-  /** Times count from here on. */
+  /** Marks the time of the fault, from which recovery is measured. */
   fault(atMs: number = nowMs()): void {
     this.#faultMs = atMs;
   }
 
-  /** Waits for the calm, checks, prints. */
+  /** Waits until the fleet is steady, checks the outcome, and prints the measurements. */
   async finish(outcome: Outcome = {}): Promise<Figures> {
     const { guests = this.#fleet.guests, on, withinMs = takeoverBoundMs(this.#fleet) } = outcome;
     const leftMs = Math.max(1_000, this.#faultMs + withinMs - nowMs());
     await this.#fleet.settled(guests, { withinMs: leftMs, ...(on === undefined ? {} : { on }) });
-    // A host that was fenced clears away before it begins anew: only then is it known what ended.
+    // A fenced host destroys its guests before it rejoins, so the list of exited processes is complete only then.
     await this.#fleet.calm(guests);
     const record = await this.#fleet.recorder.look(this.sinceMs);
     const figures = this.#figures(record, guests);
@@ -101,7 +101,7 @@ export class Incident {
     return figures;
   }
 
-  /** Nothing is destroyed but what has to be: where the host's claims were fenced away, or where the case says so. */
+  /** Checks that the expected processes exited, and that no others did except on fenced or rebooted hosts. */
   #checkEnds(ended: readonly string[], fenced: readonly string[], { ended: hadTo = [], mayEnd = [] }: Outcome): void {
     expect(ended, `${this.#title}: hypervisor processes that ended`).toEqual(expect.arrayContaining([...hadTo]));
     const needless = ended.filter((text) => {
@@ -111,7 +111,7 @@ export class Incident {
     expect(needless, `${this.#title}: destroyed without need`).toEqual([]);
   }
 
-  /** Hosts whose incarnation is another than in the beginning: fenced by the others, or booted. */
+  /** Returns the hosts whose incarnation has changed, because they were fenced or rebooted. */
   async #begunAnew(): Promise<readonly string[]> {
     const now = await this.#fleet.incarnations();
     const hosts = this.#fleet.hosts.map(({ name }) => name);
@@ -154,7 +154,7 @@ export class Incident {
   }
 }
 
-/** What kept a guest from executing since `sinceMs` where it executes now: libvirt was told to suspend it, or it gave no sign of life for long. */
+/** Returns the suspends and long tick gaps of a guest since `sinceMs`, on the host where it executes now. */
 export function disturbancesOf(record: RunRecord, guest: string, sinceMs: number) {
   const here = executingOn(record, guest);
   return [
@@ -163,7 +163,10 @@ export function disturbancesOf(record: RunRecord, guest: string, sinceMs: number
   ].filter((one) => one.guest === guest && here.includes(one.host));
 }
 
-/** Hypervisor processes that ended after `sinceMs`, as `guest on host`, sorted; not those that a held disk kept from ever executing. */
+/**
+ * Returns the hypervisor processes that exited after `sinceMs`, as sorted `guest on host` strings. Processes that never
+ * executed, such as those blocked by a disk lock, are omitted.
+ */
 export function endsOf(record: RunRecord, sinceMs: number): readonly string[] {
   const executed = ({ guest, host, openMs, closeMs = record.nowMs }: ProcessLife) => {
     const own = record.spans.filter((span) => span.guest === guest && span.host === host);
@@ -173,7 +176,7 @@ export function endsOf(record: RunRecord, sinceMs: number): readonly string[] {
   return ended.map(({ guest, host }) => `${guest} on ${host}`).sort();
 }
 
-/** Guests that have a hypervisor process on this host now, as `guest on host`. */
+/** Returns the guests that have a hypervisor process on this host, as `guest on host`. */
 export async function guestsOn(fleet: Fleet, host: string): Promise<readonly string[]> {
   const record = await fleet.recorder.look();
   return fleet.guests.filter((guest) => presentOn(record, guest).includes(host)).map((guest) => `${guest} on ${host}`);

@@ -1,4 +1,4 @@
-/** A fleet whose guests all begin on h1, and what an operator does with it. */
+/** A test fleet whose guests all start on h1, and helpers that migrate them. */
 import { execFile, spawn } from "node:child_process";
 import { mkdirSync, readdirSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -11,7 +11,7 @@ import { Fleet, type FleetInit } from "./fleet.ts";
 import { type FleetHost, launcher } from "./fleet-host.ts";
 import { cardOf, localFolder } from "./moving-guests.ts";
 
-/** A guest called `local` has its disk on h1. Hosts have the bridge `br0` until their next boot. */
+/** Starts the fleet. A guest named `local` has its disk on h1. Each host has the bridge `br0` until its next boot. */
 export async function startMovingFleet(init: FleetInit): Promise<Fleet> {
   const guests = init.guests.map((guest) => ({ ...guest, host: "web" }));
   const fleet = await Fleet.start({ profile: "lan", ...init, guests, berth: false });
@@ -29,7 +29,7 @@ export async function startMovingFleet(init: FleetInit): Promise<Fleet> {
   return fleet;
 }
 
-/** Types a command on a host. */
+/** Runs a `berth` command on a host. */
 export function berth(host: FleetHost, line: string): Promise<{ code: number; stdout: string; stderr: string }> {
   return host.libvirtd.run(launcher, ...line.split(" ")).then(
     (said) => ({ code: 0, ...said }),
@@ -37,7 +37,7 @@ export function berth(host: FleetHost, line: string): Promise<{ code: number; st
   );
 }
 
-/** The guest's owner and the other hosts, once all is calm and the first of those would take it live. */
+/** Returns the guest's owner and the other hosts, once the fleet is steady and a live migration to `to` is possible. */
 export async function route(fleet: Fleet, guest: string): Promise<[from: FleetHost, to: FleetHost, third: FleetHost]> {
   const from = await fleet.ownerOf(guest);
   const [to = from, third = from] = fleet.hosts.filter((host) => host !== from);
@@ -51,17 +51,20 @@ export async function route(fleet: Fleet, guest: string): Promise<[from: FleetHo
   return [from, to, third];
 }
 
-/** How the guest's last move from this host stands. */
+/** Returns the status of the guest's last migration from this host. */
 export async function moveOf(from: FleetHost, guest: string): Promise<MoveItem | undefined> {
   return (await agentOf(from).move(from.name, "list", {})).items.find((item) => item.guest === guest);
 }
 
-/** Names in the host's own folder of disks. */
+/** Lists the host's local image directory. */
 export function localFiles(host: FleetHost): string[] {
   return readdirSync(host.disk(localFolder));
 }
 
-/** What the answering guest with this number tells a client on that host, from now until the host ends. */
+/**
+ * Polls the answering guest with this number from `host`. The returned array grows with each response until the host
+ * stops.
+ */
 export async function answersAt(host: FleetHost, number: number): Promise<readonly number[]> {
   const { mac, address } = cardOf(number);
   await host.libvirtd.run("ip", "neigh", "replace", address, "lladdr", mac, "dev", "br0");
@@ -77,7 +80,10 @@ export async function answersAt(host: FleetHost, number: number): Promise<readon
   return answers;
 }
 
-/** `virsh migrate` as an operator types it. `--unsafe`: libvirt cannot know that these hosts share a local folder. */
+/**
+ * Runs `virsh migrate --live`. `--unsafe` is needed because libvirt cannot know that these hosts share a local
+ * directory.
+ */
 export async function virshMigrate(
   from: FleetHost,
   to: FleetHost,

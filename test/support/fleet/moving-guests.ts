@@ -1,10 +1,10 @@
-/** What the guests of a fleet need to show something of a move. Each function changes a definition. */
+/** Transformations of domain XML for migration tests. */
 import { readFileSync } from "node:fs";
 import { tinyGuestType } from "../tiny-guest.ts";
 import { answeringRom, cardSlot } from "./answering-rom.ts";
 import { romFile } from "./ticking-guest.ts";
 
-/** Each host has its own. */
+/** The image directory that is local to each host. */
 export const localFolder = "/var/lib/libvirt/images";
 
 /**
@@ -13,7 +13,10 @@ export const localFolder = "/var/lib/libvirt/images";
  */
 const migratableTimer = "<clock offset='utc'><timer name='pit' tickpolicy='discard'/></clock>";
 
-/** Memory that is not empty: QEMU sends no zeros, and a move would be over before anything can happen to it. */
+/**
+ * Fills guest memory with data. QEMU skips zero pages, so a migration would otherwise finish before a test could
+ * interfere.
+ */
 export function withBallast(xml: string, mib = 8): string {
   const file = romFile(`ballast-${mib}`, Buffer.alloc(mib << 20, "ballast"));
   const args = ["-device", `loader,file=${file},addr=0x100000,force-raw=on`].map((arg) => `<qemu:arg value='${arg}'/>`);
@@ -27,12 +30,12 @@ export function withLocalDisk(xml: string): string {
   return xml.replace(/<source file='[^']*\//, `<source file='${localFolder}/`);
 }
 
-/** Of the answering guest with this number, from 1 to 9. */
+/** Returns the MAC and IP address of the answering guest with this number, from 1 to 9. */
 export function cardOf(number: number): { readonly mac: string; readonly address: string } {
   return { mac: `52:54:00:77:00:0${number}`, address: `10.77.0.10${number}` };
 }
 
-/** A writing guest answers on the bridge `br0`. */
+/** Makes a writing guest answer UDP datagrams on the bridge `br0`. */
 export function withAnswers(xml: string, number: number): string {
   const rom = /type='rom'>([^<]+)/.exec(xml)?.[1] ?? "";
   const card = `<interface type='bridge'><mac address='${cardOf(number).mac}'/><source bridge='br0'/><model type='ne2k_pci'/><rom enabled='no'/><address type='pci' bus='0' slot='${cardSlot}'/></interface>`;

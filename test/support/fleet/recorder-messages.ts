@@ -1,7 +1,7 @@
-/** What a test and its recorder's process say to each other. */
+/** IPC messages between a test and its recorder process. */
 import type { RunRecord } from "./run-record.ts";
 
-/** To the recorder. Sockets of guests are at `<folder>/<host>/<guest>`. */
+/** A request to the recorder. The guests' serial sockets are at `<folder>/<host>/<guest>`. */
 export type RecorderRequest =
   | {
       readonly kind: "listen";
@@ -9,13 +9,13 @@ export type RecorderRequest =
       readonly hosts: readonly string[];
       readonly guests: readonly string[];
     }
-  /** Listens to this libvirtd from now on, in place of an earlier one of the host. */
+  /** Subscribes to this libvirtd's events, replacing any earlier subscription for the host. */
   | { readonly kind: "watch"; readonly host: string; readonly uri: string }
   | { readonly kind: "unwatch"; readonly host: string }
-  /** Everything that goes on at `sinceMs` or later. */
+  /** Requests the record of everything at or after `sinceMs`. */
   | { readonly kind: "look"; readonly sinceMs: number };
 
-/** Each request gets one answer, with its number. */
+/** The response to the request with the same `id`. */
 export type RecorderAnswer =
   | { readonly id: number; readonly record: RunRecord }
   | { readonly id: number; readonly done: true }

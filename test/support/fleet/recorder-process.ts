@@ -1,6 +1,6 @@
 /**
- * The recorder: a process of its own before all others of the machine, so that neither the test nor the fleet delays what
- * it writes down, with one clock for all hosts. Guests reach it by their serial ports, libvirt by its events.
+ * The recorder process. It runs separately and at high priority, so that neither the test nor the fleet delays its
+ * timestamps, and it uses one clock for all hosts. Its inputs are the guests' serial ports and libvirt's events.
  */
 import { mkdirSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
@@ -11,7 +11,10 @@ import { type ConnectionKeeper, keepConnected } from "node-libvirt";
 import type { RecorderAnswer, RecorderRequest } from "./recorder-messages.ts";
 import type { LifecycleRecord, ProcessLife, RunRecord, Span } from "./run-record.ts";
 
-/** A guest that gave no sign for this long did not execute. @default 250: twelve ticks; a loaded machine delays some */
+/**
+ * A guest that sends no tick for this long counts as not executing. This is twelve ticks, because a loaded machine
+ * delays some.
+ */
 const gapMs = 250;
 
 const spans: { -readonly [Key in keyof Span]: Span[Key] }[] = [];
@@ -26,7 +29,7 @@ const nowMs = () => Number(process.hrtime.bigint()) / 1e6;
 function onGuest(host: string, guest: string, socket: Socket): void {
   const life: (typeof processes)[number] = { host, guest, openMs: nowMs() };
   processes.push(life);
-  // A guest with a disk signs what it writes.
+  // Send the host number, with which a guest that has a disk tags its writes.
   socket.write(Uint8Array.of(Number(host.slice(1))));
   let span: (typeof spans)[number] | undefined;
   socket.on("data", (ticks) => {
@@ -39,7 +42,7 @@ function onGuest(host: string, guest: string, socket: Socket): void {
     span.toMs = atMs;
     span.ticks += ticks.length;
   });
-  // A hypervisor process that is killed ends its connection in any way it likes.
+  // A killed QEMU process's connection can end with an error.
   socket.on("error", () => socket.destroy());
   socket.on("close", () => {
     life.closeMs = nowMs();
@@ -74,7 +77,7 @@ async function watch(host: string, uri: string): Promise<void> {
     delayMaximumMs: 200,
     keepAlive,
     onConnected: (connection) => {
-      // Refused only by a daemon that ends at this moment; the next connection subscribes again.
+      // Fails only if the daemon is exiting. The next connection subscribes again.
       connection.domains
         .onLifecycle(({ domain, event, detail }) => note(host, domain.name, event, detail))
         .catch(() => {});
@@ -123,10 +126,10 @@ process.on("message", ({ id, request }: { id: number; request: RecorderRequest }
     (error: unknown) => send({ id, problem: error instanceof Error ? error.message : String(error) }),
   );
 });
-// It ends with its test, also when that is killed.
+// Exit with the test process, even if that is killed.
 process.on("disconnect", () => process.exit(0));
 try {
   setPriority(-15);
 } catch {
-  // Not permitted here: then its lateness, which it measures, may be larger.
+  // Without the privilege, the recorder's lag may be larger. It is measured either way.
 }

@@ -1,4 +1,4 @@
-/** The recorder as a test holds it: a process of its own, asked by messages. */
+/** The test's client for the recorder process. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
@@ -7,12 +7,11 @@ import type { RunRecord } from "./run-record.ts";
 
 const program = fileURLToPath(new URL("./recorder-process.ts", import.meta.url));
 
-/** Now, by the clock of the recorder and of every process of this machine, in milliseconds. */
+/** Returns the machine's monotonic clock in milliseconds. All processes share it, including the recorder. */
 export function nowMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** One recorder for one fleet. */
 export class Recorder {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (answer: RecorderAnswer) => void>();
@@ -37,7 +36,7 @@ export class Recorder {
     return recorder;
   }
 
-  /** Takes in a libvirtd's lifecycle events from now on; across its restarts, until another is named. */
+  /** Records a libvirtd's lifecycle events, across its restarts, until the host is watched at another URI. */
   async watch(host: string, uri: string): Promise<void> {
     await this.#ask({ kind: "watch", host, uri });
   }
@@ -46,7 +45,7 @@ export class Recorder {
     await this.#ask({ kind: "unwatch", host });
   }
 
-  /** Everything that went on at `sinceMs` or later. */
+  /** Returns the record of everything at or after `sinceMs`. */
   async look(sinceMs = 0): Promise<RunRecord> {
     const answer = await this.#ask({ kind: "look", sinceMs });
     if ("record" in answer) return answer.record;

@@ -20,8 +20,8 @@ function record(spans: readonly Span[], more: Partial<RunRecord> = {}): RunRecor
   return { nowMs: 1_000, spans, processes: [], events: [], lagMaxMs: 0, ...more };
 }
 
-describe("what a record of executing guests says", () => {
-  it("counts the time in which two hosts executed one guest, and nothing else, as overlap", () => {
+describe("analysis of a run record", () => {
+  it("counts as overlap only the time in which two hosts executed the same guest", () => {
     const spans = [span("h1", 0, 100), span("h2", 90, 200), span("h2", 0, 200, false, "g2"), span("h1", 201, 300)];
     expect(overlapsOf(spans)).toEqual([{ guest: "g1", hosts: ["h1", "h2"], fromMs: 90, ms: 10 }]);
     expect(overlapMs(spans)).toBe(10);
@@ -30,11 +30,11 @@ describe("what a record of executing guests says", () => {
     expect(overlapMs([span("h3", 0, 500), span("h1", 0, 100), span("h2", 50, 60)])).toBe(120);
   });
 
-  it("names a moment that two hosts share, however short", () => {
+  it("reports an overlap of zero length", () => {
     expect(overlapsOf([span("h1", 0, 100), span("h2", 100, 200)])).toHaveLength(1);
   });
 
-  it("measures the way from one host to another, and a pause on the same host", () => {
+  it("measures a handover between hosts and a pause on one host", () => {
     const spans = [span("h1", 0, 100), span("h1", 400, 500), span("h2", 900, 1_000, true)];
     expect(handOversOf(spans)).toEqual([{ guest: "g1", from: "h1", to: "h2", lastMs: 500, firstMs: 900 }]);
     expect(pausesOf(spans)).toEqual([{ guest: "g1", host: "h1", ms: 300 }]);
@@ -42,17 +42,17 @@ describe("what a record of executing guests says", () => {
   });
 
   it.each<[string, readonly Span[], number | undefined]>([
-    ["0 where it never ceased", [span("h1", 0, 990, true)], 0],
-    ["until it went on", [span("h1", 0, 200), span("h1", 500, 990, true)], 400],
-    ["until it began elsewhere", [span("h1", 0, 120), span("h2", 700, 990, true)], 600],
+    ["0 if it never stopped", [span("h1", 0, 990, true)], 0],
+    ["until it resumed", [span("h1", 0, 200), span("h1", 500, 990, true)], 400],
+    ["until it started on another host", [span("h1", 0, 120), span("h2", 700, 990, true)], 600],
     ["until the other copy stopped", [span("h1", 0, 990, true), span("h2", 50, 300)], 200],
-    ["none while two execute", [span("h1", 0, 990, true), span("h2", 50, 990, true)], undefined],
-    ["none while no copy executes", [span("h1", 0, 500)], undefined],
-  ])("says how long it took until exactly one executed for good: %s", (_case, spans, expected) => {
+    ["undefined while two copies execute", [span("h1", 0, 990, true), span("h2", 50, 990, true)], undefined],
+    ["undefined while no copy executes", [span("h1", 0, 500)], undefined],
+  ])("measures the time until exactly one copy keeps executing: %s", (_case, spans, expected) => {
     expect(timeToExactlyOne(record(spans), "g1", 100)).toBe(expected);
   });
 
-  it("tells executing from being there", () => {
+  it("distinguishes an executing guest from one that only has a process", () => {
     const processes = [
       { host: "h1", guest: "g1", openMs: 0 },
       { host: "h2", guest: "g1", openMs: 10 },
@@ -63,7 +63,7 @@ describe("what a record of executing guests says", () => {
     expect(presentOn(seen, "g1")).toEqual(["h1", "h2"]);
   });
 
-  it("compares libvirt's events with the guests' own signs", () => {
+  it("measures the delay between guest ticks and libvirt events", () => {
     const events = [
       { host: "h1", guest: "g1", event: "suspended", detail: "paused", atMs: 107 },
       { host: "h1", guest: "g1", event: "resumed", detail: "unpaused", atMs: 399 },

@@ -1,20 +1,23 @@
 /**
- * What a recorder saw of guests that executed, and what follows from it. All times are milliseconds of the machine's one
- * monotonic clock, which every process on it shares. Pure: intervals in, figures out.
+ * The recorder's observations of guest execution, and pure functions that analyze them. All times are milliseconds on
+ * the machine's monotonic clock, which all processes share.
  */
 
-/** A stretch of time in which a guest executed on one host without a gap: from its first to its last sign of life. */
+/** An interval in which a guest executed on one host without a gap, from its first tick to its last. */
 export interface Span {
   readonly host: string;
   readonly guest: string;
   readonly fromMs: number;
   readonly toMs: number;
   readonly ticks: number;
-  /** Whether it goes on, as far as is known. */
+  /** Whether the guest was still executing when the record was taken. */
   readonly open: boolean;
 }
 
-/** A hypervisor process of a guest, executing or not; `closeMs` is absent while it lives. */
+/**
+ * The lifetime of a guest's hypervisor process, whether executing or paused. `closeMs` is absent while the process
+ * runs.
+ */
 export interface ProcessLife {
   readonly host: string;
   readonly guest: string;
@@ -22,7 +25,7 @@ export interface ProcessLife {
   readonly closeMs?: number;
 }
 
-/** A lifecycle event as libvirt told it, by the time at which it arrived. */
+/** A libvirt lifecycle event with its arrival time. */
 export interface LifecycleRecord {
   readonly host: string;
   readonly guest: string;
@@ -31,13 +34,13 @@ export interface LifecycleRecord {
   readonly atMs: number;
 }
 
-/** Everything that was seen since some moment. */
+/** Everything that the recorder observed since a given time. */
 export interface RunRecord {
   readonly nowMs: number;
   readonly spans: readonly Span[];
   readonly processes: readonly ProcessLife[];
   readonly events: readonly LifecycleRecord[];
-  /** By how much the recorder itself was late at the worst: no time of a sign of life is more wrong than this and one tick. */
+  /** The recorder's maximum event loop lag. No tick's timestamp is off by more than this plus one tick interval. */
   readonly lagMaxMs: number;
 }
 
@@ -49,7 +52,7 @@ export interface Overlap {
   readonly ms: number;
 }
 
-/** Every pair of stretches of one guest on two hosts that have time in common, after `sinceMs`. */
+/** Returns every overlap after `sinceMs` between spans of the same guest on different hosts. */
 export function overlapsOf(spans: readonly Span[], sinceMs = 0): readonly Overlap[] {
   const overlaps: Overlap[] = [];
   const ordered = [...spans].sort((a, b) => a.fromMs - b.fromMs);
@@ -65,7 +68,7 @@ export function overlapsOf(spans: readonly Span[], sinceMs = 0): readonly Overla
   return overlaps;
 }
 
-/** Milliseconds of time in common, all pairs together. */
+/** Returns the total duration of all overlaps. */
 export function overlapMs(spans: readonly Span[], sinceMs = 0): number {
   return overlapsOf(spans, sinceMs).reduce((sum, { ms }) => sum + ms, 0);
 }
@@ -75,12 +78,12 @@ export interface HandOver {
   readonly guest: string;
   readonly from: string;
   readonly to: string;
-  /** The last sign of life on the one, and the first on the other. */
+  /** Time of the last tick on the old host. `firstMs` is that of the first tick on the new host. */
   readonly lastMs: number;
   readonly firstMs: number;
 }
 
-/** Every change of host of every guest, in order of time. */
+/** Returns all handovers in chronological order. */
 export function handOversOf(spans: readonly Span[]): readonly HandOver[] {
   const handOvers: HandOver[] = [];
   for (const own of byGuest(spans)) {
@@ -95,7 +98,7 @@ export function handOversOf(spans: readonly Span[]): readonly HandOver[] {
   return handOvers.sort((a, b) => a.firstMs - b.firstMs);
 }
 
-/** Stretches in which a guest's copy did not execute and then went on where it was. */
+/** Returns the intervals in which a guest stopped executing and then resumed on the same host. */
 export function pausesOf(spans: readonly Span[], sinceMs = 0): readonly { guest: string; host: string; ms: number }[] {
   return byGuest(spans).flatMap((own) => {
     own.sort((a, b) => a.fromMs - b.fromMs);
@@ -123,8 +126,8 @@ export function presentOn(record: RunRecord, guest: string): readonly string[] {
 }
 
 /**
- * Time from `sinceMs` until the guest executed on exactly one host for good, 0 where that never ceased; undefined where it
- * does not now.
+ * Returns the time from `sinceMs` until the guest executed on exactly one host and stayed so. Returns 0 if that was
+ * true throughout, and undefined if it is not true at the end of the record.
  */
 export function timeToExactlyOne(record: RunRecord, guest: string, sinceMs: number): number | undefined {
   if (executingOn(record, guest).length !== 1) return undefined;
@@ -133,7 +136,7 @@ export function timeToExactlyOne(record: RunRecord, guest: string, sinceMs: numb
     new Set(own.filter((s) => s.fromMs <= atMs && (s.open || s.toMs >= atMs)).map(({ host }) => host)).size;
   const bounds = own.flatMap((s) => (s.open ? [s.fromMs] : [s.fromMs, s.toMs])).filter((ms) => ms > sinceMs);
   const moments = [...new Set([sinceMs, ...bounds])].sort((a, b) => a - b);
-  // From the end backwards while exactly one executes, both at each bound and between it and the next.
+  // Walk backward through the intervals between span boundaries for as long as exactly one copy executes.
   let settledMs = moments.at(-1) ?? sinceMs;
   for (let index = moments.length - 1; index >= 0; index -= 1) {
     const at = moments[index] ?? sinceMs;
@@ -144,7 +147,7 @@ export function timeToExactlyOne(record: RunRecord, guest: string, sinceMs: numb
   return settledMs - sinceMs;
 }
 
-/** How late libvirt's events were compared with the guests' own signs of life, sorted, milliseconds. */
+/** Returns the sorted delays, in milliseconds, between a guest's ticks stopping or resuming and libvirt's event. */
 export function eventLateness(record: RunRecord): { readonly suspended: number[]; readonly resumed: number[] } {
   const near = (event: LifecycleRecord, moment: (span: Span) => number) => {
     const distances = record.spans

@@ -1,7 +1,8 @@
 /**
- * A guest that shows by itself that it executes: a ROM of some sixty bytes which lets the timer interrupt it fifty times
- * a second and writes one byte to its serial port each time. The port is a unix socket of the recorder's. So no program has
- * to be asked and none can be late: no byte, no executed instruction; socket closed, no process.
+ * A guest that proves its own execution. Its ROM of about 60 bytes programs the timer to interrupt 50 times a second
+ * and writes one byte (a tick) to the serial port on each interrupt. The port is connected to a Unix socket of the
+ * recorder. No other program has to be queried, so none can add delay: no ticks means no execution, and a closed socket
+ * means no process.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,12 +13,12 @@ import { writingRom } from "./writing-rom.ts";
 /** Time between two bytes while the guest executes. */
 export const tickMs = 20;
 
-/** The timer counts at 1,193,182 Hz (8254). */
+/** The 8254 timer counts at 1,193,182 Hz. */
 const divisor = Math.round((1_193_182 * tickMs) / 1000);
 const romBytes = 64 * 1024;
 const codeOffset = 0xf000;
 const handlerOffset = 0xf080;
-/** The processor starts 16 bytes below the top of the address space, where the ROM's end is mapped. */
+/** The x86 reset vector is 16 bytes below the top of the address space, where the end of the ROM is mapped. */
 const resetOffset = 0xfff0;
 
 function word(value: number): readonly [number, number] {
@@ -30,16 +31,16 @@ function out(port: number, value: number): readonly number[] {
 }
 
 /**
- * The processor's own interrupt controller lets nothing pass until it is told otherwise. QEMU's emulation takes the older
- * controller's line for line 0 (a store to its register at 0xfee00350, which real processors would not allow in real
- * mode); KVM lets it be turned off (bit 11 of model-specific register 0x1b), which the emulation does not heed.
+ * Code that lets 8259 interrupts through the local APIC, which masks them after reset. Under emulation, LINT0 is set to
+ * ExtINT by a store to 0xfee00350, which real CPUs would not allow in real mode. Under KVM the APIC is disabled instead
+ * (bit 11 of MSR 0x1b), which the emulation ignores.
  */
 const passInterrupts = {
   qemu: [0x66, 0x67, 0xc7, 0x05, 0x50, 0x03, 0xe0, 0xfe, 0x00, 0x07, 0x00, 0x00], // mov dword [0xfee00350], 0x700
   kvm: [0x66, 0xb9, 0x1b, 0, 0, 0, 0x0f, 0x32, 0x80, 0xe4, 0xf7, 0x0f, 0x30], // mov ecx, 0x1b; rdmsr; and ah, 0xf7; wrmsr
 } as const;
 
-/** The ROM: real mode, one interrupt, no firmware. */
+/** Builds the ROM, which runs in real mode with one interrupt handler and no firmware. */
 export function tickingRom(type: "kvm" | "qemu"): Buffer {
   const rom = Buffer.alloc(romBytes, 0x90);
   const [divisorLow, divisorHigh] = word(divisor);
@@ -47,10 +48,10 @@ export function tickingRom(type: "kvm" | "qemu"): Buffer {
     [
       ...[0x31, 0xc0, 0x8e, 0xd8, 0x8e, 0xd0, 0xbc, 0x00, 0x70], // xor ax, ax; mov ds, ax; mov ss, ax; mov sp, 0x7000
       ...passInterrupts[type],
-      ...[0xc7, 0x06, 0x20, 0x00, ...word(handlerOffset)], // the vector of interrupt 8: offset,
-      ...[0xc7, 0x06, 0x22, 0x00, ...word(0xf000)], // and segment
-      ...[...out(0x20, 0x11), ...out(0x21, 0x08), ...out(0x21, 0x04), ...out(0x21, 0x01)], // interrupt controller, from 8 on
-      ...out(0x21, 0xfe), // only the timer
+      ...[0xc7, 0x06, 0x20, 0x00, ...word(handlerOffset)], // vector of interrupt 8: offset
+      ...[0xc7, 0x06, 0x22, 0x00, ...word(0xf000)], // vector of interrupt 8: segment
+      ...[...out(0x20, 0x11), ...out(0x21, 0x08), ...out(0x21, 0x04), ...out(0x21, 0x01)], // 8259 setup, base vector 8
+      ...out(0x21, 0xfe), // unmask only the timer
       ...[...out(0x43, 0x34), ...out(0x40, divisorLow), ...out(0x40, divisorHigh)], // timer 0, rate generator
       ...[0xfb, 0xf4, 0xeb, 0xfd], // sti; hlt; jmp to hlt
     ],
@@ -62,35 +63,34 @@ export function tickingRom(type: "kvm" | "qemu"): Buffer {
   return rom;
 }
 
-/** The file with these bytes, which all hosts see. */
+/** Writes a ROM to a location that all hosts see, and returns its path. */
 export function romFile(name: string, rom: Buffer): string {
   const directory = join(tmpdir(), "berth-tiny-guest");
   const file = join(directory, `${name}.rom`);
   if (existsSync(file) && readFileSync(file).equals(rom)) return file;
   mkdirSync(directory, { recursive: true });
-  // Never half a file under this name: a guest of another test may start at this moment.
+  // Write atomically, because a guest of another test may be starting from this file.
   const draft = join(directory, `${name}-${process.pid}.rom`);
   writeFileSync(draft, rom);
   renameSync(draft, file);
   return file;
 }
 
-/** Folder inside every host where the recorder's sockets of that host are. */
+/** Directory inside each host that holds the recorder's sockets for that host. */
 export const ticksFolder = "/run/ticks";
 
-/** What ticking guests can differ in. */
 export interface TickingGuestInit {
   readonly name: string;
   readonly uuid: string;
   /** Elements put into `<devices>`, such as an interface. @default none */
   readonly devices?: string;
-  /** It also writes on its first IDE disk, which `devices` has. @default false */
+  /** Whether the guest also writes to its first IDE disk, which `devices` must define. @default false */
   readonly writes?: boolean;
 }
 
 /**
- * Domain XML, the same for every host; there is no disk unless a test asks for one, so that no lock of QEMU's own could
- * hide a second copy. Quotes are single ones: the text fits into a policy.
+ * Returns the domain XML, which is identical on every host. It has no disk unless the test adds one, so that QEMU's
+ * image locks cannot mask a second copy. It uses single quotes, so that it can be embedded in a policy.
  */
 export function tickingGuestXml(init: TickingGuestInit): string {
   const type = tinyGuestType();

@@ -1,4 +1,4 @@
-/** Agents of this process with their sockets, and an operator who types on any of them. */
+/** In-process agents with API sockets, and helpers that run CLI commands against any of them. */
 import { startApi } from "@berth/agent/api/start-api";
 import { profiles } from "@berth/claims";
 import { expect, onTestFinished } from "vitest";
@@ -7,7 +7,7 @@ import { run } from "../../../packages/cli/test/support/terminal-double.ts";
 
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 
-/** Ends with the test. */
+/** Starts a fleet that stops when the test ends. */
 export async function typingFleet(init: DaemonFleetInit) {
   const fleet = await DaemonFleet.start({ profile: profiles.lan, ...init });
   onTestFinished(() => fleet[Symbol.asyncDispose]());
@@ -17,7 +17,7 @@ export async function typingFleet(init: DaemonFleetInit) {
     const environment = { USER: "ops", BERTH_SOCKET: agentConfig.socketPath, BERTH_STATE_DIR: config.stateDir };
     return run(line.split(" "), { environment }).finally(() => api.close());
   };
-  /** All that it printed, once it has ended as expected. */
+  /** Runs a command, checks its exit code, and returns its stdout and stderr. */
   const berth = async (host: string, line: string, exitCode = 0) => {
     const said = await type(host, line);
     expect(said.exitCode, `${line}: ${said.stderr}`).toBe(exitCode);
@@ -25,7 +25,10 @@ export async function typingFleet(init: DaemonFleetInit) {
   };
   const items = async <Item = Record<string, unknown>>(host: string, line: string): Promise<Item[]> =>
     JSON.parse((await type(host, `${line} -o json`)).stdout).items;
-  /** Each guest runs once, and every agent knows where, and that the others are up and hold a lease. */
+  /**
+   * Waits until each guest runs on one host, and every agent knows the guests' hosts and sees its peers up and holding
+   * a lease.
+   */
   const calm = async () => {
     const places = await fleet.settled(
       init.guests.map(({ name }) => name),

@@ -1,5 +1,6 @@
 #!/bin/bash
-# agent-guest.sh DIRECTORY: a kernel and an initramfs that runs only the QEMU guest agent. Its libraries are this machine's, which has them for QEMU.
+# agent-guest.sh DIRECTORY: builds a kernel and an initramfs that runs only the QEMU guest agent. The agent's libraries
+# are copied from this machine, where QEMU already needs them.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 target=$(realpath "${1:?usage: agent-guest.sh DIRECTORY}")
@@ -24,7 +25,7 @@ depmod -b tree "$version"
   echo 'while :; do qemu-ga --statedir /run --pidfile /run/agent.pid --path /dev/vport*; sleep 1; done'
 } > root/init
 chmod +x root/init
-# The agent runs this after it has set the system clock.
+# The guest agent runs hwclock after setting the system clock, so provide a stub.
 mkdir root/sbin
 printf '#!/bin/sh\n' | install -m 755 /dev/stdin root/sbin/hwclock
 

@@ -7,7 +7,10 @@ import { linuxGuestImage } from "./guest.ts";
 
 const script = join(import.meta.dirname, "agent-guest.sh");
 
-/** The directory with its kernel and initramfs. A suite gets it by needing `agent-guest`. */
+/**
+ * Returns the directory with the guest's kernel and initramfs. A suite that uses it must declare the need
+ * `agent-guest`.
+ */
 export function agentGuestFiles(): string {
   return join(dirname(linuxGuestImage()), `agent-guest-${hash("sha256", readFileSync(script)).slice(0, 12)}`);
 }

@@ -1,8 +1,10 @@
 #!/bin/bash
-# build.sh IMAGE: a qcow2 disk with Debian's kernel, BusyBox and ./init. It boots from BIOS (SYSLINUX) and from UEFI (systemd-boot).
+# build.sh IMAGE: builds a qcow2 disk with Debian's kernel, BusyBox and ./init. It boots from BIOS (SYSLINUX) and from
+# UEFI (systemd-boot).
 #   partition 1   FAT, the EFI system partition: boot loaders, kernel, initramfs
 #   partition 2   ext4, mounted as /data
-# Needs mtools, fdisk, e2fsprogs, kmod and qemu-utils, and apt's package lists. The guest's packages are only downloaded, not installed.
+# Needs mtools, fdisk, e2fsprogs, kmod, qemu-utils and apt's package lists. The guest's packages are only downloaded,
+# not installed.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 image=$(realpath "${1:?usage: build.sh IMAGE}")

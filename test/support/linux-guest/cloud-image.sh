@@ -1,6 +1,7 @@
 #!/bin/bash
-# cloud-image.sh IMAGE: a small Debian cloud image (qcow2, BIOS) with cloud-init, sshd and the QEMU guest agent. It has no user and no password,
-# and cloud-init reads only the NoCloud data source. Needs root, mmdebstrap, mtools, fdisk, e2fsprogs, qemu-utils and Debian's mirror.
+# cloud-image.sh IMAGE: builds a small Debian cloud image (qcow2, BIOS) with cloud-init, sshd and the QEMU guest agent.
+# It has no user and no password, and cloud-init reads only the NoCloud data source. Needs root, mmdebstrap, mtools,
+# fdisk, e2fsprogs, qemu-utils and Debian's mirror.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 image=$(realpath "${1:?usage: cloud-image.sh IMAGE}")
@@ -15,7 +16,8 @@ mmdebstrap --quiet --variant=essential --dpkgopt='path-exclude=/usr/share/doc/*'
   --customize-hook='chroot "$1" sh -c "mktirfs -o /initrd -m no --include-modules=virtio_pci,virtio_blk \$(ls /lib/modules)"' \
   bookworm tree
 
-# Each stage of cloud-init starts Python, which is slow on an emulated CPU; the first two create the user and the network.
+# Each stage of cloud-init starts Python, which is slow on an emulated CPU. Keep only the first two stages, which set up
+# the user and the network.
 cat > tree/etc/cloud/cloud.cfg.d/90-test.cfg <<CONFIG
 datasource_list: [NoCloud]
 ssh_genkeytypes: [ed25519]

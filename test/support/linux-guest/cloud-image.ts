@@ -7,7 +7,7 @@ import { linuxGuestImage } from "./guest.ts";
 
 const script = join(import.meta.dirname, "cloud-image.sh");
 
-/** A suite gets it by needing `cloud-image`. */
+/** Returns the image's path. A suite that uses it must declare the need `cloud-image`. */
 export function cloudImage(): string {
   return join(dirname(linuxGuestImage()), `cloud-${hash("sha256", readFileSync(script)).slice(0, 12)}.qcow2`);
 }

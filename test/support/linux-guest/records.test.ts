@@ -3,7 +3,7 @@ import { lostRecords, parseConsole } from "./records.ts";
 
 const [first, second] = ["0123abcd", "4567cdef"] as const;
 
-it("reads acknowledgements, failures and addresses, and ignores a message that was cut short", () => {
+it("parses acknowledgments, failures and addresses, and ignores a truncated message", () => {
   const text = `[synced 1 ${first}]\r\n[address 192.168.122.7]\r\n[failed 2 ${first}]\r\n[synced 3 01[synced 2 ${second}]\r\n`;
   expect(parseConsole(text)).toEqual({
     synced: [

@@ -1,13 +1,13 @@
-/** What the Linux guest acknowledged on its console, and what its disk holds. */
+/** A numbered record that the Linux guest acknowledged on its console or stored on its disk. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 export interface GuestRecord {
-  /** From 1; each boot continues after the last record on the disk. */
+  /** Starts at 1. Each boot continues after the last record on the disk. */
   readonly number: number;
-  /** Random for each boot. A live migration keeps it. */
+  /** A random boot id, which a live migration preserves. */
   readonly boot: string;
 }
 
@@ -20,7 +20,7 @@ export interface GuestConsole {
   readonly addresses: readonly string[];
 }
 
-/** A message that was cut short by a pause or a migration lacks a bracket and is ignored. */
+/** Parses the console log. A message truncated by a pause or a migration lacks a bracket and is ignored. */
 export function parseConsole(text: string): GuestConsole {
   const messages = (kind: string) =>
     [...text.matchAll(new RegExp(`\\[${kind} ([\\w .]+)\\]`, "g"))].map(([, message = ""]) => message);
@@ -67,7 +67,7 @@ export function inspectDisk(image: string): GuestDisk {
   }
 }
 
-/** Acknowledged records that are missing on the disk, or whose place another boot has taken. */
+/** Returns the acknowledged records that are missing from the disk or were overwritten by another boot. */
 export function lostRecords(synced: readonly GuestRecord[], stored: readonly GuestRecord[]): readonly GuestRecord[] {
   return synced.filter(
     ({ number, boot }) => stored[number - 1]?.number !== number || stored[number - 1]?.boot !== boot,

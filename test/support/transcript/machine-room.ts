@@ -1,6 +1,7 @@
 /**
- * The machines of the manual: Debian with systemd and libvirt and nothing of Berth, in one network of their own. Each has this checkout's package in root's
- * folder, and all have one folder as `/srv/guests`, in the place of a storage server's export.
+ * The machines on which the manual's examples are replayed: Debian with systemd and libvirt but without Berth, on a
+ * private network. Each has this checkout's package in root's home directory. All mount the same directory at
+ * `/srv/guests`, in place of a storage server's export.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +11,7 @@ import { Fabric } from "../fleet/fabric.ts";
 import { type Said, SystemdHost } from "../systemd-host.ts";
 import { tinyGuestXml, tinyRom, tinyRomFile } from "../tiny-guest.ts";
 
-/** `open` it before all tests, and `close` it after them. */
+/** A set of machines. Call `open` before all tests and `close` after them. */
 export class MachineRoom {
   readonly #hosts = new Map<string, SystemdHost>();
   #names: readonly string[] = [];
@@ -18,12 +19,15 @@ export class MachineRoom {
   #fabric: Fabric | undefined;
   readonly #rootOf: (name: string) => string;
 
-  /** @param rootOf the file system that a machine boots from, such as `debian13Root`. @default this machine's */
+  /**
+   * @param rootOf returns the file system that a machine boots from, such as `debian13Root`. @default this machine's
+   * root
+   */
   constructor(rootOf: (name: string) => string = () => "/") {
     this.#rootOf = rootOf;
   }
 
-  /** The first one gets 192.0.2.1, and so on. */
+  /** Boots the machines, with addresses from 192.0.2.1 upward. */
   async open(names: readonly string[]): Promise<void> {
     this.#names = names;
     this.#share = mkdtempSync(join(tmpdir(), "berth-room-"));
@@ -34,24 +38,24 @@ export class MachineRoom {
     await Promise.all(names.map((name) => this.replace(name)));
   }
 
-  /** Puts a fresh machine in the place of this one. `/media/stick` is carried from one to the other. */
+  /** Replaces a machine with a fresh one. `/media/stick` is shared, and stands for a USB stick. */
   async replace(name: string, root = this.#rootOf(name)): Promise<void> {
     await this.lose(name);
     const host = await SystemdHost.boot(this.#share, root);
     this.#hosts.set(name, host);
     await this.#connect(name);
-    // Its uptime is that of the machine that runs the test.
+    // Disable the power-up wait, because the machine shares the uptime of the test machine.
     host.must(
       `d=/usr/local/lib/systemd/system/berth-agent.service.d; mkdir -p $d; printf '[Service]\\nEnvironment=BERTH_POWER_UP_WAIT=0\\n' > $d/uptime.conf`,
     );
-    // No name server is in this network. An index of manuals would be made anew after each installation.
+    // The network has no name server. man-db would rebuild its index after each package installation.
     host.must(`set -e; hostname ${name}; echo ${name} > /etc/hostname; echo "127.0.1.1 ${name}" >> /etc/hosts
       rm -f /etc/resolv.conf /var/lib/man-db/auto-update; mkdir -p /srv/guests /media/stick
       echo '/share/guests /srv/guests none bind' > /etc/fstab; mount /srv/guests
       mount --bind /share/stick /media/stick; ln -s /share/*.deb /root/`);
   }
 
-  /** The cable goes first, so that its peers get no TCP reset. */
+  /** Disconnects the network before cutting the power, so that peers get no TCP reset. */
   async powerCut(name: string): Promise<void> {
     await this.#fabric?.disconnect(name);
     await this.host(name).powerCut();
@@ -67,19 +71,22 @@ export class MachineRoom {
     await this.#fabric?.connect(name, this.host(name).pid, `192.0.2.${number}`, `52:54:00:00:02:${10 + number}`);
   }
 
-  /** It is gone at once, with its disk. */
+  /** Destroys a machine and its disk immediately. */
   async lose(name: string): Promise<void> {
     await this.#fabric?.disconnect(name);
     await this.#hosts.get(name)?.[Symbol.asyncDispose]();
     this.#hosts.delete(name);
   }
 
-  /** As root types it, in bash and in root's folder. With a socket as input, bash would read this machine's `.bashrc`. */
+  /**
+   * Runs a command in bash as root, in root's home directory. `--norc` is needed because bash reads `.bashrc` when its
+   * input is a socket.
+   */
   run(name: string, command: string): Said {
     return this.host(name).run(`cd; USER=root exec bash --norc -c '${command.replaceAll("'", "'\\''")}'`);
   }
 
-  /** A guest from before Berth: defined and started by virsh, with its disk on the shared storage. */
+  /** Defines and starts a guest with virsh, with its disk on the shared storage, as if it predated Berth. */
   startGuest(host: string, name: string): void {
     const disk = `/srv/guests/${name}.img`;
     const devices = `<disk type='file'><driver type='raw'/><source file='${disk}'/><target dev='vda'/></disk>`;

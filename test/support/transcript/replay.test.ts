@@ -14,25 +14,25 @@ const block = (...lines: readonly string[]) => ["```console", ...lines, "```", "
 const play = (page: string, stage = shell) =>
   new Replay("page.md", stage).play(readTranscript(page).flatMap(({ steps }) => steps));
 
-describe("a page that is replayed", () => {
-  it("carries a word from one host to another, through continued lines and here-documents", async () => {
+describe("replay of a manual page", () => {
+  it("passes a captured placeholder between hosts, and handles continuation lines and here-documents", async () => {
     const page = block("h1# echo key \\", "of-$HOST", "key <KEY>", "h2# cat <<END", "h3# <KEY> $HOST", "END");
     await expect(play(page.replace(/```\n$/, "... of-h1 h2\n```"))).resolves.toBeUndefined();
   });
 
-  it("fails at the line whose output or exit code is another one", async () => {
+  it("fails at the line whose output or exit code differs", async () => {
     await expect(play(block("h1# true", "h1# echo paused", "running"))).rejects.toThrow(/^page.md:3: .*paused/s);
     await expect(play(block("h1# exit 6 # exit code 6", "h1# exit 6"))).rejects.toThrow(/^page.md:3: /);
   });
 
-  it("types again only what is said to come soon", async () => {
+  it("retries only commands that are marked \"soon\"", async () => {
     let count = 0;
     const counting = { run: () => ({ status: 0, output: String(++count) }) };
     await play(block("h1# count # soon", "2"), counting);
     await expect(play(block("h1# count", "4"), counting)).rejects.toThrow("printed\n3");
   });
 
-  it("fails where something happens meanwhile that the test does not know", async () => {
+  it("fails on a \"meanwhile\" event that has no handler", async () => {
     await expect(play("<!-- meanwhile: a fire -->")).rejects.toThrow('page.md:1: the test does not know "a fire"');
   });
 });
@@ -44,6 +44,6 @@ it.each([
   [["...", "web1 ...", "..."], "NAME\ndb1 h1\nweb1 h2\n", true],
   [["web1 ... running"], "web1 h1 off\ndb1 h1 running\n", false],
   [["a long", "  sentence."], "a long sentence.\n", true],
-])("%j fits the output %j: %s", (shown, output, fits) => {
+])("%j matches the output %j: %s", (shown, output, fits) => {
   expect(matchShown(shown, output) !== undefined).toBe(fits);
 });

@@ -1,21 +1,21 @@
-/** Types what a page of the manual says on real hosts, and fails at the page's line where they answer otherwise. */
+/** Runs the commands of a manual page on real hosts, and fails at the first line whose output differs from the page. */
 import { readFileSync } from "node:fs";
 import { describe, it, vi } from "vitest";
 import type { Said } from "../systemd-host.ts";
 import { matchShown, placeholder } from "./shown-output.ts";
 import { readTranscript, type Step, type TypedStep } from "./transcript.ts";
 
-/** The hosts of a page. */
+/** The hosts on which a page is replayed. */
 export interface Stage {
-  /** Runs a line of shell as root. */
+  /** Runs a shell command as root. */
   run(host: string, command: string): Said | Promise<Said>;
-  /** By the text of each `<!-- meanwhile: TEXT -->`. */
+  /** Handlers keyed by the text of each `<!-- meanwhile: TEXT -->`. */
   readonly meanwhile?: Readonly<Record<string, () => unknown>>;
-  /** How long "soon" may be. @default 90 s: a busy machine */
+  /** Timeout for commands marked `# soon`. @default 90 s, to allow for a busy machine */
   readonly soonMs?: number;
 }
 
-/** One reader's way through one page. */
+/** One replay of a page, which keeps the captured placeholder values. */
 export class Replay {
   readonly #page: string;
   readonly #stage: Stage;
@@ -26,7 +26,7 @@ export class Replay {
     this.#stage = stage;
   }
 
-  /** @throws Error with the place in the page, and what was printed instead */
+  /** @throws Error with the line in the page and the actual output */
   async play(steps: readonly Step[]): Promise<void> {
     const { meanwhile = {}, soonMs: timeout = 90_000 } = this.#stage;
     for (const step of steps) {
@@ -55,17 +55,18 @@ export class Replay {
 }
 
 /**
- * Declares a test for each section of a page. Each goes on where the one before has left the hosts, so none runs after one that failed.
+ * Declares a test for each section of a page. Each test continues from the state that the previous one left, so all
+ * tests after a failure are skipped.
  *
- * @param page from the root of the checkout
- * @param problem why the hosts cannot be had on this machine
+ * @param page path relative to the root of the checkout
+ * @param problem why the hosts are unavailable on this machine, if they are
  */
 export function replayPage(page: string, stage: Stage, problem?: string): void {
   const replay = new Replay(page, stage);
   let obstacle = problem;
   describe(page, () => {
     for (const { title, steps } of readTranscript(readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8"))) {
-      it(`"${title}" goes as it is written`, { timeout: 600_000 }, async (context) => {
+      it(`"${title}" works as documented`, { timeout: 600_000 }, async (context) => {
         if (obstacle !== undefined) context.skip(obstacle);
         obstacle = `"${title}" has failed`;
         await replay.play(steps);

@@ -1,14 +1,15 @@
 /**
- * Whether a command printed what a page shows. All of it must fit, but for the width of blanks and line breaks, and for times and ages. `...` stands for
- * the rest of a line or a part of it, and alone on a line for any number of lines. `<A-NAME>` stands for one word, which later commands may use.
+ * Matches a command's output against the output shown in a page. The whole output must match, except for whitespace,
+ * timestamps and durations. `...` matches any part of a line, or any number of lines if it stands alone. `<A-NAME>`
+ * captures one word, which later commands may use.
  */
 
-/** Such as `<TOKEN-1>`. */
+/** Matches a placeholder such as `<TOKEN-1>`. */
 export const placeholder = /<([A-Z][A-Z\d-]*)>/g;
 
 const times = /\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d\d:\d\d:\d\d\b|\b(?:\d+(?:\.\d+)? ?(?:ms|[dhms]))+\b/g;
 
-/** @returns the words that placeholders stood for; undefined where the output is another one */
+/** Returns the captured placeholder values, or undefined if the output does not match. */
 export function matchShown(shown: readonly string[], output: string): ReadonlyMap<string, string> | undefined {
   if (shown.length === 0) return new Map();
   const lines = shown.map((line) => line.trim()).filter((line) => line !== "");

@@ -1,18 +1,19 @@
 /**
- * What a page of the manual tells its reader to type. Only blocks marked `console` count:
+ * Parses the commands in a manual page. Only `console` code blocks are read:
  *
- *     h1# berth get guests      # soon         a command on h1; "soon": typed again until it says what follows
- *     NAME  HOST  ...                          what it prints (`shown-output.ts`); where nothing follows, anything will do
- *     h1# berth drain           # exit code 6  without this it must end with 0
+ * - `h1# berth get guests` is a command on h1. The lines after it are its expected output (`shown-output.ts`); without
+ *   them, any output matches.
+ * - A trailing `# soon` retries the command until its output matches.
+ * - A trailing `# exit code 6` sets the expected exit code, which is otherwise 0.
  *
- * A command goes on after a backslash, and to the end of a here-document. Between blocks, `<!-- meanwhile: TEXT -->` names what happens away from
- * the keyboard, such as a fire.
+ * A command continues after a backslash and to the end of a here-document. Between blocks, `<!-- meanwhile: TEXT -->`
+ * names an external event, such as a fire.
  */
 
-/** One command. */
+/** A command with its expected output (`shown`) and exit code. */
 export interface TypedStep {
   readonly kind: "typed";
-  /** In the page, from 1. */
+  /** Line number in the page, starting at 1. */
   readonly line: number;
   readonly host: string;
   readonly command: string;
@@ -21,7 +22,7 @@ export interface TypedStep {
   readonly isRepeated: boolean;
 }
 
-/** What is typed, or happens meanwhile. */
+/** A command or an external event. */
 export type Step = TypedStep | { readonly kind: "meanwhile"; readonly line: number; readonly what: string };
 
 /** The steps below one heading. */
@@ -32,7 +33,10 @@ export interface Section {
 
 const prompt = /^([a-z][\w-]*)# +(.*)$/;
 
-/** The sections that have steps. @throws Error for a block that does not begin with a command, or does not end */
+/**
+ * Returns the sections that have steps.
+ * @throws Error for a block that is unterminated or does not begin with a command
+ */
 export function readTranscript(markdown: string): readonly Section[] {
   const lines = markdown.split("\n");
   const sections = [{ title: "", steps: [] as Step[] }];
@@ -65,7 +69,7 @@ function typedSteps(block: readonly string[], line: number): readonly TypedStep[
   return [{ kind: "typed", ...step }, ...typedSteps(block.slice(end), line + end)];
 }
 
-/** In lines; 0 where it has no end. */
+/** Returns the number of lines in the first command, or 0 if the command is unterminated. */
 function commandLength(block: readonly string[]): number {
   const lastWord = /(?<!<)<< ?'?(\w+)/.exec(block[0] ?? "")?.[1];
   return 1 + block.findIndex((text) => (lastWord === undefined ? !text.endsWith("\\") : text === lastWord));

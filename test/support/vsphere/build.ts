@@ -1,6 +1,6 @@
 /**
- * Builds a vSphere simulator from Debian's packages of Go and of VMware's Go library, once for each version of them and of these files. It is
- * kept outside of the repository.
+ * Builds a vSphere simulator from Debian's packages of Go and govmomi. The binary is cached outside the repository,
+ * keyed by the versions of these packages and of the simulator's sources.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -11,7 +11,10 @@ import { join } from "node:path";
 const library = "/usr/share/gocode/src/github.com/vmware/govmomi/simulator/virtual_machine.go";
 const folder = join(tmpdir(), `berth-vsphere-simulator-${process.getuid?.()}`);
 
-/** What a real host refuses and the library's simulator does not: text in its source, and what comes before it. */
+/**
+ * Patches that make govmomi's simulator refuse what a real host refuses. Each is an anchor in its source and the code
+ * to insert before the anchor.
+ */
 const strictness: readonly (readonly [before: string, added: string])[] = [
   [
     "	runner := &powerVMTask{vm, types.VirtualMachinePowerStatePoweredOff, ctx}\n",
@@ -38,7 +41,7 @@ const strictness: readonly (readonly [before: string, added: string])[] = [
   ],
 ];
 
-/** The simulator's path. Building it takes half a minute of processor time. */
+/** Returns the simulator's path, building it if necessary. A build takes half a minute of CPU time. */
 export function buildSimulator(): string {
   const main = readFileSync(join(import.meta.dirname, "main.go"), "utf8");
   const source = readFileSync(library, "utf8");

@@ -20,7 +20,6 @@ export type RelayRule = (call: SoapCall) => Promise<string | undefined> | string
 
 export interface VsphereRelay {
   readonly uri: string;
-  /** Every call so far. */
   readonly calls: SoapCall[];
   rule: RelayRule | undefined;
   stop(): void;

@@ -9,26 +9,25 @@ import { connect, type PeerCertificate } from "node:tls";
 import { ownLoopback } from "../loopback.ts";
 import { buildSimulator } from "./build.ts";
 
-/** One that runs. */
 export interface SimulatedVsphere {
   /** `127.x.y.z:port` */
   readonly address: string;
-  /** SHA-256 sum of its certificate, and the file with it. */
+  /** SHA-256 fingerprint of the server's certificate. */
   readonly fingerprint: string;
   readonly certificateFile: string;
   readonly loginFile: string;
-  /** With everything that a connection needs. */
+  /** Connection URI, including the fingerprint and the login file. */
   readonly uri: string;
   stop(): Promise<void>;
 }
 
-/** Builds the simulator where that was not done yet, and starts it. */
+/** Starts the simulator, building it first if necessary. */
 export async function startVsphere(kind: "host" | "vcenter" = "host"): Promise<SimulatedVsphere> {
   const folder = mkdtempSync(join(tmpdir(), "berth-vsphere-"));
   const program = buildSimulator();
   const server = spawn(program, [`${ownLoopback()}:0`, ...(kind === "host" ? [] : [kind])], {
     stdio: ["pipe", "pipe", "ignore"],
-    // The datastores of the simulator are folders of files.
+    // The simulator creates its datastores as temporary directories.
     env: { ...process.env, TMPDIR: folder },
   });
   const [line] = (await once(createInterface(server.stdout), "line")) as [string];

@@ -13,7 +13,7 @@ import { randomBundle } from "./random-evaluation.ts";
 
 /** Runs the same policies through cf-agent and Berth, which must print the same reports in the same order. */
 
-/** Another seed tries other policies: `BERTH_SEED=7 npx vitest run packages/policy/test/evaluate/evaluation-comparison.integration.test.ts`. */
+/** Set `BERTH_SEED` to generate other policies. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 
 let directory = "";

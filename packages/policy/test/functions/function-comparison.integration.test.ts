@@ -8,7 +8,7 @@ import { comparedFunctions, policyOfCalls, randomCall } from "../differential/fu
 import { plainFacts, realWorld } from "../differential/plain-host.ts";
 import { Random } from "../differential/random.ts";
 
-/** Another seed tries other arguments: `BERTH_SEED=7 npx vitest run packages/policy/test/functions/function-comparison.integration.test.ts`. */
+/** Set `BERTH_SEED` to generate other arguments. */
 const seed = Number(process.env.BERTH_SEED ?? 1);
 const callsOfEach = 3;
 const callsInPolicy = 50;

@@ -1,4 +1,7 @@
-/** What travels with a guest, and what the check beforehand finds, on real libvirtds. `npm run moves` */
+/**
+ * The state that migrates with a guest, and the obstacles that the preflight check finds, on real libvirtds. Run with
+ * `npm run moves`.
+ */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { openLibvirtMover } from "@berth/drivers/libvirt/migration/libvirt-mover";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
@@ -26,7 +29,7 @@ beforeAll(async () => {
 
 afterAll(() => fleet?.stop());
 
-/** Runs on h1, and may run anywhere. */
+/** Adds a guest to the policy, waits until it runs on h1, and then allows it on any host. */
 async function promise(guest: GuestPromise): Promise<void> {
   const before = fleet.promises;
   fleet.setPolicy([...before, { ...guest, host: "h1" }]);
@@ -46,7 +49,7 @@ async function movesLive(guest: string): Promise<void> {
   await expect.poll(() => h2.libvirtd.virsh("domstate", guest)).toBe("running");
 }
 
-it("an overlay arrives with all that lay below it, stays thin, and never replaces a file", async () => {
+it("copies an overlay with the data of its backing file, keeps it sparse, and never overwrites an existing file", async () => {
   const [base, top] = [`${localFolder}/base.qcow2`, `${localFolder}/thin.qcow2`];
   const make = `qemu-img create -f qcow2 ${base} 1G; qemu-io -c 'write -P 7 0 2M' ${base}
     qemu-img create -f qcow2 -F qcow2 -b ${base} ${top}; qemu-io -c 'write -P 9 1M 1M' ${top}`;
@@ -64,7 +67,7 @@ it("an overlay arrives with all that lay below it, stays thin, and never replace
   expect(Number.parseInt((await h2.libvirtd.run("du", "-m", top)).stdout, 10)).toBeLessThan(20);
 });
 
-it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk there and back", async (kind) => {
+it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk to another host and back", async (kind) => {
   const name = `saved-${kind}`;
   const path = `${kind === "local" ? localFolder : fleet.storage}/${name}.qcow2`;
   await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", path, "8M");
@@ -83,7 +86,7 @@ it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk t
       .poll(() => libvirtd.virsh("domjobinfo", name, "--completed"))
       .toMatch(/Completed\s+Operation: +Backup/);
   };
-  // Not in alphabetical order, so that only the order of parents restores them.
+  // The names are not in alphabetical order, so the checkpoints must be restored in parent order.
   for (const checkpoint of ["wed", "thu", "fri"]) await h1.libvirtd.virsh("checkpoint-create-as", name, checkpoint);
   const stale = `${fleet.storage}/stale.xml`;
   writeFileSync(stale, await h1.libvirtd.virsh("checkpoint-dumpxml", name, "wed"));
@@ -102,7 +105,7 @@ it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk t
     expect((await agentOf(host).events()).items.map(({ code }) => code)).not.toContain("CHECKPOINTS_LOST");
 });
 
-it("a checkpoint without a bitmap is reported, and the guest moves all the same", async () => {
+it("a checkpoint without a bitmap is reported, and does not prevent the migration", async () => {
   const [name, file] = ["saved-local", `${fleet.storage}/broken.xml`];
   const newest = await h1.libvirtd.virsh("checkpoint-dumpxml", name, "fri");
   await h1.libvirtd.virsh("checkpoint-delete", name, "fri");
@@ -113,7 +116,7 @@ it("a checkpoint without a bitmap is reported, and the guest moves all the same"
   expect(lost).toMatchObject([{ text: expect.stringContaining("1 of 2 backup checkpoints") }]);
 });
 
-it("a moved disk is reported on every host, and stays moved through a migration, until policy names it", async () => {
+it("a moved disk is reported on every host until the policy names it, and keeps its new path across a migration", async () => {
   const [old, copy] = [`${fleet.storage}/slow.qcow2`, `${fleet.storage}/fast.qcow2`];
   const on = (path: string) => ({
     name: "drifted",
@@ -132,7 +135,7 @@ it("a moved disk is reported on every host, and stays moved through a migration,
   for (const host of [h1, h2]) await status(host).not.toContain("vda is on");
 });
 
-it("a device that cannot move is named", async () => {
+it("the plan names a device that prevents live migration", async () => {
   await promise({
     name: "tied",
     devices: "<shmem name='berth-move-test'><model type='ivshmem-plain'/><size unit='M'>1</size></shmem>",
@@ -141,7 +144,7 @@ it("a device that cannot move is named", async () => {
   await planOf("tied").toMatchObject(because("boot", /shmem/));
 });
 
-it("a network that the destination lacks is named, and with it the guest moves", async () => {
+it("the plan names a network that the destination lacks, and the guest migrates once it exists", async () => {
   const addNetwork = ({ libvirtd }: FleetHost) =>
     libvirtd.run("sh", "-c", "echo '<network><name>shop</name></network>' > /run/n.xml; virsh net-create /run/n.xml");
   await addNetwork(h1);
@@ -154,7 +157,7 @@ it("a network that the destination lacks is named, and with it the guest moves",
   await movesLive("wired");
 });
 
-it("the host's own processor moves to an equal host; one that the host cannot offer is named", async (context) => {
+it("a host-passthrough CPU migrates to an identical host, and an unsupported CPU feature is reported", async (context) => {
   if (tinyGuestType() !== "kvm") context.skip("an emulated processor is the same everywhere");
   await promise({ name: "own-cpu", edit: (xml) => xml.replace("<os>", "<cpu mode='host-passthrough'/><os>") });
   await movesLive("own-cpu");
@@ -164,7 +167,7 @@ it("the host's own processor moves to an equal host; one that the host cannot of
   await mover.close();
 });
 
-it("UEFI variables and the state of the TPM travel along", async () => {
+it("UEFI variables and TPM state migrate with the guest", async () => {
   const template = "/usr/share/OVMF/OVMF_VARS_4M.fd";
   const firmware = `<loader readonly='yes' type='pflash'>/usr/share/OVMF/OVMF_CODE_4M.fd</loader><nvram template='${template}'/></os><features><acpi/></features>`;
   const edit = (xml: string) =>
@@ -179,7 +182,7 @@ it("UEFI variables and the state of the TPM travel along", async () => {
   const variables = (host: FleetHost) => readFileSync(host.disk("/var/lib/libvirt/qemu/nvram/efi_VARS.fd"));
   expect(variables(h1).equals(readFileSync(template))).toBe(false);
   await expect.poll(() => variables(h2).equals(variables(h1))).toBe(true);
-  // The certificate of its endorsement key was made on h1, and no TPM that is made anew has it.
+  // The certificate of the TPM's endorsement key was created on h1, so a newly created TPM would not have it.
   const tpm = (host: FleetHost) =>
     readFileSync(host.disk(`/var/lib/libvirt/swtpm/${uuidOf("efi")}/tpm2/tpm2-00.permall`));
   const at = tpm(h1).indexOf("swtpm-localca");

@@ -1,4 +1,4 @@
-/** What can happen to a move between real libvirtds. `npm run moves` */
+/** Failures during live migration between real libvirtds. Run with `npm run moves`. */
 import { rmSync } from "node:fs";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { readDisk } from "../../../support/fleet/disk-record.ts";
@@ -30,7 +30,7 @@ afterEach(async ({ task }) => {
     console.log(`QEMU on ${name}:\n${(await libvirtd.run("sh", "-c", lastWords)).stdout}`);
 });
 
-/** Returns in the middle of a slow move. */
+/** Starts a slow migration and resolves once it has reached `phase`. */
 async function underWay(guest: string, title: string, phase = guest === "local" ? "disks" : "memory", more = "") {
   const [from, to, third] = await route(fleet, guest);
   const incident = await Incident.begin(fleet, `${guest} moves, ${title}`);
@@ -38,7 +38,7 @@ async function underWay(guest: string, title: string, phase = guest === "local" 
   expect(await berth(third, `move ${guest} --to ${to.name} --bandwidth 1 --no-wait${more}`)).toMatchObject({ code: 0 });
   await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase });
   const mayEnd = [from, to].map(({ name }) => `${guest} on ${name}`);
-  /** @returns how often it has booted meanwhile */
+  /** Checks that the guest ends up on one of `hosts`, and returns how often it has booted since the migration began. */
   const endsOn = async (...hosts: readonly FleetHost[]) => {
     await incident.finish({ on: hosts.map(({ name }) => name), mayEnd, withinMs: 180_000 });
     const disk = diskOn(await fleet.ownerOf(guest), guest);
@@ -54,12 +54,12 @@ function diskOn(host: FleetHost, guest: string) {
 
 const directPorts = "7950-7965";
 
-/** Does this to what comes to the ports of moves, until it is disposed of. */
+/** Applies an nftables verdict to incoming traffic on the migration ports until the result is disposed of. */
 function firewall(host: FleetHost, verdict: string): Promise<AsyncDisposable> {
   return filter(host, `in tcp dport { 7949, ${directPorts} } ${verdict}`);
 }
 
-/** Each rule begins with its chain, `in` or `out`. */
+/** Installs nftables rules until the result is disposed of. Each rule begins with its chain, `in` or `out`. */
 async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Promise<AsyncDisposable> {
   const chains = ["in", "out"].map((way) => `add chain inet wall ${way} { type filter hook ${way}put priority 0; }`);
   const added = rules.map((rule) => `add rule inet wall ${rule}`);
@@ -67,7 +67,10 @@ async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Pro
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("nft", "delete table inet wall")) };
 }
 
-/** The link of a host carries 8 Mbit/s, until it is disposed of: libvirt does not limit post-copy. */
+/**
+ * Limits a host's link to 8 Mbit/s until the result is disposed of. libvirt's bandwidth limit does not apply to
+ * post-copy.
+ */
 async function slowLink({ libvirtd }: FleetHost): Promise<AsyncDisposable> {
   await libvirtd.run("tc", ..."qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 50ms".split(" "));
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("tc", "qdisc", "del", "dev", "eth0", "root")) };
@@ -79,19 +82,22 @@ async function killAgent(host: FleetHost): Promise<void> {
   await host.start("agent");
 }
 
-/** A host that lacks a guest's data does not claim it, and gives this reason once the owner is late. */
+/**
+ * Returns why a host does not claim the guest `local`. A host that lacks the guest's data reports this once the owner
+ * is overdue.
+ */
 const whyNotOn = async (host: FleetHost) =>
   (await host.snapshot()).claims.guests.find(({ guest }) => guest === "local")?.reason;
 
 function commonCases(guest: string): void {
-  it("runs on when the link is cut", async () => {
+  it("keeps running on the source when the link is cut", async () => {
     const { from, to, endsOn } = await underWay(guest, "link cut");
     await using _wall = await firewall(to, "reject with tcp reset");
     await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase: "failed" });
     expect(await endsOn(from)).toBe(0);
   });
 
-  it("runs on when the destination loses its power, and no disk of its name is left there", async () => {
+  it("keeps running when the destination loses power, and leaves no disk under its real name there", async () => {
     const { from, to, endsOn } = await underWay(guest, "destination dies");
     await to.powerCut();
     await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase: "failed" });
@@ -100,7 +106,7 @@ function commonCases(guest: string): void {
     if (guest === "local") await expect.poll(() => localFiles(to)).toEqual([expect.stringContaining(".unfinished-")]);
   });
 
-  it("runs on when the destination's agent is killed", async () => {
+  it("keeps running when the destination's agent is killed", async () => {
     const { from, to, endsOn } = await underWay(guest, "destination's agent killed");
     await killAgent(to);
     expect(await endsOn(from)).toBe(0);
@@ -116,14 +122,17 @@ function commonCases(guest: string): void {
     expect(await endsOn(from)).toBe(0);
   });
 
-  it("ends on one host when its own agent is killed", async () => {
+  it("ends up on exactly one host when the source's agent is killed", async () => {
     const { from, endsOn } = await underWay(guest, "owner's agent killed");
     await killAgent(from);
     await endsOn(...(guest === "local" ? [from] : fleet.hosts));
   });
 }
 
-/** With so long a pause allowed, QEMU pauses the guest at once and sends its memory in the last phase. */
+/**
+ * Stalls the stream while the guest is paused. The high downtime limit makes QEMU pause the guest immediately and send
+ * its memory in the last phase.
+ */
 async function stallWhilePaused(transport: string): Promise<void> {
   await using _slow = await slowLink(await fleet.ownerOf("shared"));
   const [from, to] = await route(fleet, "shared");
@@ -139,7 +148,7 @@ async function stallWhilePaused(transport: string): Promise<void> {
   expect(fleet.diskOf("shared")).toMatchObject({ faults: [], boots: { length: boots } });
 }
 
-describe("a guest that moves by the direct transport", () => {
+describe("a guest that is migrating by the direct transport", () => {
   beforeAll(async () => {
     fleet = await startMovingFleet({
       guests: [{ name: "shared", disk: "unlocked", edit: withBallast }],
@@ -160,7 +169,7 @@ describe("a guest that moves by the direct transport", () => {
     return move;
   }
 
-  it("runs on when its stream stalls, and no connection is left", async () => {
+  it("keeps running when the stream stalls, and no connection remains open", async () => {
     const { from, to, endsOn } = await directlyUnderWay("direct stream stalls");
     await using _wall = await firewall(to, "drop");
     await expect
@@ -170,9 +179,9 @@ describe("a guest that moves by the direct transport", () => {
     expect(await endsOn(from)).toBe(0);
   });
 
-  it("continues at its owner when the stream stalls while it is paused", () => stallWhilePaused("direct"));
+  it("resumes on the source when the stream stalls while the guest is paused", () => stallWhilePaused("direct"));
 
-  it("boots elsewhere, and only there, when its owner's lease expires while the stream's ports stay open", async () => {
+  it("restarts on exactly one other host when the source's lease expires while the migration ports stay reachable", async () => {
     const { from, to, third, endsOn } = await directlyUnderWay("lease expires beside a direct stream");
     {
       await using _wall = await filter(
@@ -197,7 +206,7 @@ describe("a guest that moves by the direct transport", () => {
   commonCases("shared");
 });
 
-describe("a moving guest with a shared disk", () => {
+describe("a migrating guest with a shared disk", () => {
   beforeAll(async () => {
     fleet = await startMovingFleet({ guests: [{ name: "shared", disk: "unlocked", edit: withBallast }] });
   });
@@ -205,16 +214,16 @@ describe("a moving guest with a shared disk", () => {
 
   commonCases("shared");
 
-  it("continues at its owner when the stream stalls while it is paused", () => stallWhilePaused("relay"));
+  it("resumes on the source when the stream stalls while the guest is paused", () => stallWhilePaused("relay"));
 
-  it("boots elsewhere when its owner loses its power", async () => {
+  it("restarts on another host when the source loses power", async () => {
     const { from, to, third, endsOn } = await underWay("shared", "owner dies");
     await from.powerCut();
     expect(await endsOn(to, third)).toBe(1);
     await from.boot();
   });
 
-  it("goes on at its owner when the destination's libvirtd hangs in the last phase", async () => {
+  it("resumes on the source when the destination's libvirtd hangs in the last phase", async () => {
     const { from, to, endsOn } = await underWay("shared", "no answer to finish");
     await to.libvirtd.stopDaemon("SIGSTOP");
     await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
@@ -222,7 +231,7 @@ describe("a moving guest with a shared disk", () => {
     expect(await endsOn(from)).toBe(0);
   });
 
-  it("is not resumed from a whole copy whose owner died before it gave its word", async () => {
+  it("restarts instead of resuming from a complete copy if the source dies before it confirms the handover", async () => {
     const { from, to, third, endsOn } = await underWay("shared", "owner dies while both stand still");
     await to.libvirtd.stopDaemon("SIGSTOP");
     await fleet.until("both stand still", (record) => executingOn(record, "shared").length === 0, { withinMs: 60_000 });
@@ -232,7 +241,7 @@ describe("a moving guest with a shared disk", () => {
     await from.boot();
   });
 
-  it("boots elsewhere after a drain's --boot-after, also when the drained host's agent was restarted", async () => {
+  it("restarts on another host after a drain's --boot-after, even if the drained host's agent was restarted", async () => {
     const [from] = await route(fleet, "shared");
     await using _slow = await slowLink(from);
     expect(await berth(from, "drain --yes --bandwidth 1 --boot-after 10s")).toMatchObject({ code: 0 });
@@ -244,7 +253,7 @@ describe("a moving guest with a shared disk", () => {
     await berth(from, "undrain");
   });
 
-  it("is told beforehand of a firewall, and boots only where that is allowed", async () => {
+  it("is not migrated through a blocking firewall, which a dry run reports, and restarts only with --boot", async () => {
     const [from, to] = await route(fleet, "shared");
     await using _wall = await firewall(to, "drop");
     const move = (more: string) => berth(from, `move shared --to ${to.name}${more}`);
@@ -255,7 +264,7 @@ describe("a moving guest with a shared disk", () => {
   });
 });
 
-describe("a guest that moves with post-copy", () => {
+describe("a guest that is migrating with post-copy", () => {
   beforeAll(async () => {
     fleet = await startMovingFleet({
       guests: [{ name: "shared", disk: "unlocked", edit: withBallast }],
@@ -265,7 +274,7 @@ describe("a guest that moves with post-copy", () => {
   });
   afterAll(() => fleet?.stop());
 
-  it("runs at the destination before its memory is there, with post-copy", async () => {
+  it("runs at the destination before all its memory has arrived", async () => {
     await using _slow = await slowLink(await fleet.ownerOf("shared"));
     const { from, to, endsOn } = await underWay("shared", "post-copy", "post-copy", " --post-copy-after 1s");
     await expect.poll(() => to.libvirtd.virsh("domstate", "shared", "--reason")).toBe("running (post-copy)");
@@ -273,7 +282,7 @@ describe("a guest that moves with post-copy", () => {
     expect(await moveOf(from, "shared")).toMatchObject({ phase: "arrived" });
   });
 
-  it("boots anew when the link is cut in post-copy", async () => {
+  it("restarts when the link is cut during post-copy", async () => {
     await using _slow = await slowLink(await fleet.ownerOf("shared"));
     const { from, to, endsOn } = await underWay("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
     await using _wall = await firewall(to, "reject with tcp reset");
@@ -282,7 +291,7 @@ describe("a guest that moves with post-copy", () => {
   });
 });
 
-describe("a moving guest with a local disk", () => {
+describe("a migrating guest with a local disk", () => {
   beforeAll(async () => {
     fleet = await startMovingFleet({ guests: [{ name: "local", disk: "locked", edit: withLocalDisk }] });
   });
@@ -290,12 +299,12 @@ describe("a moving guest with a local disk", () => {
 
   commonCases("local");
 
-  it("is refused by `virsh migrate`, with the command that takes the disk along", async () => {
+  it("cannot be moved by `virsh migrate`, whose error suggests `berth move`", async () => {
     const [from, to] = await route(fleet, "local");
     await expect(virshMigrate(from, to, "local", "--copy-storage-all")).rejects.toThrow("berth move local --to");
   });
 
-  it("never boots from half a disk when both hosts lose their power and the destination is back first", async () => {
+  it("never boots from a partial disk copy when both hosts lose power and the destination returns first", async () => {
     const { from, to, endsOn } = await underWay("local", "both die");
     await Promise.all([from.powerCut(), to.powerCut()]);
     await to.boot();
@@ -305,7 +314,7 @@ describe("a moving guest with a local disk", () => {
     expect(localFiles(to)).not.toContain("local.img");
   });
 
-  it("recognises half a disk without the state directory's record of the move", async () => {
+  it("has its partial disk copy recognized even if the destination lost its record of the migration", async () => {
     const { from, to, endsOn } = await underWay("local", "destination forgets the move");
     await to.powerCut();
     rmSync(`${to.stateDir}/moves`, { recursive: true });
@@ -317,7 +326,7 @@ describe("a moving guest with a local disk", () => {
     for (const name of ["local.img", "local.img.berth-unfinished"]) rmSync(to.disk(`${localFolder}/${name}`));
   });
 
-  it("never boots from the stale disk when its new host dies", async () => {
+  it("never boots from the stale disk on the source when its new host dies", async () => {
     const [from, to] = await route(fleet, "local");
     expect(await berth(from, `move local --to ${to.name}`)).toMatchObject({ code: 0 });
     const cutMs = await to.powerCut();

@@ -1,4 +1,4 @@
-/** The alert rules in `deploy/prometheus`, from the table in which health is judged. */
+/** Generates the alert rules in `deploy/prometheus` from the table of findings. */
 
 import type { FindingRule } from "@berth/agent/status/findings/finding";
 import { type FindingCode, findingRules, manualSection } from "@berth/agent/status/findings/findings";
@@ -7,13 +7,13 @@ const head = `# Alerts for a fleet of Berth, one for each finding that an operat
 # Prometheus takes them by "rule_files". A fleet-wide finding is one alert, however many hosts tell it.
 `;
 
-/** \`BerthGuestNowhere\` for \`GUEST_NOWHERE\`. */
+/** Converts a finding code such as `GUEST_NOWHERE` to an alert name such as `BerthGuestNowhere`. */
 export function alertName(code: string): string {
   const words = code.toLowerCase().split("_");
   return `Berth${words.map((word) => word.charAt(0).toUpperCase() + word.slice(1)).join("")}`;
 }
 
-/** @returns the whole file */
+/** Returns the contents of the rules file. */
 export function alertRules(): string {
   const rules = Object.entries<FindingRule>(findingRules).flatMap(([code, rule]) => ruleOf(code as FindingCode, rule));
   return `${head}groups:\n  - name: berth\n    rules:\n${[...rules, agentGone].map(ruleText).join("")}`;
@@ -43,14 +43,14 @@ function ruleText({ alert, expr, for: after, severity, summary, description, run
   return lines.map((line) => `      ${line}\n`).join("");
 }
 
-/** A scalar of YAML: only one with double quotes in it needs single ones. */
+/** Quotes a YAML scalar, with single quotes only if it contains double quotes. */
 function quoted(text: string): string {
   return text.includes('"') ? `'${text.replaceAll("'", "''")}'` : `"${text}"`;
 }
 
 function ruleOf(code: FindingCode, { level, title, whatToDo, alert }: FindingRule): AlertRule[] {
   if (alert === undefined) return [];
-  // What the fleet mends by itself wakes no operator.
+  // Findings at level `itself` are resolved by the fleet and raise no alert.
   const series = `berth_finding{code="${code}",level!="itself"}`;
   const where = alert.of === "fleet" ? "fleet {{ $labels.fleet }}" : "{{ $labels.instance }}";
   return [

@@ -3,13 +3,13 @@ import { alertRules } from "./alert-rules.ts";
 import { dashboard, expressions, metricsText, rulesFile } from "./monitoring-files.ts";
 
 describe("the alert rules", () => {
-  it("are those of the table of findings", async () => {
+  it("match the rules generated from the table of findings", async () => {
     await expect(alertRules()).toMatchFileSnapshot(rulesFile);
   });
 });
 
 describe("the dashboard", () => {
-  it("asks for metrics that an agent has, and for nothing else", async () => {
+  it("queries only metrics that the agent exports", async () => {
     const text = await metricsText();
     const there = new Set([...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name));
     const named = new Set(expressions.join(" ").match(/berth_[a-z_]+/g));

@@ -14,12 +14,12 @@ function check(args: readonly string[], input = ""): string {
 }
 
 describe("promtool", () => {
-  it("takes the alert rules, and the metrics that they read", async () => {
+  it("accepts the alert rules and the agent's metrics", async () => {
     expect(check(["check", "rules", rulesFile])).toBe("");
     expect(check(["check", "metrics"], await metricsText())).toBe("");
   });
 
-  it("sees one alert for a guest that runs nowhere, whichever host tells it, and none while the fleet mends it", () => {
+  it("fires one alert when several hosts report a guest that runs nowhere, and none while the fleet is recovering it", () => {
     const directory = mkdtempSync(join(tmpdir(), "berth-promtool-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const file = join(directory, "alerts.yaml");
@@ -27,7 +27,7 @@ describe("promtool", () => {
     expect(check(["test", "rules", file])).toBe("");
   });
 
-  it("understands the dashboard's expressions", () => {
+  it("accepts the dashboard's expressions", () => {
     const directory = mkdtempSync(join(tmpdir(), "berth-promtool-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const file = join(directory, "rules.yaml");

@@ -1,6 +1,7 @@
 /**
- * Two hosts of Xen and a witness, as docs/installation.md makes them: the package, systemd's units with their hardening, libvirt's hook. Whether
- * the guest executes is told by its own signs of life, on the clock of this machine. `npm run xen`
+ * Two Xen hosts and a witness, installed as docs/installation.md describes, with the package, the hardened systemd
+ * units and the libvirt hook. The guest's own ticks, timed on the test machine, show where it executes. Run with `npm
+ * run xen`.
  */
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -15,7 +16,7 @@ import { besideAddress, hostMemory, XenLab } from "./xen-lab.ts";
 const patient = { timeout: 600_000, interval: 2_000 };
 const launcher = join(import.meta.dirname, "../../../../packages/cli/bin/berth.js");
 const virsh = "virsh -c xen:///system";
-/** More than the host's Linux has: it is placed only if Xen is asked what is free. */
+/** The guest needs more memory than dom0 has, so it is placed only if free memory is queried from Xen. */
 const spec = xenGuestXml("web1").replace(">32<", `>${hostMemory.dom0Mib + 64}<`);
 const policy = fleetPolicy([{ name: "web1", type: "xen", state: "running", resources: { env_spec: spec } }]);
 
@@ -43,12 +44,12 @@ async function startWitness(token: string): Promise<void> {
   const [, config] = witnessConfig();
   writeFileSync(config, JSON.stringify({ state_dir: join(lab.folder, "w"), run_dir: join(lab.folder, "w-run") }));
   const own = ["--host", "w", "--listen", `/ip4/${besideAddress}/tcp/7946`, "--config", config];
-  // Its clock is real, so an emulated host that is busy may answer it too late.
+  // Retry, because the witness runs on a real clock and a busy emulated host may respond too late.
   await vi.waitFor(() => lab.run(launcher, "fleet", "join", token, "--witness", ...own), patient);
   lab.beside(launcher, "agent", "--config", config).stdout.resume();
 }
 
-/** Waits for a sign of life from one of these hosts. @returns that host, and the other one */
+/** Waits for a tick from one of these hosts, and returns that host and the other one. */
 function executing(among: readonly Machine[] = hosts): Promise<readonly [owner: Machine, other: Machine]> {
   const since = performance.now();
   return vi.waitFor(() => {
@@ -58,7 +59,10 @@ function executing(among: readonly Machine[] = hosts): Promise<readonly [owner: 
   }, patient);
 }
 
-/** Has the other host take the guest over, and holds that its first sign of life there came after its last one here. */
+/**
+ * Injects a fault into the owner and checks that the guest's first tick on the other host follows its last on the
+ * owner. Returns the former owner.
+ */
 async function takeover(fault: (owner: Machine) => Promise<unknown>): Promise<Machine> {
   const [owner, other] = await executing();
   const atMs = performance.now();
@@ -90,7 +94,7 @@ describeXen("a fleet of Xen hosts", () => {
   afterAll(() => lab?.close());
   beforeEach(({ onTestFailed }) => onTestFailed(tellJournals, 60_000));
 
-  it("runs its guest on one host, and libvirt's hook keeps the other from starting it by hand", async () => {
+  it("runs its guest on one host, and the libvirt hook refuses a manual start on the other", async () => {
     const [owner, other] = await executing();
     const status = () => spawnSync(launcher, ["status", "-o", "json", ...witnessConfig()], { encoding: "utf8" }).stdout;
     await vi.waitFor(() => expect(status()).toContain('"voters_total": 3'), patient);
@@ -100,7 +104,7 @@ describeXen("a fleet of Xen hosts", () => {
     expect(ticksOf(other)).toEqual([]);
   });
 
-  it("has the dead-man stop the guest of a host whose agent and libvirtd hang, before the other host starts it", async () => {
+  it("pauses the guest by the dead-man when its host's agent and libvirtd hang, before the other host starts it", async () => {
     const signal = (host: Machine, name: string) => host.must(`systemctl kill -s ${name} berth-agent libvirtd`);
     const hung = await takeover((owner) => signal(owner, "STOP"));
     const told = await hung.must("journalctl -q --no-pager -u berth-dead-man");
@@ -113,7 +117,7 @@ describeXen("a fleet of Xen hosts", () => {
     expect(ticksOf(hung)).toHaveLength(ticks);
   });
 
-  it("starts the guest of a host that has lost its power on the other one", async () => {
+  it("fails over the guest of a host that has lost power", async () => {
     await takeover((owner) => owner.powerOff());
   });
 });

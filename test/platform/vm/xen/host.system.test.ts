@@ -1,4 +1,7 @@
-/** One host of Xen: the contract of hypervisors, the five states, and what only Xen has. `npm run xen` */
+/**
+ * Tests one Xen host: the hypervisor contract, the five promised states, and Xen-specific behavior. Run with `npm run
+ * xen`.
+ */
 import { afterAll, beforeAll } from "vitest";
 import { describeHypervisorContract } from "../../../../packages/agent/test/drivers/hypervisor-contract.ts";
 import { describeStateMatrix } from "../../../../packages/agent/test/drivers/state-matrix.ts";
@@ -8,7 +11,7 @@ import { xenHost } from "./xen-host.ts";
 import { XenLab } from "./xen-lab.ts";
 import { describeXenWays } from "./xen-ways.ts";
 
-describeXen("a host of Xen", () => {
+describeXen("a Xen host", () => {
   let lab: XenLab | undefined;
   let shells: Shells;
   let uri: string;
@@ -22,6 +25,6 @@ describeXen("a host of Xen", () => {
   afterAll(() => lab?.close());
 
   describeXenWays(() => ({ shells, uri }));
-  describeStateMatrix("states of Xen's guests", async () => xenHost(shells, uri));
-  describeHypervisorContract("the contract on Xen", async () => xenHost(shells, uri));
+  describeStateMatrix("promised states of Xen guests", async () => xenHost(shells, uri));
+  describeHypervisorContract("the hypervisor contract on Xen", async () => xenHost(shells, uri));
 });

@@ -1,7 +1,10 @@
 import { connect, type Socket } from "node:net";
 import type { Said } from "../machine.ts";
 
-/** Shells of a machine that stay open behind a socket: under an emulated Xen a command by QEMU's guest agent costs several times as much. */
+/**
+ * A pool of persistent shells on a machine, reached through a socket. Under emulated Xen, running a command through
+ * QEMU's guest agent takes several times as long.
+ */
 export class Shells {
   readonly #path: string;
   readonly #idle: Socket[] = [];
@@ -10,7 +13,7 @@ export class Shells {
     this.#path = path;
   }
 
-  /** Runs a line of shell as root. */
+  /** Runs a shell command as root. */
   run(line: string): Promise<Said> {
     const shell =
       this.#idle.pop() ??
@@ -31,7 +34,7 @@ export class Shells {
     return promise;
   }
 
-  /** The same, for a command that must succeed. */
+  /** Like {@link run}, but throws if the command fails. */
   async must(line: string): Promise<string> {
     const { status, out } = await this.run(line);
     if (status !== 0) throw new Error(`${line}: ended with ${status}\n${out}`);

@@ -1,4 +1,7 @@
-/** A host of Xen for the contract. The adapter runs out here, where it is fast: libvirt's socket is led out, and `xl` is run inside. */
+/**
+ * A Xen host for the contract tests. For speed, the adapter runs on the test machine: libvirt's socket is forwarded to
+ * it, and `xl` is run in the host.
+ */
 
 import type { MatrixHost } from "../../../../packages/agent/test/drivers/state-matrix.ts";
 import { openLibvirtHypervisor } from "../../../../packages/drivers/src/libvirt/libvirt-hypervisor.ts";
@@ -7,7 +10,7 @@ import { Xl } from "../../../../packages/drivers/src/xen/xl.ts";
 import type { Shells } from "./shells.ts";
 import { guestKernel } from "./xen-lab.ts";
 
-/** A guest of `guest.c`. */
+/** Returns the XML of a guest that runs the kernel in `guest.c`. */
 export const xenGuestXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcpusMaximum = vcpus, deaf } = {}) =>
   `<domain type='xen'>
   <name>${name}</name>${uuid === undefined ? "" : `<uuid>${uuid}</uuid>`}
@@ -19,14 +22,17 @@ export const xenGuestXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcp
 
 const subnets = new Map<string, number>();
 
-/** A bridge with an address, and no firewall: its rules would take the emulated processor longer than libvirt is waited for. */
+/**
+ * Defines a bridge with an address and no firewall rules. Installing them on the emulated CPU would exceed the timeout
+ * of libvirt calls.
+ */
 function networkXml(name: string): string {
   if (!subnets.has(name)) subnets.set(name, subnets.size);
   const address = `<ip address='10.80.${subnets.get(name)}.1' prefix='24'/>`;
   return `<network><name>${name}</name><forward mode='open'/><dns enable='no'/>${address}</network>`;
 }
 
-/** The `xl` of that machine. */
+/** Returns an `xl` client that runs its commands on the machine. */
 export function xlOf(machine: Shells, isBroken = () => false): Xl {
   return new Xl({
     run: async (words) => {
@@ -37,7 +43,10 @@ export function xlOf(machine: Shells, isBroken = () => false): Xl {
   });
 }
 
-/** @param uri of its libvirt. The machine outlives the host: it takes long to boot. */
+/**
+ * @param uri the machine's libvirt URI. Closing the returned host leaves the machine running, because it is slow to
+ * boot.
+ */
 export function xenHost(machine: Shells, uri: string): MatrixHost {
   let isXlBroken = false;
   const open = async () =>
@@ -47,13 +56,13 @@ export function xenHost(machine: Shells, uri: string): MatrixHost {
   };
   return {
     ...{ open, openHypervisor: open, networkXml },
-    // Signs of life cost the emulated processor time, and the contract waits for none.
+    // Use guests that do not tick: ticks cost emulated CPU time, and the contract does not need them.
     guestXml: (name, init) => xenGuestXml(name, { ...init, deaf: true }),
     type: "xen",
     config: { uris: { xen: uri } },
     volumeFolder: "/var/lib/libvirt/contract",
     undefineOfActiveNetwork: "active transient",
-    // The driver gives no guest more processors than the host has, and this one has one.
+    // The driver allows a guest no more vCPUs than the host has CPUs, and this host has one.
     refuses: { "set-vcpus of the next boot": /greater than max allowable/ },
     differs: { "set-vcpus of the next boot": { transient: "OPERATION_INVALID" } },
     arrangeTransient: (name) => virsh("create /dev/stdin", xenGuestXml(name, { deaf: true })),
@@ -61,7 +70,7 @@ export function xenHost(machine: Shells, uri: string): MatrixHost {
     arrangeCrashed: async (name) => {
       await machine.must(`xl destroy ${name}; while [ -e /run/libvirt/libxl/${name}.xml ]; do sleep 0.5; done`);
     },
-    // XenStore cannot be restarted, so its failure is imitated.
+    // XenStore cannot be restarted, so its failure is simulated.
     arrangeUnknown: async () => {
       isXlBroken = true;
       return async () => {

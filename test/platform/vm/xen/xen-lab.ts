@@ -1,4 +1,6 @@
-/** Hosts of Xen as Debian sets them up, each in an emulated machine, on a wire that is a network namespace of the test's own. */
+/**
+ * Xen hosts with Debian's default setup, each in an emulated machine, on a bridge in the test's own network namespace.
+ */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
@@ -8,14 +10,13 @@ import { buildDebianPackage } from "../../../support/debian-package.ts";
 import { debianImage } from "../image.ts";
 import { Machine } from "../machine.ts";
 
-/** Where every host has the kernel of the guests (`guest.c`). */
+/** Path of the guests' kernel (`guest.c`) on every host. */
 export const guestKernel = "/var/tmp/guest";
-/** Address on the wire of what runs `beside` the hosts. */
+/** Address of the bridge, which programs started with `spawn` use. */
 export const besideAddress = "10.79.0.254";
-/** Memory of a host, and the part of it that its Linux has. */
+/** Total memory of a host, and the share of dom0. */
 export const hostMemory = { memoryMib: 3072, dom0Mib: 1024 };
 
-/** The hosts of one test. */
 export class XenLab {
   readonly folder = mkdtempSync(join(tmpdir(), "berth-xen-"));
   readonly #machines: Machine[] = [];
@@ -33,7 +34,10 @@ export class XenLab {
     return lab;
   }
 
-  /** A host whose libvirt answers. @param guests those whose signs of life have a way out */
+  /**
+   * Boots a host and waits until its libvirtd responds.
+   * @param guests the guests whose ticks are forwarded to the test
+   */
   async host(name: string, guests: readonly string[] = []): Promise<Machine> {
     const [image, directory] = [debianImage("xen"), join(this.folder, name)];
     mkdirSync(directory);
@@ -59,22 +63,25 @@ export class XenLab {
     return machine;
   }
 
-  /** Leads something of a host out of it, by way of a port on the wire. @param what in socat's words @returns a socket for it */
+  /**
+   * Forwards a local Unix socket to an endpoint in a host, through a TCP port, and returns the socket's path.
+   * @param what the endpoint, as a socat address
+   */
   async leadOut(host: Machine, port: number, what: string): Promise<string> {
     const socket = join(this.folder, host.name, `${port}.sock`);
     await host.must(`systemd-run -q socat TCP-LISTEN:${port},fork,nodelay,backlog=64 ${what}`);
     const there = `TCP:10.79.0.${this.#machines.indexOf(host) + 1}:${port},nodelay,retry=60`;
-    // Its first line says that it listens.
+    // socat's first log line shows that it is listening.
     await once(this.beside("socat", "-d", "-d", `UNIX-LISTEN:${socket},fork,backlog=64`, there).stderr, "data");
     return socket;
   }
 
-  /** Runs a program of this machine on the wire, to its end. */
+  /** Runs a local program to completion in the lab's network namespace. */
   run(...words: readonly string[]): string {
     return execFileSync("nsenter", [`--net=${this.#namespace}`, ...words], { encoding: "utf8" });
   }
 
-  /** Starts one there, which lives as long as the lab. */
+  /** Starts a local program in the lab's network namespace. It is killed when the lab closes. */
   beside(...words: readonly string[]) {
     return this.#start(["nsenter", `--net=${this.#namespace}`, ...words]);
   }

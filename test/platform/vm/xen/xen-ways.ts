@@ -1,4 +1,4 @@
-/** Where Xen and libvirt's driver for it have ways of their own. */
+/** Tests of behavior specific to Xen and its libvirt driver. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,9 +17,9 @@ import { guestKernel, hostMemory } from "./xen-lab.ts";
 
 const patient = { timeout: 120_000, interval: 1_000 };
 
-/** Declares the tests. @param booted the host, once they run */
+/** @param booted returns the booted host; called only while the tests run */
 export function describeXenWays(booted: () => { readonly shells: Shells; readonly uri: string }): void {
-  describe("Xen's own ways", () => {
+  describe("Xen-specific behavior", () => {
     const ground = new ContractGround();
     let directory: string;
     beforeAll(async () => {
@@ -49,25 +49,25 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       return report;
     }
 
-    test("the host is no guest, and memory for guests is what its Linux has not", async () => {
+    test("dom0 is not listed as a guest, and its memory does not count as available for guests", async () => {
       const { domains, memory } = await ground.hypervisor.observe();
       expect(domains.map(({ name }) => name)).not.toContain("Domain-0");
       expect((memory?.totalKib ?? 0) / 1024 / (hostMemory.memoryMib - hostMemory.dom0Mib)).toBeCloseTo(1, 1);
     });
 
-    test("a guest that hears powers off by itself when it is asked", async () => {
+    test("a guest that handles shutdown requests powers off when asked", async () => {
       await converge(promised("hearing", xenGuestXml("hearing")));
       await ground.perform({ kind: "shutdown-domain", domain: "hearing", timeoutMs: 120_000, askOnly: true });
       expect(await stateOf("hearing")).toBe("off");
       await ground.remove("hearing");
     });
 
-    test("the dead-man pauses and ends a guest while libvirtd hangs, and only a lease lets it go on", async () => {
+    test("the dead-man pauses and kills a guest while libvirtd hangs, and the guest resumes only with a lease", async () => {
       const driver = new XenFenceDriver({
         rest: openContainerFenceDriver({ cgroupRoot: directory }),
         xl: xlOf(booted().shells),
       });
-      // xl would take this name for the host itself.
+      // `xl` would interpret the name "0" as dom0.
       const named = { guest: "0", uuid: "" };
       const seen = async () => (await driver.poll([named]))[0]?.state;
       const withoutLibvirt = async (work: () => Promise<void>) => {
@@ -78,7 +78,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       expect(await seen()).toBe("running");
       await withoutLibvirt(async () => expect(await driver.suspend(named)).toBe("done"));
       expect([await seen(), await stateOf("0")]).toEqual(["paused", "paused"]);
-      // The agent's own pause comes on top.
+      // Add the agent's own pause on top of the dead-man's.
       await ground.perform({ kind: "suspend-domain", domain: "0" });
       const resume = stepOf({ kind: "resume-domain", domain: "0" });
       let asked = 0;
@@ -98,7 +98,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       await ground.remove("0");
     });
 
-    test("a guest that was made with xl is seen, not started again, paused and ended", async () => {
+    test("a guest created with xl is observed, is not started a second time, and can be paused and destroyed", async () => {
       await inside(`xl create -e /dev/null 'name="stray"' 'kernel="${guestKernel}"' 'extra="deaf"' memory=32`);
       expect(await stateOf("stray")).toBe("running transient");
       const line = { ...promised("stray", xenGuestXml("stray")), state: "suspended" };
@@ -110,7 +110,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       expect(await stateOf("stray")).toBe("absent");
     });
 
-    test("a changed definition waits for the next start, and is then as promised", async () => {
+    test("a changed definition is pending until the next start, and then takes effect", async () => {
       await converge(promised("grown", ground.host.guestXml("grown")));
       const larger = promised("grown", ground.host.guestXml("grown").replace(">32<", ">48<"));
       expect((await converge(larger)).promises[0]?.pending).not.toEqual([]);
@@ -121,13 +121,13 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       await ground.remove("grown");
     });
 
-    test("a guest without XML is a whole machine with its disk, on its network", async () => {
+    test("a guest without XML becomes an HVM guest with its disk and network", async () => {
       const sized = { resources: { env_memory: "65536", env_disk: "16" }, interface: { env_network: "wired" } };
       const lines = [
         promised("wired", ground.host.networkXml("wired"), "xen_net"),
         { name: "sized", type: "xen", state: "suspended", ...sized },
       ];
-      // libvirt 9 makes it only for a network that has DNS or DHCP, and needs it for every one.
+      // libvirt 9 needs this directory for every network, but creates it only for one with DNS or DHCP.
       await inside("mkdir -p /var/lib/libvirt/dnsmasq");
       await converge(...lines);
       expect(await stateOf("sized")).toBe("paused");
@@ -139,7 +139,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
     });
 
     test.each(["berth-dead-man", "berth-agent"])(
-      "xl ends a guest with a disk under the hardening of %s, and it starts again",
+      "xl can destroy a guest with a disk under the hardening of %s, and the guest starts again",
       async (unit) => {
         const text = readFileSync(join(import.meta.dirname, `../../../../deploy/systemd/${unit}.service`), "utf8");
         const hardening =

@@ -1,6 +1,6 @@
 /**
- * The entry of the lease thread. Once started it touches no file system but the run directory, and shares neither a heap nor
- * libuv's thread pool with the rest of the agent. `test/fleet/failures/lease-thread.system.test.ts` traces it.
+ * Entry point of the lease thread. Once started, the thread touches no file system except the run directory, and shares
+ * neither a heap nor libuv's thread pool with the rest of the agent. `lease-thread.system.test.ts` traces it.
  */
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import type { ExtenderCommand, Extension, HostId } from "@berth/claims";
