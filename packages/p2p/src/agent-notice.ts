@@ -15,10 +15,10 @@ import type { SendOutcome } from "./peer-network.ts";
 import type { PolicyDocument, RolloutStatus } from "./pushed-policy.ts";
 import type { StateRecord } from "./state-record.ts";
 
-/** For status output only, never for a decision about ownership. */
+/** A host's facts. They are used for status output only, never for a decision about ownership. */
 export interface HostFactsNotice {
   readonly release: string;
-  /** Of the policy in force, hexadecimal; empty when no valid policy was ever loaded. */
+  /** Digest of the policy in force, in hexadecimal. Empty if no valid policy was ever loaded. */
   readonly policyDigest: string;
   /** Why the newest policy is not in force. */
   readonly policyProblem?: string;
@@ -29,9 +29,9 @@ export interface HostFactsNotice {
   readonly cpus: number;
   readonly memoryKib: number;
   readonly hypervisors: readonly { readonly type: string; readonly reachable: boolean }[];
-  /** For showing clock skew, never for comparing deadlines. */
+  /** The sender's wall clock. It is used to show clock skew, never to compare deadlines. */
   readonly wallClockMs: number;
-  /** The sender's row of the reachability matrix. */
+  /** The sender's row of the reachability matrix. `heardAgeMs` is the time since the last frame from that host. */
   readonly hears: readonly { readonly host: HostId; readonly up: boolean; readonly heardAgeMs?: number }[];
 }
 
@@ -49,9 +49,9 @@ export interface HostHealth {
   readonly pending?: readonly DeferredChange[];
   readonly signs?: boolean;
   readonly ailing?: readonly HealthCondition[];
-  /** Guests for which no other host has enough free memory. */
+  /** Guests for which no other host has enough free memory: their number, and the largest of them. */
   readonly roomless?: { readonly guests: number; readonly largest: GuestId; readonly largestKib: number };
-  /** Memory is overcommitted. */
+  /** Set if the host's memory is overcommitted. */
   readonly overbooked?: { readonly promisedKib: number; readonly capacityKib: number };
 }
 
@@ -65,12 +65,12 @@ export interface HealthCondition {
 export interface GuestNetworkReport {
   readonly guest: GuestId;
   readonly addresses: readonly string[];
-  /** Names the bridge and its NICs. */
+  /** Set if the guest's bridge has no working uplink. Names the bridge and its NICs. */
   readonly deadUplink?: string;
 }
 
 export interface FailedPromise {
-  /** With its kind: `network/default`. */
+  /** The promise's name, prefixed with its kind, such as `network/default`. */
   readonly name: string;
   readonly outcome: "failed" | "denied";
   readonly reason: string;
@@ -82,7 +82,7 @@ export interface ReplicaReport {
   readonly resource: string;
   /** `unknown`: the state cannot be read, and `summary` says why. */
   readonly role: "primary" | "secondary" | "unknown";
-  /** Connected, and both replicas are up to date. */
+  /** Whether the replicas are connected and both up to date. */
   readonly isInSync: boolean;
   readonly summary: string;
   readonly resyncPercent?: number;
@@ -104,14 +104,14 @@ export interface DeferredChange {
   readonly tag: string;
 }
 
-/** Tag of a {@link DeferredChange} that waits for an update of policy, not for a start. `why` is the remedy. */
+/** Tag of a {@link DeferredChange} that needs a policy update instead of a restart. Its `why` is the remedy. */
 export const driftTag = "policy drift";
 
 /** An entry of the sender's event log. */
 export interface ReportedEvent {
-  /** Unique within that log. */
+  /** Unique within the sender's event log. */
   readonly id: number;
-  /** Wall clock: the sender's on the wire, the receiver's once it is stored. */
+  /** Wall-clock time: by the sender's clock on the wire, and by the receiver's once the event is stored. */
   readonly atMs: number;
   readonly level: "info" | "warning" | "alarm";
   readonly code: string;
@@ -122,7 +122,7 @@ export interface ReportedEvent {
 
 /** A store and its commit index, which never decreases. */
 export interface StorePosition {
-  /** `RecordStore.diskId`. */
+  /** The store's `RecordStore.diskId`. */
   readonly id: string;
   readonly commit: number;
 }
@@ -132,27 +132,27 @@ export type RemoteCommand =
   | Extract<OperatorCommand, { readonly kind: "cordon" | "uncordon" | "drain" | "undrain" | "release" | "retry" }>
   | RebootCommand;
 
-/** `force` resets the guest instead of asking it. */
+/** Reboots a guest. `force` resets the guest instead of requesting a clean reboot. */
 export interface RebootCommand {
   readonly kind: "reboot";
   readonly guest: string;
   readonly force: boolean;
 }
 
-/** In characters of JSON. The definition of a guest with a hundred disks takes a tenth of it. */
+/** Size limit of a notice, in characters of JSON. The definition of a guest with 100 disks takes a tenth of it. */
 export const maxNoticeLength = 512_000;
 
 export type AgentNotice =
   | { readonly kind: "facts"; readonly facts: HostFactsNotice }
   | ({ readonly kind: "troubles"; readonly disk: StorePosition } & HostHealth)
   | ({ readonly kind: "watchdog" } & WatchdogReport)
-  /** Guests whose state the sender's hypervisor cannot tell. Adverts have no word for that. */
+  /** Guests whose state the sender's hypervisor cannot determine. Adverts cannot express that state. */
   | { readonly kind: "unknown-guests"; readonly guests: readonly { readonly guest: string; readonly why: string }[] }
   | { readonly kind: "guest-networks"; readonly guests: readonly GuestNetworkReport[] }
   | { readonly kind: "failed-promises"; readonly promises: readonly FailedPromise[] }
-  /** The guests that the sender may run by policy, but could not start. */
+  /** Guests that policy allows on the sender, but that the sender could not start. */
   | { readonly kind: "readiness"; readonly obstacles: readonly StartObstacle[] }
-  /** The sender's probes of its stores, and the guests on it that have lost theirs. */
+  /** The results of the sender's storage probes, and its guests that have lost their store. */
   | {
       readonly kind: "stores";
       readonly stores: readonly StoreReport[];
@@ -160,11 +160,13 @@ export type AgentNotice =
     }
   | { readonly kind: "replication"; readonly replicas: readonly ReplicaReport[] }
   | ({ readonly kind: "holds" } & HoldReport)
-  /** The receiver's store was rolled back: it had reached this position, and has just reported an earlier one. */
+  /**
+   * The receiver's store was rolled back: it once reached position `disk`, and has just reported an earlier position.
+   */
   | { readonly kind: "set-back"; readonly disk: StorePosition }
-  /** `wallClockMs` is read when the notice is sent. */
+  /** Entries of the sender's event log. `wallClockMs` is read when the notice is sent. */
   | { readonly kind: "journal"; readonly wallClockMs: number; readonly events: readonly ReportedEvent[] }
-  /** For a guest that is defined on its owner only. Carries the claim's epoch; the highest wins. */
+  /** The definition of a guest that is defined on its owner only. The definition with the highest claim epoch wins. */
   | {
       readonly kind: "definition";
       readonly guest: GuestId;
@@ -175,26 +177,26 @@ export type AgentNotice =
     }
   | { readonly kind: "definition-want"; readonly guests: readonly GuestId[] }
   | { readonly kind: "state-record"; readonly record: StateRecord }
-  /** Asks for the records of these guests that are newer than `held`. */
+  /** Requests the state records of these guests, if they are newer than `held`. */
   | {
       readonly kind: "state-want";
       readonly guests: readonly { readonly guest: GuestId; readonly held?: StateVersion }[];
     }
-  /** A fence device has switched this incarnation of the host off, so nobody needs to do it again. */
+  /** A fence device has powered off this incarnation of the host, so no other agent needs to do so. */
   | { readonly kind: "powered-off"; readonly host: HostId; readonly inc: number }
   | { readonly kind: "members"; readonly document: MemberDocument }
-  /** The version of the sender's member list; a host with a newer one sends it. */
+  /** The version of the sender's member list. A receiver with a newer list responds with that list. */
   | { readonly kind: "members-number"; readonly number: number }
-  /** Asks for the sender's entry in the member list to be updated. A new disk makes it a different voter. */
+  /** Requests an update of the sender's entry in the member list. A new `disk` makes the sender a different voter. */
   | { readonly kind: "self"; readonly disk: VoterId; readonly addresses: readonly string[] }
-  /** `operator` is the user name as reported by the sender. */
+  /** A remote command. `operator` is the user name as reported by the sender. */
   | { readonly kind: "order"; readonly id: string; readonly command: RemoteCommand; readonly operator: string }
-  /** Without `refusal` the command was accepted, though it may not have finished. */
+  /** The response to a remote command. Without `refusal` the command was accepted, though it may not have finished. */
   | { readonly kind: "order-answer"; readonly id: string; readonly refusal?: string }
   /** A live migration request. The agent's `migration/calls.ts` has the schemas of the bodies. */
   | { readonly kind: "move-call"; readonly id: string; readonly call: string; readonly body: unknown }
   | { readonly kind: "move-answer"; readonly id: string; readonly body: unknown; readonly refusal?: string }
-  /** The agent's `console/console-calls.ts` has the schemas of the bodies. */
+  /** A console request. The agent's `console/console-calls.ts` has the schemas of the bodies. */
   | {
       readonly kind: "console-call";
       readonly id: string;
@@ -207,7 +209,7 @@ export type AgentNotice =
       readonly body: unknown;
       readonly failure?: { readonly code: string; readonly message: string; readonly remedy?: string };
     }
-  /** A host with a newer pushed policy sends it. */
+  /** The sender's rollout status. A receiver with a newer pushed policy responds with that policy. */
   | { readonly kind: "policy-standing"; readonly standing: RolloutStatus }
   | { readonly kind: "policy"; readonly document: PolicyDocument };
 
@@ -218,7 +220,7 @@ export type AgentNotice =
  */
 export interface NoticeChannel {
   sendNotice(host: HostId, notice: AgentNotice): SendOutcome;
-  /** Sends a copy to every member that is up, so it suits small and infrequent notices. */
+  /** Sends a copy to every member that is up. Use it only for small and infrequent notices. */
   broadcastNotice(notice: AgentNotice): void;
   onNotice(listener: (from: HostId, notice: AgentNotice) => void): () => void;
 }

@@ -1,4 +1,6 @@
-/** JSON with sorted keys and without what is undefined: the same value gives the same text, whichever release built or decoded it. */
+/**
+ * Returns JSON with sorted keys and without undefined fields, so that a value has the same encoding in every release.
+ */
 export function canonicalJson(value: unknown): string {
   if (value === null || typeof value !== "object") return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;

@@ -35,7 +35,7 @@ import { ProtocolNames } from "./transport/protocol-names.ts";
 const addressPollMs = 1_000;
 
 /**
- * The network is returned unstarted.
+ * Creates the peer network without starting it.
  *
  * @throws AgentError CONFIG_INVALID for an invalid fleet id or member list
  */
@@ -43,7 +43,7 @@ export function createPeerNetwork(init: PeerNetworkInit): PeerNetwork & NoticeCh
   return new Libp2pNetwork(init);
 }
 
-/** Exported so that tests can inspect it and replace its internals. */
+/** The peer network over libp2p. Exported so that tests can inspect it and replace its internals. */
 export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   readonly self: HostId;
   readonly #init: PeerNetworkInit;
@@ -87,12 +87,12 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return this.#engine?.node.getMultiaddrs().map((address) => address.toString().replace(/\/p2p\/[^/]+$/, "")) ?? [];
   }
 
-  /** For fault injection in tests. Absent before `start`. */
+  /** Exposed for fault injection in tests. Undefined before `start`. */
   get node(): PeerNode | undefined {
     return this.#engine?.node;
   }
 
-  /** For fault injection in tests. */
+  /** Exposed for fault injection in tests. */
   get links(): PeerLinks | undefined {
     return this.#engine?.links;
   }
@@ -179,7 +179,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   }
 
   setFenceMs(fenceMs: number): void {
-    // Every part reads its timeouts from this one object.
+    // Updated in place, because every component reads its timeouts from this object.
     Object.assign(this.#timing, peerTiming(fenceMs));
     this.#clock.setTickMs(this.#timing.tickMs);
     if (this.#engine !== undefined) this.#startTicks(this.#engine);
@@ -223,7 +223,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   broadcast(message: Message): SendOutcome {
     const engine = this.#engine;
     if (engine === undefined) return { kind: "dropped", reason: "not-started" };
-    // Every peer would refuse and log an observer's messages, once a second.
+    // Otherwise every peer would reject an observer's messages and log a warning once a second.
     if (!isAllowed(this.#members.selfRole, message)) return { kind: "dropped", reason: "not-entitled" };
     return engine.topic.publish(this.#proofs.signed(message));
   }
@@ -283,7 +283,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return this.#tally.read();
   }
 
-  /** Logs each invalid address, unless the previous list had it too. */
+  /** Builds the member list and logs each invalid address that the previous list did not have. */
   #listOf(members: readonly Member[], before?: MemberList): MemberList {
     const list = new MemberList({ host: this.self, peerId: this.peerId }, members);
     for (const [host, fault] of list.faults) {
@@ -333,7 +333,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     return link.sendNotice(text) ? { kind: "queued" } : { kind: "dropped", reason: "backlog" };
   }
 
-  /** A link keeps the member as it was when the link opened; the current list decides the role. */
+  /** Returns the member's role in the current list. A link still has the entry from when it was opened. */
   #roleOf({ hostId, role }: Member): Member["role"] {
     return this.#members.host(hostId)?.role ?? role;
   }
@@ -344,7 +344,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
     else this.#tally.warn("role-refused", `${hostId} is an observer and sent a notice (${notice.kind})`, hostId);
   }
 
-  /** The final checks before the protocol sees a message. */
+  /** Checks a message's fleet and its sender's role before passing it to the protocol. */
   #accept(member: Member, message: Message): void {
     const { hostId } = member;
     this.#tally.count("received");
@@ -358,7 +358,7 @@ export class Libp2pNetwork implements PeerNetwork, NoticeChannel {
   }
 }
 
-/** libp2p's own message names its settings, which mean nothing to an operator. */
+/** Explains a failure to listen. libp2p's own message names libp2p settings, which mean nothing to an operator. */
 function listenFailure(error: unknown): string {
   const reason = reasonOf(error);
   if (reason.includes("EADDRINUSE")) return "another program is using this port";

@@ -1,7 +1,7 @@
 /**
- * libp2p writes to streams from callbacks of its own. If the connection has just closed, the write throws where no caller can catch
- * it. Such an error must not end the agent, so it is tolerated if it is about something closed and none of Berth's code is on its
- * stack. Any other uncaught error is a bug.
+ * libp2p writes to streams from its own callbacks. If the connection has just closed, the write throws where no caller
+ * can catch the error. The agent tolerates such an uncaught error if it reports a closed stream or connection and has
+ * no Berth code on its stack. Any other uncaught error is a bug.
  */
 
 /** From @libp2p/interface, errors.ts. */
@@ -16,13 +16,16 @@ const closedErrorNames: ReadonlySet<string> = new Set([
   "UnexpectedEOFError",
 ]);
 
-/** libp2p and the patches that replace its methods. */
+/** Matches the source paths of libp2p and of the patches that replace its methods. */
 export const libp2pSource = /\/node_modules\/(@libp2p|libp2p)\/|\/p2p\/src\/patches\//;
-/** The bundler puts those sources, and none of Berth's others, into files whose names start with this. */
+/** File name prefix of the bundles that contain the sources matched by `libp2pSource`, and no other Berth code. */
 export const libp2pChunk = "vendor-libp2p";
 
 const libp2pFrame = new RegExp(`${libp2pSource.source}|/${libp2pChunk}[^/]*\\.[cm]js:`);
-/** Node, built-in functions and other packages. Berth's own files end in .ts, .mjs or .cjs, even if installed below node_modules. */
+/**
+ * Matches stack frames of Node, built-in functions and other packages. Berth's own files end in .ts, .mjs or .cjs, even
+ * if installed below node_modules.
+ */
 const neutralFrame = /[ (]node:|\(<anonymous>\)$|\(index \d+\)$|\/node_modules\/.*\.js:\d+:\d+\)?$/;
 
 function isConnectionFault(error: unknown): error is Error {

@@ -1,6 +1,6 @@
 /**
- * Who wants to be called back. A listener runs in a turn of its own, in order: what it throws is this agent's bug and ends the
- * agent, instead of being taken for a failure of the stream that the message came over.
+ * A set of callbacks. Each listener runs in its own microtask, in order. An exception in a listener is therefore
+ * treated as a bug that terminates the agent, and not as a failure of the stream that delivered the message.
  */
 export class Listeners<A extends readonly unknown[]> {
   readonly #listeners = new Set<(...args: A) => void>();
@@ -21,7 +21,9 @@ export class Listeners<A extends readonly unknown[]> {
     }
   }
 
-  /** For a caller that has a turn of its own, and measures how long the listeners take. */
+  /**
+   * Calls the listeners synchronously, for a caller that already runs in its own task and measures how long they take.
+   */
   emitNow(...args: A): void {
     for (const listener of this.#listeners) listener(...args);
   }

@@ -2,11 +2,11 @@ import type { Configuration, HostId, VoterId } from "@berth/claims";
 import type { Member } from "./peer-network.ts";
 
 /**
- * The role only sets eligibility: a `voter` may hold a vote, a `member` never does, an `observer` only reads.
- * The configuration in force decides who votes.
+ * An entry of the member list. The role only sets eligibility: a `voter` may vote, a `member` never does, and an
+ * `observer` only reads. The voter configuration in force decides who votes.
  */
 export interface FleetMember extends Member {
-  /** `RecordStore.diskId`, which is its identity as a voter. */
+  /** The host's `RecordStore.diskId`, which is its identity as a voter. */
   readonly disk: VoterId;
   /** False for a witness. */
   readonly hypervisor: boolean;
@@ -15,11 +15,14 @@ export interface FleetMember extends Member {
 export interface FleetKeyRotation {
   readonly from: string;
   readonly to: string;
-  /** By `from`; base64. */
+  /** Signature by the key `from`, in base64. */
   readonly signature: string;
 }
 
-/** The member list, signed by the fleet key. A higher number replaces a lower one. */
+/**
+ * The member list, signed by the fleet key. A higher number replaces a lower one. The document is stored and sent, so
+ * its field names are fixed.
+ */
 export interface MemberDocument {
   readonly fleet: string;
   readonly number: number;
@@ -28,9 +31,9 @@ export interface MemberDocument {
   /** Earlier fleet keys, oldest first, each signing its successor. */
   readonly rotations: readonly FleetKeyRotation[];
   readonly members: readonly FleetMember[];
-  /** Hosts that an operator wants to vote. Absent: the recommended number of those whose role allows it. */
+  /** Hosts that an operator chose as voters. If absent, the recommended number is chosen from the eligible members. */
   readonly voters?: readonly HostId[];
-  /** Over everything above; base64. */
+  /** Signature over all other fields, in base64. */
   readonly signature: string;
 }
 
@@ -38,7 +41,7 @@ export type MemberDocumentBody = Omit<MemberDocument, "signature">;
 
 export interface JoinEndpoint {
   readonly listen: readonly string[];
-  /** The addresses written into tokens. */
+  /** The addresses written into join tokens. */
   readonly advertise: readonly string[];
 }
 
@@ -49,13 +52,13 @@ export interface FleetHome {
   readonly self: HostId;
   /** False for a witness. */
   readonly hypervisor: boolean;
-  /** The configuration when this host joined; a newer one in the store wins. */
+  /** The voter configuration at the time this host joined. A newer configuration in the store takes precedence. */
   readonly founding: Configuration;
   readonly members: MemberDocument;
   /** Addresses to listen on for peers. */
   readonly listen: readonly string[];
   /** If set, replaces this host's addresses in the member list. */
   readonly advertise?: readonly string[];
-  /** Used only on a host with the fleet key, while tokens are open. */
+  /** The join listener. It runs only on a host with the fleet key, while join tokens are outstanding. */
   readonly join: JoinEndpoint;
 }

@@ -30,7 +30,10 @@ import { PeerLinks } from "./transport/peer-links.ts";
 import { type ProtocolNames, smallPacketsRequest } from "./transport/protocol-names.ts";
 import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
 
-/** Consecutive holes that only pulls filled: gossip with this peer is dead although its streams appear open. */
+/**
+ * After this many consecutive gaps that only pulls filled, gossip with a peer counts as broken even if its streams are
+ * open.
+ */
 const deafPulls = 3;
 
 export interface PeerEngineDependencies {
@@ -42,7 +45,7 @@ export interface PeerEngineDependencies {
   readonly timing: PeerTiming;
   readonly clock: AwakeClock;
   readonly internals: PeerInternals;
-  /** Absent where the local network is not asked. */
+  /** Absent if LAN discovery is off. */
   readonly lan?: LanDiscovery;
   readonly members: () => MemberList;
   readonly voters: () => readonly HostId[];
@@ -55,7 +58,7 @@ export interface PeerEngineEvents {
   readonly onDown: (event: PeerDown) => void;
 }
 
-/** Keeps every member connected: each tick checks silence, holes, dials and guards. */
+/** Keeps every member connected. Each tick runs failure detection, gap repair, dialing and the stream guard. */
 export class PeerEngine {
   readonly node: PeerNode;
   readonly links: PeerLinks;
@@ -130,7 +133,7 @@ export class PeerEngine {
     this.membersChanged();
   }
 
-  /** Registers the streams, before libp2p starts. */
+  /** Registers the stream handlers. Call before libp2p starts. */
   async start(): Promise<void> {
     await this.links.start();
     await this.#pulls.start();
@@ -139,7 +142,7 @@ export class PeerEngine {
     this.node.addEventListener("connection:open", ({ detail }) => this.#onConnection(detail));
   }
 
-  /** Joins the gossip, after libp2p has started. */
+  /** Subscribes to the gossip topic. Call after libp2p has started. */
   subscribe(): void {
     this.topic.start();
   }
@@ -171,7 +174,7 @@ export class PeerEngine {
     return member !== undefined && this.#clones.refuses(member, address, this.#record(member).state === "up");
   }
 
-  /** Compares what is remembered with the list: new members are dialled, removed ones cut. */
+  /** Applies the current member list: new members are dialed, and removed members are disconnected. */
   membersChanged(): void {
     const members = this.#deps.members();
     for (const member of members.others) this.#record(member).member = member;
@@ -256,7 +259,7 @@ export class PeerEngine {
     return paths;
   }
 
-  /** Both this host and a peer with these features keep standby connections. */
+  /** Whether both this host and a peer with these features support standby connections. */
   #sharesPaths(features: readonly string[]): boolean {
     return features.includes("paths") && this.#deps.internals.features.includes("paths");
   }
@@ -265,7 +268,7 @@ export class PeerEngine {
     const known = this.#records.get(member.hostId);
     if (known !== undefined) return known;
     const made = new PeerRecord(member, this.#deps.clock.nowMs);
-    // A message of a removed member may still be on its way in; it must not bring the member back.
+    // A message from a removed member may still be in flight, and must not recreate the member's record.
     if (this.#deps.members().host(member.hostId) !== undefined) this.#records.set(member.hostId, made);
     return made;
   }
@@ -274,7 +277,7 @@ export class PeerEngine {
     return this.links.all().map(({ major }) => major);
   }
 
-  /** Without standbys and probes. */
+  /** Returns the connections to a member, excluding standby and probe connections. */
   #connections(member: Member): readonly Connection[] {
     const paths = this.#paths(member);
     return this.#allConnections(member).filter((connection) => !paths.isAuxiliary(connection));
@@ -284,7 +287,10 @@ export class PeerEngine {
     return this.node.getConnections(this.#peerId(member));
   }
 
-  /** Cached: the guard checks every member twice a second, and parsing a key costs as much as a heartbeat. */
+  /**
+   * Returns the member's parsed peer id. It is cached because the stream guard checks every member twice a second, and
+   * parsing a key costs as much as a heartbeat.
+   */
   #peerId({ peerId }: Member): PeerId {
     const known = this.#peerIds.get(peerId);
     if (known !== undefined) return known;
@@ -297,7 +303,7 @@ export class PeerEngine {
     const record = this.#record(member);
     const now = this.#deps.clock.nowMs;
     record.heard(now);
-    // Called down for its silence, and here it is.
+    // A peer that timed out is up again as soon as a frame arrives on its link.
     const event = record.state === "down" && hello ? record.up(now, hello.features, true) : undefined;
     if (event !== undefined) this.#events.onUp(event);
   }
@@ -308,7 +314,8 @@ export class PeerEngine {
     this.#clones.greeted(link, hello, record);
     record.sequence.greet(hello);
     this.#paths(member).greeted(link, hello);
-    // Frames were lost with the former link, however briefly it was gone. Both sides must know, so that each repeats what it sent.
+    // Frames may have been lost with the previous link, however short the gap. Both sides report the peer down and up
+    // again, so that both retransmit.
     if (this.#sharesPaths(hello.features)) this.#silence.tellDown(record, "closed");
     const event = record.up(this.#deps.clock.nowMs, hello.features, false);
     this.#dialler.succeeded(member);
@@ -319,10 +326,11 @@ export class PeerEngine {
     const { member, connection } = link;
     const former = this.#connections(member).filter((other) => other !== connection);
     const wasStandby = this.#paths(member).opened(link, former);
-    // Otherwise this host dialled beside an open connection to find a clone, and the hello decides which one stays.
+    // In the remaining case, this host dialed a second connection to detect a clone, and the hello decides which
+    // connection stays.
     const replaces = wasStandby || connection.direction === "inbound";
     if (replaces && this.#deps.internals.guards.endOlder) cut(former, "replaced by a newer connection");
-    // Starts gossip on this connection. If it fails, the stream guard steps in.
+    // The identify exchange starts gossip on this connection. If it fails, the stream guard repairs the connection.
     this.node.services.identify.identify(connection).catch(() => {});
   }
 
@@ -334,8 +342,8 @@ export class PeerEngine {
   }
 
   /**
-   * A peer that reconnects has given up its previous connection, even if that has not been noticed here. From a peer that keeps
-   * standbys a connection proves nothing; only a new link does.
+   * Closes a reconnecting peer's older connections, which the peer has abandoned even if this host has not noticed. For
+   * a peer with standby connections only a new link proves that, not a new connection.
    */
   #onConnection(connection: Connection): void {
     if (connection.direction !== "inbound" || !this.#deps.internals.guards.endOlder) return;
@@ -361,7 +369,7 @@ export class PeerEngine {
     if (lost > 0) this.#deps.tally.count("gap-lost", lost);
   }
 
-  /** Unreachable from here but reachable from another host, so its gossip must be relayed. */
+  /** Whether the peer is unreachable from this host but reachable from another, so that its gossip must be relayed. */
   #isLinkBroken(record: PeerRecord, now: number): boolean {
     return record.state !== "up" && record.reachableFromSince(this.#suspicions.sinceMs(record, now)).length > 0;
   }
@@ -380,7 +388,10 @@ export class PeerEngine {
     return true;
   }
 
-  /** Why a connected member is incompatible. Its identify protocol has the fleet's name and no version. */
+  /**
+   * Finds out why a connected member has no link. This works across versions, because the identify protocol's name has
+   * the fleet's name and no version.
+   */
   async #diagnose(member: Member): Promise<string | undefined> {
     const connection = this.#connections(member)[0];
     if (connection === undefined || this.links.get(member.hostId) !== undefined) return undefined;

@@ -5,21 +5,26 @@ import { beatPeersMax } from "./peer-timing.ts";
 import { protocolFeatures, protocolMajors } from "./transport/protocol-names.ts";
 
 /**
- * The guards against the ways in which libp2p's gossip goes silent without saying so. All are on; tests switch one off to show
- * that the loss is real.
+ * Guards against the ways in which libp2p's gossip fails silently. All are enabled in production; tests disable one at
+ * a time to show that it is needed.
  */
 export interface PeerGuards {
-  /** An older connection is closed when its peer reconnects. Off: both stay, and gossip uses only one of them. */
+  /**
+   * Closes the older connection when a peer reconnects. Without this guard both stay open, and gossip uses only one.
+   */
   readonly endOlder: boolean;
-  /** A connected peer that lacks a stream or subscription is disconnected and redialled. */
+  /** Disconnects and redials a connected peer that lacks a stream or subscription. */
   readonly cutSilent: boolean;
-  /** What is too big is never published: gossip's receiver would close the stream for good. */
+  /** Refuses to publish an oversized message, which would make the receiver close its gossip stream permanently. */
   readonly checkSize: boolean;
-  /** Lost batches are pulled from their origin. */
+  /** Pulls lost batches from their origin. */
   readonly pullGaps: boolean;
-  /** gossipsub's weight for many peers on one address: -5 makes every host behind one NAT unheard of from the 11th on. */
+  /**
+   * gossipsub's score weight for peers that share an IP address. At -5, all hosts behind one NAT are ignored once there
+   * are 11 of them.
+   */
   readonly colocationWeight: number;
-  /** Time for choosing a stream's protocol. Milliseconds. */
+  /** Timeout for negotiating a stream's protocol. */
   readonly negotiationMs: number;
 }
 
@@ -27,7 +32,7 @@ export interface PeerInternals {
   readonly guards: PeerGuards;
   readonly majors: readonly number[];
   readonly features: readonly string[];
-  /** Peers that get every heartbeat; with more, each has its turn. */
+  /** Number of peers that get a heartbeat in one round. With more peers, heartbeats are spread over several rounds. */
   readonly beatPeersMax: number;
   readonly resolve: Resolve;
 }

@@ -4,7 +4,7 @@ import type { HostKey } from "./identity/host-key.ts";
 /** An `observer` receives and pulls gossip; whatever else it sends is ignored. */
 export type MemberRole = "voter" | "member" | "observer";
 
-/** The member list is the only authorisation: a host that is not on it cannot connect. */
+/** A fleet member. The member list is the only authorization: a host that is not on it cannot connect. */
 export interface Member {
   readonly hostId: HostId;
   /** libp2p's peer id, which contains the host's Ed25519 public key. */
@@ -14,29 +14,37 @@ export interface Member {
   readonly role: MemberRole;
 }
 
-/** This host's view of another member. Its field names are released JSON: `/v1/snapshot` has it as it is. */
+/** This host's view of another member. `/v1/snapshot` returns it unchanged, so its field names are fixed. */
 export interface MemberStatus {
   readonly member: Member;
   /** `up`: seen within the timeout, and votes can be sent. `incompatible`: connected, but with no common major protocol version. */
   readonly state: "up" | "down" | "incompatible";
-  /** Since the state last changed, or since `start`. */
+  /** Time since the state last changed, or since `start`. */
   readonly stateAgeMs: number;
-  /** Since the last valid frame received directly from it, if any. Stalls of this process are not counted. */
+  /**
+   * Time since the last valid frame received directly from the peer, if any. Stalls of this process are not counted.
+   */
   readonly heardAgeMs?: number;
-  /** Of the last heartbeat, less the time that the peer held it. */
+  /** Round-trip time of the last heartbeat, excluding the time until the peer echoed it. */
   readonly roundTripMs?: number;
-  /** As announced in the peer's hello. */
+  /** The features announced in the peer's hello. */
   readonly features: readonly string[];
   readonly queuedBytes: number;
-  /** Since it became suspect and was probed, directly and through others. It stays `up` until the probes time out. */
+  /**
+   * Time since the peer became suspect and was probed, directly and through others. It stays `up` until the probes time
+   * out.
+   */
   readonly suspectedMs?: number;
-  /** Hosts that reach it while this one does not: then the link has failed, not the peer. */
+  /** Hosts that reach the peer while this host does not. If there are any, the link has failed and not the peer. */
   readonly heardBy: readonly HostId[];
-  /** Set when two machines use its key: the address of the accepted one, then of the refused one. */
+  /**
+   * Set if two machines use the peer's key (a cloned host): the address of the accepted machine, then of the refused
+   * one.
+   */
   readonly twins?: readonly [string, string];
-  /** Between two hosts with standby connections: the addresses of the one that is dialled. */
+  /** Set if the two hosts keep standby connections: the state of each address of the host that is dialed. */
   readonly paths?: readonly PathStatus[];
-  /** Addresses to which small packets pass and large ones do not. */
+  /** Addresses with an MTU black hole: small packets get through and large packets do not. */
   readonly blackHoles?: readonly HostAddress[];
   /** The peer's IP addresses or names over which connections broke repeatedly. */
   readonly flapping?: readonly ConnectionBreaks[];
@@ -49,7 +57,7 @@ export interface HostAddress {
 }
 
 export interface PathStatus extends HostAddress {
-  /** `lost`: down for several seconds, and known to have worked. */
+  /** `lost`: the path worked before and has been down for several seconds. */
   readonly state: "up" | "down" | "lost";
 }
 
@@ -62,14 +70,14 @@ export interface ConnectionBreaks {
 export interface PeerUp {
   readonly kind: "up";
   readonly host: HostId;
-  /** Absent the first time. */
+  /** How long the peer was down. Absent when it comes up for the first time. */
   readonly downMs?: number;
   /** The connection stayed open while the peer was down, so nothing sent over it was lost. */
   readonly isSameLink: boolean;
   readonly features: readonly string[];
 }
 
-/** The peer may still be running its guests: only the expiry of its lease proves otherwise. */
+/** A peer has become unreachable. It may still be running its guests: only the expiry of its lease proves otherwise. */
 export interface PeerDown {
   readonly kind: "down";
   readonly host: HostId;
@@ -79,7 +87,7 @@ export interface PeerDown {
   readonly heardBy: readonly HostId[];
 }
 
-/** Every drop is counted. The protocol retransmits what it needs. */
+/** Whether a message was queued. Every drop is counted, and the protocol retransmits what it needs. */
 export type SendOutcome =
   | { readonly kind: "queued" }
   | {
@@ -91,19 +99,19 @@ export type SendOutcome =
         | "oversize"
         /** The peer reads too slowly and its send queue is full. */
         | "backlog"
-        /** The peer's release does not know this kind. */
+        /** The peer's release does not support this kind of message. */
         | "unsupported"
-        /** The role of the sender or the receiver does not allow it. */
+        /** The role of the sender or the receiver does not allow the message. */
         | "not-entitled";
     };
 
-/** Exported as `berth_peer_<name>_total`, with underscores for dashes. */
+/** Counter names, exported as the metrics `berth_peer_<name>_total` with underscores for dashes. */
 export type PeerCounter =
   /** A connection refused by the member list, the private-network key or a connection limit. */
   | "refused"
-  /** Of those: the host is not on the member list. */
+  /** A connection refused because the host is not on the member list. Also counted as `refused`. */
   | "unknown-peer"
-  /** Of those: the host at a member's address has a different key. */
+  /** A connection refused because the host at a member's address has a different key. Also counted as `refused`. */
   | "wrong-key"
   /** A second machine with the key of a reachable member. */
   | "cloned"
@@ -129,7 +137,7 @@ export type PeerCounter =
   /** A link moved to a standby connection. */
   | "path-switched"
   | "incompatible"
-  /** A peer was disconnected and redialled because a stream or subscription was missing. */
+  /** A peer was disconnected and redialed because a stream or subscription was missing. */
   | "guard-cut"
   /** Missing gossip batches that were requested. */
   | "gap-pulled"
@@ -146,7 +154,7 @@ export type PeerCounter =
   | "sent"
   | "published";
 
-/** `code` is stable, `text` is not. At most one line per code, peer and second. */
+/** A log line. `code` is stable, `text` is not. Warnings are limited to one line per code, peer and second. */
 export interface PeerLogLine {
   readonly level: "info" | "warning";
   readonly code: PeerCounter | "up" | "down" | "started" | "stopped" | "address-missing";
@@ -155,13 +163,13 @@ export interface PeerLogLine {
 }
 
 export interface PeerNetworkInit {
-  /** Part of every protocol name: at most 64 letters, digits, dots, dashes and underscores. */
+  /** The fleet id, which is part of every protocol name: at most 64 letters, digits, dots, dashes and underscores. */
   readonly fleet: string;
   readonly self: HostId;
   readonly key: HostKey;
-  /** With or without this host. */
+  /** The member list, which may include this host. */
   readonly members: readonly Member[];
-  /** Multiaddrs, such as `/ip4/0.0.0.0/tcp/7946`. */
+  /** Multiaddrs to listen on, such as `/ip4/0.0.0.0/tcp/7946`. */
   readonly listen: readonly string[];
   /** T_fence of the fleet's profile. An unreachable peer is detected within half of it. */
   readonly fenceMs: number;
@@ -173,8 +181,9 @@ export interface PeerNetworkInit {
 }
 
 /**
- * Listeners see only messages with an authenticated sender and a valid schema; each `on` method returns its unsubscribe function.
- * Sending never blocks: what cannot be sent is dropped and counted.
+ * The authenticated network between agents. Listeners see only messages with an authenticated sender and a valid
+ * schema; each `on` method returns its unsubscribe function. Sending never blocks: what cannot be sent is dropped and
+ * counted.
  */
 export interface PeerNetwork {
   readonly self: HostId;
@@ -185,9 +194,12 @@ export interface PeerNetwork {
   start(): Promise<void>;
   /** A stopped network cannot be restarted. */
   stop(): Promise<void>;
-  /** `host` must not be this host: the protocol driver delivers those messages itself. */
+  /** Sends a message to a peer. `host` must not be this host: the protocol driver delivers those messages itself. */
   send(host: HostId, message: Message): SendOutcome;
-  /** An oversized `gossip-push` is split. Lost batches are pulled from their origin, so they may arrive out of order. */
+  /**
+   * Publishes a message by gossip. An oversized `gossip-push` is split. Lost batches are pulled from their origin, so
+   * they may arrive out of order.
+   */
   broadcast(message: Message): SendOutcome;
   onMessage(listener: (from: HostId, message: Message) => void): () => void;
   onPeerUp(listener: (event: PeerUp) => void): () => void;
@@ -195,9 +207,9 @@ export interface PeerNetwork {
   members(): readonly MemberStatus[];
   /** Adapts heartbeats and failure detection to another profile. */
   setFenceMs(fenceMs: number): void;
-  /** Removed members are disconnected at once. */
+  /** Replaces the member list and disconnects removed members immediately. */
   replaceMembers(members: readonly Member[]): void;
-  /** Standby connections are kept between each voter and every other member. */
+  /** Sets the current voters. Standby connections are kept between each voter and every other member. */
   setVoters(hosts: readonly HostId[]): void;
   /** Counts and logs an event from outside the network, such as a join request. */
   report(counter: PeerCounter, text: string, host?: HostId): void;

@@ -30,11 +30,17 @@ const names: readonly PeerCounter[] = [
   "sent",
   "published",
 ];
-/** A line per cause and second; causes come from our own texts and members, but a flood of strangers must not fill the table. */
+/**
+ * Minimum interval between log lines with the same cause. The table of causes is bounded too, so that a flood cannot
+ * exhaust memory.
+ */
 const quietMs = 1_000;
 const remembered = 1_024;
 
-/** Counts everything and logs each cause at most once a second, so that an attacker cannot fill the disk with our log. */
+/**
+ * Counts network events and logs each cause at most once a second, so that an attacker cannot fill the disk with log
+ * lines.
+ */
 export class PeerTally {
   readonly #counts = new Map<PeerCounter, number>(names.map((name) => [name, 0]));
   readonly #log: (line: PeerLogLine) => void;
@@ -48,7 +54,7 @@ export class PeerTally {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + by);
   }
 
-  /** Counts, and logs the reason. */
+  /** Increments a counter and logs a rate-limited warning. */
   warn(name: PeerCounter, text: string, host?: HostId): void {
     this.count(name);
     const now = performance.now();

@@ -1,13 +1,14 @@
 /**
  * Timeouts derived from T_fence.
  *
- * A dead peer must be detected within T_fence/2. It becomes suspect after `suspectMs` without a frame, is then probed directly and
- * through others, and is down `confirmMs` later. Neither step waits for a tick, which leaves two ticks for an overloaded host:
- * 0.3125 + 0.125 + 2 x 0.025 < 0.5. Heartbeats only have to arrive before suspicion: 0.25 and two ticks are below 0.3125, and a late
- * one costs just a probe. The LAN profiles also renew leases every T_fence/4, so both share a packet.
+ * A dead peer must be detected within T_fence/2. It becomes suspect after `suspectMs` without a frame, is then probed
+ * directly and through others, and is down `confirmMs` later. Neither step waits for a tick, which leaves two ticks for
+ * an overloaded host: 0.3125 + 0.125 + 2 x 0.025 < 0.5. Heartbeats only have to arrive before suspicion: 0.25 plus two
+ * ticks is below 0.3125, and a late heartbeat costs just a probe. The LAN profiles also renew leases every T_fence/4,
+ * so both share a packet.
  *
- * In a large fleet each link's heartbeats become less frequent (`beatPauseMs`). A host that suspects a peer has three others probe
- * it, so detection spreads from whichever host was due the next heartbeat.
+ * In a large fleet each link's heartbeats become less frequent (`heartbeatIntervalMs`). A host that suspects a peer has
+ * three others probe it, so detection spreads from whichever host was due the next heartbeat.
  */
 
 export interface PeerTiming {
@@ -46,7 +47,7 @@ export function peerTiming(fenceMs: number): PeerTiming {
   };
 }
 
-/** Heartbeats to this many peers may be sent in one `turnMs`. */
+/** Maximum number of peers that are sent a heartbeat within one `turnMs`. */
 export const beatPeersMax = 30;
 
 /** The heartbeat interval of each link. */

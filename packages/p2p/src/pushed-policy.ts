@@ -7,33 +7,33 @@ import type { HostId } from "@berth/claims";
 export interface PolicyDocument {
   readonly format: 1;
   readonly fleet: string;
-  /** Grows by one with each push. */
+  /** Incremented with each push. */
   readonly number: number;
   /** The canary: if set, only this host applies it. */
   readonly first?: HostId;
   /** The main file within the bundle; null returns each host to its local policy. */
   readonly entry: string | null;
-  /** Files by path relative to the policy directory, as JSON, gzip and base64. Empty without an entry. */
+  /** The files, keyed by path relative to the policy directory, as gzipped JSON in base64. Empty if `entry` is null. */
   readonly bundle: string;
-  /** Hexadecimal sha-256 of entry and bundle. */
+  /** SHA-256 of `entry` and `bundle`, in hexadecimal. */
   readonly digest: string;
-  /** Who pushed it, when (RFC 3339), and on which host. */
+  /** Who pushed the policy. `at` is the time (RFC 3339), and `from` the host. */
   readonly by: string;
   readonly at: string;
   readonly from: HostId;
-  /** Base64 of the key that signed. */
+  /** The public key that signed the document, in base64. */
   readonly fleetKey: string;
-  /** Over everything above; base64. */
+  /** Signature over all other fields, in base64. */
   readonly signature: string;
 }
 
 export type PolicyDocumentBody = Omit<PolicyDocument, "signature">;
 
 export interface RolloutStatus {
-  /** Number of the host's newest document, or 0, and whether that is for a canary. */
+  /** Number of the host's newest document, or 0. `isFirst` is true if that document is for a canary. */
   readonly newest: number;
   readonly isFirst: boolean;
-  /** A prefix of its signature, to distinguish documents with the same number. */
+  /** A prefix of the newest document's signature, which distinguishes documents with the same number. */
   readonly mark: string;
   /** Number of the applied document, or 0. */
   readonly inForce: number;
@@ -43,6 +43,8 @@ export interface RolloutStatus {
 
 export interface RolloutView {
   readonly newest?: Omit<PolicyDocument, "bundle" | "signature">;
-  /** Includes this host. A missing host was never reached, or its release has no pushed policy. */
+  /**
+   * Status by host, including this host. A host is absent if it was never reached or its release lacks pushed policy.
+   */
   readonly hosts: ReadonlyMap<HostId, RolloutStatus>;
 }

@@ -1,13 +1,16 @@
 import type { GuestId, RecordedReplicas, StateVersion } from "@berth/claims";
 
-/** What recognises a disk on any host; see `DiskFingerprint` in `@berth/storage`. */
+/** Identifies a disk on any host; see `DiskFingerprint` in `@berth/storage`. */
 interface Fingerprint {
   readonly shared: boolean;
   readonly ids: readonly string[];
   readonly inode?: string;
 }
 
-/** A disk that the guest writes. Without `ids` the owner could not inspect it. */
+/**
+ * A disk that the guest writes to. `ids` is empty if the owner could not inspect the disk. `source.place` is its path
+ * or name.
+ */
 export interface RecordedDisk extends Fingerprint {
   readonly target: string;
   readonly source: {
@@ -16,7 +19,7 @@ export interface RecordedDisk extends Fingerprint {
     readonly protocol?: string;
     readonly servers: readonly string[];
   };
-  /** Its backing images, nearest first. */
+  /** The disk's backing images, nearest first. */
   readonly backing: readonly string[];
 }
 
@@ -25,22 +28,33 @@ export interface RecordedFirmware extends Fingerprint {
   readonly kind: "nvram" | "tpm";
   readonly path: string;
   readonly isDirectory: boolean;
-  /** By file name, gzip and base64. A secret: absent in the copies that witnesses get, and where the owner could not read it. */
+  /**
+   * File contents by name, gzipped and in base64. They are secret, so the copies sent to witnesses omit them. Also
+   * absent if the owner could not read them.
+   */
   readonly files?: Readonly<Record<string, string>>;
 }
 
-/** The state that a guest last wrote, as its owner recorded it. */
+/**
+ * The state that a guest last wrote, as its owner recorded it. The record is stored and sent, so its field names are
+ * fixed.
+ */
 export interface StateRecord extends StateVersion {
   readonly guest: GuestId;
   readonly uuid: string;
-  /** libvirt's inactive XML, passwords of displays included. */
+  /** libvirt's inactive XML, including display passwords. */
   readonly xml: string;
-  /** The policy text that is in force in `xml`, and the definition that it produced if that has changed since. */
+  /**
+   * `stated` is the policy text that is in force in `xml`. `applied` is the definition that it produced, if `xml` has
+   * changed since.
+   */
   readonly policy?: { readonly stated: string; readonly applied?: string };
   readonly disks: readonly RecordedDisk[];
   readonly firmware: readonly RecordedFirmware[];
-  /** With network disks: the owner's IP addresses, by which the next owner recognizes its locks. */
+  /**
+   * Set for guests with network disks: the owner's IP addresses, by which the next owner recognizes the owner's locks.
+   */
   readonly addresses?: readonly string[];
-  /** Only where a disk has a replica on each of two hosts. */
+  /** Set only if a disk is replicated between two hosts. */
   readonly replicas?: readonly RecordedReplicas[];
 }

@@ -1,4 +1,4 @@
-/** Figures of the peer network on this machine: `node packages/p2p/test/figures.ts [ROUNDS]`. Prints a table. */
+/** Measures the peer network on this machine and prints a table: `node packages/p2p/test/figures.ts [ROUNDS]`. */
 import { createHostKey } from "../src/identity/host-key.ts";
 import { Libp2pNetwork } from "../src/libp2p-network.ts";
 import type { Member } from "../src/peer-network.ts";
@@ -8,7 +8,7 @@ import { renewal } from "./support/peer-messages.ts";
 
 const rounds = Number(process.argv[2] ?? 10);
 
-/** A host here, one in another process, and a wire between them that can be cut. */
+/** A host in this process and one in a child process, optionally connected through proxies that can partition them. */
 class Bench implements AsyncDisposable {
   readonly network: Libp2pNetwork;
   readonly child: PeerChild;
@@ -23,7 +23,7 @@ class Bench implements AsyncDisposable {
     network.onPeerDown(() => this.#happened("down"));
   }
 
-  /** Milliseconds from `act` to the peer's next `kind`. */
+  /** Runs `action` and returns the milliseconds until the peer is next reported as `kind`. */
   until(kind: "up" | "down", act: () => void): Promise<number> {
     return new Promise((resolve) => {
       this.#next = { kind, resolve, fromMs: performance.now() };
@@ -109,7 +109,7 @@ function row(title: string, samples: readonly number[], more = ""): void {
   await roundTrips(bench, 1_000, 1);
   const one = await roundTrips(bench, 3_000, 1);
   row("round trip over the message stream, one at a time", one.ms, `${one.perSecond.toFixed(0)}/s`);
-  // No more than a member may send at once: what is beyond is dropped, and never comes back.
+  // Stay within the member's burst limit, because excess messages are dropped and never echoed.
   const many = await roundTrips(bench, 3_000, 32);
   row("round trip, 32 under way", many.ms, `${many.perSecond.toFixed(0)}/s`);
 }

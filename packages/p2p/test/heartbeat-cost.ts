@@ -1,6 +1,6 @@
 /**
- * What liveness costs in a bigger fleet: `node packages/p2p/test/heartbeat-cost.ts [HOSTS] [BEAT_PEERS_MAX] [SECONDS]`. Hosts in one process,
- * all connected and idle; prints processor time for each host, and frames sent in a second.
+ * Measures the cost of heartbeats in a large fleet: `node packages/p2p/test/heartbeat-cost.ts [HOSTS] [BEAT_PEERS_MAX]
+ * [SECONDS]`. All hosts run in one process, connected and idle. Prints CPU time and frames per second for each host.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { Fleet } from "../../../test/support/peer-fleet.ts";
@@ -12,7 +12,7 @@ for (let index = 0; index < hosts; index += 1) await fleet.add();
 fleet.introduce();
 const isWhole = () => fleet.hosts.every(({ network }) => upOf(network) === hosts - 1);
 while (!isWhole()) await delay(200);
-// Gossip's meshes settle in the first seconds.
+// Let the gossip meshes settle.
 await pass(5_000);
 const sent = () => fleet.hosts.reduce((sum, { network }) => sum + network.counters().sent, 0);
 const suspected = () => fleet.hosts.reduce((sum, { network }) => sum + network.counters().suspected, 0);
@@ -27,7 +27,6 @@ console.log(
     `whole ${isWhole()}, ${(process.memoryUsage().rss / 1_048_576).toFixed(0)} MiB for all`,
 );
 
-/** The time that is measured over. */
 async function pass(ms: number): Promise<void> {
   for (const endMs = performance.now() + ms; performance.now() < endMs; ) await delay(100);
 }

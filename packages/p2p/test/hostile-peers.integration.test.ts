@@ -1,4 +1,7 @@
-/** Peers that are broken or mean it: the host stays up, its memory bounded, and the cause is counted and in the log. */
+/**
+ * Tests with faulty or malicious peers: the host stays up, its memory stays bounded, and the cause is counted and
+ * logged.
+ */
 import { lpStream } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
@@ -18,7 +21,10 @@ function counted(host: FleetHost, counter: PeerCounter) {
   return expect.poll(() => host.network.counters()[counter], soon);
 }
 
-/** A host and an attacker in the name of a member, with a raw message stream that has greeted. */
+/**
+ * Starts a host and an attacker with a member's key. The attacker has a raw message stream and has read the host's
+ * hello.
+ */
 async function startAttack(fleet: Fleet, role: "voter" | "observer" = "voter") {
   const victim = await fleet.add();
   const key = await createHostKey();
@@ -37,7 +43,7 @@ function addressOf({ network }: FleetHost) {
   return multiaddr(`${network.addresses[0]}/p2p/${network.peerId}`);
 }
 
-/** The host still serves an honest member. */
+/** Asserts that the host still serves a well-behaved member. */
 async function stillServes(fleet: Fleet, victim: FleetHost): Promise<void> {
   const honest = await fleet.add();
   const index = fleet.hosts.indexOf(victim);
@@ -47,8 +53,8 @@ async function stillServes(fleet: Fleet, victim: FleetHost): Promise<void> {
   await expect.poll(() => victim.heard.some(({ from }) => from === honest.hostId), soon).toBe(true);
 }
 
-describe("who may connect", () => {
-  it("refuses a host that is not on the list, and says so", async () => {
+describe("connection admission", () => {
+  it("refuses and logs a host that is not on the member list", async () => {
     await using fleet = new Fleet({});
     const victim = await fleet.add();
     const stranger = await startBare(await createHostKey());
@@ -60,19 +66,19 @@ describe("who may connect", () => {
     await stillServes(fleet, victim);
   });
 
-  it("recognises that another key answers at a member's address", async () => {
+  it("detects a different key at a member's address", async () => {
     await using fleet = new Fleet({});
     const host = await fleet.add();
     const impostor = await fleet.add();
     const { peerId } = await createHostKey();
     const member = { hostId: "h9", peerId, addresses: impostor.network.addresses, role: "voter" as const };
-    // A host without an address of its own dials all others.
+    // A host without a listed address dials all others.
     host.network.replaceMembers([member, { ...member, hostId: "h0", peerId: host.network.peerId, addresses: [] }]);
     await counted(host, "wrong-key").toBe(1);
     expect(host.network.members()[0]?.state).toBe("down");
   });
 
-  it("lets no host begin that lacks the private-network key", async () => {
+  it("refuses a host that lacks the private-network key", async () => {
     const networkKey = Buffer.from(createNetworkKey().trimEnd());
     await using fleet = new Fleet({ init: (index) => (index < 2 ? { networkKey } : {}) });
     for (let index = 0; index < 3; index += 1) await fleet.add();
@@ -89,7 +95,7 @@ describe("who may connect", () => {
     ).toEqual(["down", "down"]);
   });
 
-  it("has nothing to say to a member's key in another fleet", async () => {
+  it("does not connect to a host that has a member's key but belongs to another fleet", async () => {
     await using fleet = new Fleet({ init: (index) => ({ fleet: index === 0 ? "test" : "other" }) });
     await fleet.add();
     await fleet.add();
@@ -99,13 +105,13 @@ describe("who may connect", () => {
   });
 
   it.each([
-    ["say nothing", ""],
-    ["say one word and nothing more", "\x13/multistream/1.0.0\n"],
+    ["send nothing", ""],
+    ["stall after the multistream header", "\x13/multistream/1.0.0\n"],
   ])(
-    "survives a flood of connections that %s, and lets a member whose link broke in again while it stands",
+    "survives a flood of connections that %s, and lets a member reconnect during the flood",
     async (_title, word) => {
       await using fleet = new Fleet({});
-      // The lower key dials: the member, so that it has to get in.
+      // Give the member the lower peer id, so that it dials and has to get through the flood.
       const [lower, higher] = [await createHostKey(), await createHostKey()].sort((a, b) =>
         a.peerId < b.peerId ? -1 : 1,
       );
@@ -128,20 +134,20 @@ describe("who may connect", () => {
   );
 });
 
-describe("what a member may say", () => {
+describe("input from a member", () => {
   it.each<[string, Uint8Array, PeerCounter]>([
-    ["bytes that are no MessagePack", Uint8Array.of(0xc1, 1, 2), "malformed"],
+    ["bytes that are not MessagePack", Uint8Array.of(0xc1, 1, 2), "malformed"],
     ["an array that claims thirty million elements", Uint8Array.of(0xdd, 0x01, 0xc9, 0xc3, 0x80), "malformed"],
-    ["arrays in arrays, sixty thousand deep", new Uint8Array(60_000).fill(0x91), "malformed"],
+    ["arrays nested sixty thousand deep", new Uint8Array(60_000).fill(0x91), "malformed"],
     ["a message without its fields", encodeFrame({ t: "message", m: { kind: "renew", fleet: "test" } }), "malformed"],
-    ["a field that does not belong there", encodeFrame({ t: "message", m: { ...renewal(1), evil: 1 } }), "malformed"],
+    ["an unknown field", encodeFrame({ t: "message", m: { ...renewal(1), evil: 1 } }), "malformed"],
     ["a message of another fleet", encodeFrame({ t: "message", m: renewal(1, "other") }), "wrong-fleet"],
     ["a frame above the limit", new Uint8Array(70_000), "oversize"],
-    ["a notice that is no JSON", encodeFrame({ ...notice, text: "{" }), "malformed"],
-    ["a notice of a kind that there is not", encodeFrame({ ...notice, text: '{"kind":"evil"}' }), "malformed"],
-    ["a notice in a thousand pieces", encodeFrame({ ...notice, parts: 1_000 }), "malformed"],
-    ["a piece of a notice that is too long", encodeFrame({ ...notice, text: "x".repeat(16_001) }), "malformed"],
-  ])("%s: counted, logged, not delivered", async (_title, bytes, counter) => {
+    ["a notice that is not JSON", encodeFrame({ ...notice, text: "{" }), "malformed"],
+    ["a notice of an unknown kind", encodeFrame({ ...notice, text: '{"kind":"evil"}' }), "malformed"],
+    ["a notice in a thousand chunks", encodeFrame({ ...notice, parts: 1_000 }), "malformed"],
+    ["an oversized notice chunk", encodeFrame({ ...notice, text: "x".repeat(16_001) }), "malformed"],
+  ])("counts, logs and drops %s", async (_title, bytes, counter) => {
     await using fleet = new Fleet({});
     const { victim, attacker, frames, hello } = await startAttack(fleet);
     await frames.write(encodeFrame(hello));
@@ -152,7 +158,7 @@ describe("what a member may say", () => {
     await attacker.stop();
   });
 
-  it("is not believed twice: a notice that came before is counted and not told", async () => {
+  it("counts a replayed notice and does not deliver it again", async () => {
     await using fleet = new Fleet({});
     const { victim, attacker, frames, hello } = await startAttack(fleet);
     const told: unknown[] = [];
@@ -164,7 +170,7 @@ describe("what a member may say", () => {
     await attacker.stop();
   });
 
-  it("is cut after a stream of frames that do not fit", async () => {
+  it("closes the link after 32 malformed frames", async () => {
     await using fleet = new Fleet({});
     const { victim, attacker, frames, stream, hello } = await startAttack(fleet);
     await frames.write(encodeFrame(hello));
@@ -177,7 +183,7 @@ describe("what a member may say", () => {
     await stillServes(fleet, victim);
   });
 
-  it("may not vote or gossip as an observer", async () => {
+  it("refuses votes and gossip from an observer", async () => {
     await using fleet = new Fleet({});
     const { victim, attacker, frames, hello } = await startAttack(fleet, "observer");
     await frames.write(encodeFrame(hello));
@@ -188,7 +194,7 @@ describe("what a member may say", () => {
     await attacker.stop();
   });
 
-  it("may not say what another host would have to sign", async () => {
+  it("drops a relayed gossip entry that its origin has not signed", async () => {
     await using fleet = await startFleet(3);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     b.network.send("h0", { ...push("h2", 5), entries: [...push("h2", 5).entries, ...push("h1", 6).entries] });
@@ -196,7 +202,7 @@ describe("what a member may say", () => {
     await expect.poll(() => gossipHeard(a), soon).toEqual([6]);
   });
 
-  it("passes on what another host has signed", async () => {
+  it("accepts a relayed gossip entry that its origin has signed, unless it was altered", async () => {
     await using fleet = await startFleet(3);
     const [a, b, c] = [fleet.host(0), fleet.host(1), fleet.host(2)];
     c.network.send("h1", push("h2", 5));
@@ -205,7 +211,7 @@ describe("what a member may say", () => {
     if (told?.kind === "gossip-push") b.network.send("h0", told);
     await expect.poll(() => gossipHeard(a), soon).toEqual([5]);
     expect(a.network.counters()["bad-proof"]).toBe(0);
-    // What was once seen to be signed is so again, but for each letter that was changed since.
+    // The verification cache accepts the same entry again, but not an altered one.
     if (told?.kind !== "gossip-push") throw new RangeError("no gossip");
     b.network.send("h0", told);
     await expect.poll(() => gossipHeard(a), soon).toEqual([5, 5]);
@@ -215,7 +221,7 @@ describe("what a member may say", () => {
     await expect.poll(() => gossipHeard(a), soon).toEqual([5, 5, 5]);
   });
 
-  it("is not believed twice: a batch whose number came before is dropped", async () => {
+  it("drops a gossip batch with a sequence number that was already seen", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const batch = { t: "batch", life: Date.now() + 1_000, seq: 1, origin: "h0", m: push("h0", 1) };
@@ -227,20 +233,20 @@ describe("what a member may say", () => {
     expect(gossipHeard(b)).toEqual([1]);
   });
 
-  it("may not publish without end", async () => {
+  it("rate-limits a member's gossip", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const met = () => b.network.counters().received + b.network.counters().flooded;
     for (let batch = 1; batch <= 400 && b.network.counters().flooded < 3; batch += 1) {
       a.network.broadcast(push("h0", batch, 100, "x".repeat(300)));
-      // A few at once, so that a slow machine publishes faster than the allowance refills too.
+      // Publish several batches at a time, so that even a slow machine outpaces the token bucket's refill.
       if (batch % 4 === 0) await expect.poll(met, soon).toBeGreaterThanOrEqual(batch);
     }
     expect(b.network.counters().flooded).toBeGreaterThanOrEqual(3);
     expect(b.log.some(({ code, host }) => code === "flooded" && host === "h0")).toBe(true);
   });
 
-  it("may not publish in another host's name", async () => {
+  it("rejects a gossip batch that names another host as its origin", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const batch = { t: "batch", life: Date.now() + 1_000, seq: 1, origin: "h7", m: push("h7", 1) };
@@ -249,7 +255,7 @@ describe("what a member may say", () => {
     expect(b.heard).toEqual([]);
   });
 
-  it("that does not read loses its frames and then its stream, and costs no memory", async () => {
+  it("drops frames for a peer that does not read, then closes its stream, with bounded memory", async () => {
     await using fleet = new Fleet({ fenceMs: 2_000 });
     const { victim, attacker, frames, stream, hello } = await startAttack(fleet);
     await frames.write(encodeFrame(hello));

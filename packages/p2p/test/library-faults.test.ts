@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { watchUncaught } from "../src/library-faults.ts";
 
-/** Classification by name and frames. `packages/cli/test/library-faults.integration.test.ts` has real errors in a real agent. */
+/**
+ * Classifies a synthetic error by its name and stack frames. `packages/cli/test/library-faults.integration.test.ts`
+ * tests real errors in a real agent.
+ */
 function verdictOn(name: string, ...frames: readonly string[]): string {
   const stack = [name, ...frames].join("\n    at ");
   let verdict = "";
@@ -26,7 +29,7 @@ test.each([
   ["PeerLink.send (file:///b/packages/p2p/src/transport/peer-link.ts:90:5)", "fatal"],
   ["send (file:///b/packages/cli/dist/libp2p-network-6fwdVxFn.mjs:90:5)", "fatal"],
   ["send (/usr/lib/node_modules/berth/packages/cli/dist/main-6fwdVxFn.cjs:90:5)", "fatal"],
-])("a closed stream in yamux, called by %s, is %s", (caller, verdict) => {
+])("a closed-stream error in yamux, called from %s, is %s", (caller, verdict) => {
   expect(verdictOn("StreamStateError", yamux, caller)).toBe(verdict);
 });
 

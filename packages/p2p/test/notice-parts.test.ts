@@ -14,8 +14,8 @@ const frames = (id: number, text: string, chars?: number) =>
     text: piece,
   }));
 
-describe("a text in pieces", () => {
-  it("is the same again, piece by piece small, and no piece ends inside a character", () => {
+describe("splitText", () => {
+  it("returns bounded chunks that join to the original string and never split a character", () => {
     fc.assert(
       fc.property(fc.string({ unit: "binary" }), fc.integer({ min: 2, max: 9 }), (text, chars) => {
         const pieces = cutText(text, chars);
@@ -29,8 +29,8 @@ describe("a text in pieces", () => {
   });
 });
 
-describe("pieces of a notice", () => {
-  it("become the notice when the last one is there, and not before", () => {
+describe("NoticeAssembly", () => {
+  it("returns the notice only when its last chunk arrives", () => {
     const assembly = new NoticeAssembly();
     const all = frames(1, JSON.stringify(notice("<domain/>".repeat(5_000))));
     expect(all.length).toBeGreaterThan(2);
@@ -43,27 +43,27 @@ describe("pieces of a notice", () => {
   });
 
   it.each<[string, (all: ReturnType<typeof frames>) => ReturnType<typeof frames>, string[]]>([
-    ["sent twice is a replay", (all) => [...all, ...all], ["waiting", "ok", "replayed", "replayed"]],
-    ["without its first piece is nothing", (all) => all.slice(1), ["waiting"]],
+    ["treats a notice that is sent twice as replayed", (all) => [...all, ...all], ["waiting", "ok", "replayed", "replayed"]],
+    ["ignores a notice without its first chunk", (all) => all.slice(1), ["waiting"]],
     [
-      "whose second piece comes twice is a replay",
+      "treats a duplicate chunk as replayed",
       ([a, b]) => [a, b, b].filter((f) => f !== undefined),
       ["waiting", "ok", "replayed"],
     ],
     [
-      "that says another number of pieces is nothing",
+      "ignores chunks that disagree on the number of chunks",
       (all) => all.map((f) => ({ ...f, parts: 2 + f.part })),
       ["waiting", "waiting"],
     ],
-    ["with text that is no JSON is malformed", () => frames(1, "{"), ["malformed"]],
-    ["of an unknown kind is malformed", () => frames(1, '{"kind":"evil"}'), ["malformed"]],
+    ["rejects a notice that is not JSON", () => frames(1, "{"), ["malformed"]],
+    ["rejects a notice of an unknown kind", () => frames(1, '{"kind":"evil"}'), ["malformed"]],
     [
-      "of a host that says it is where no host can dial is malformed",
+      "rejects a notice in which a host reports an invalid address",
       () => frames(1, '{"kind":"self","disk":"d","addresses":["/ip4/192.0.2.7/tcp/7946","/evil"]}'),
       ["malformed"],
     ],
     [
-      "with a key too many is malformed",
+      "rejects a notice with an extra key",
       () => frames(1, '{"kind":"members-number","number":1,"__proto__":{}}'),
       ["malformed"],
     ],
@@ -75,7 +75,7 @@ describe("pieces of a notice", () => {
     expect(spoil(whole.length === 2 ? whole : all).map((frame) => assembly.take(frame).kind)).toEqual(kinds);
   });
 
-  it("of many notices that are begun and never ended hold no more than one", () => {
+  it("buffers at most one of many unfinished notices", () => {
     const assembly = new NoticeAssembly();
     const text = "x".repeat(noticePartChars);
     for (let id = 1; id <= 1_000; id += 1) assembly.take({ t: "notice", id, part: 0, parts: 32, text });
@@ -88,7 +88,7 @@ describe("an observer", () => {
     [notice(""), false],
     [{ kind: "definition-want", guests: ["web1"] }, false],
     [{ kind: "members-number", number: 1 }, true],
-  ])("and %j: %s", (said, allowed) => {
+  ])("may exchange the notice %j: %s", (said, allowed) => {
     expect(isNoticeAllowed("observer", said)).toBe(allowed);
     expect(isNoticeAllowed("member", said)).toBe(true);
   });

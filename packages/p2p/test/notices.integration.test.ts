@@ -1,4 +1,4 @@
-/** What agents tell each other beside the protocol, over real links; and what a hostile member makes of it. */
+/** Tests notices between agents over real links, including abuse by a hostile member. */
 import { describe, expect, it } from "vitest";
 import { type FleetHost, startFleet } from "../../../test/support/peer-fleet.ts";
 import { type AgentNotice, maxNoticeLength } from "../src/agent-notice.ts";
@@ -20,7 +20,7 @@ function noticesOf({ network }: FleetHost): { from: string; notice: AgentNotice 
 }
 
 describe("notices", () => {
-  it("go to one or to all, with the name of their sender, small and big ones", async () => {
+  it("are delivered to one peer or to all, with their sender, whether small or large", async () => {
     await using fleet = await startFleet(3);
     const [a, b, c] = fleet.hosts.map(noticesOf);
     expect(fleet.host(0).network.sendNotice("h1", number(7))).toEqual({ kind: "queued" });
@@ -32,7 +32,7 @@ describe("notices", () => {
     expect(c).toEqual([]);
   });
 
-  it("above the limit stay where they are, and the log names the guest", async () => {
+  it("above the size limit are dropped with a log line that names the guest", async () => {
     await using fleet = await startFleet(2);
     const { network, log } = fleet.host(0);
     expect(network.sendNotice("h1", definition(maxNoticeLength))).toEqual({ kind: "dropped", reason: "oversize" });
@@ -40,7 +40,7 @@ describe("notices", () => {
     expect(network.sendNotice("h1", number(1))).toEqual({ kind: "queued" });
   });
 
-  it("are not sent to a release that does not know them, and votes go on", async () => {
+  it("are not sent to a release without the feature, but are accepted from it", async () => {
     await using fleet = await startFleet(2, { internals: (index) => (index === 1 ? { features: ["gap-pull"] } : {}) });
     const told = noticesOf(fleet.host(1));
     expect(fleet.host(0).network.sendNotice("h1", number(1))).toEqual({ kind: "dropped", reason: "unsupported" });
@@ -49,14 +49,14 @@ describe("notices", () => {
     expect(told).toEqual([]);
   });
 
-  it("that are orders are not sent to a release that would take them for malformed", async () => {
+  it("with remote commands are not sent to a release that does not support them", async () => {
     const features = ["gap-pull", "notices", "probe"];
     await using fleet = await startFleet(2, { internals: (index) => (index === 1 ? { features } : {}) });
     expect(fleet.host(0).network.sendNotice("h1", drain)).toEqual({ kind: "dropped", reason: "unsupported" });
     expect(fleet.host(0).network.sendNotice("h1", number(1))).toEqual({ kind: "queued" });
   });
 
-  it("that are orders neither go to observers nor come from them", async () => {
+  it("with remote commands are neither sent to observers nor accepted from them", async () => {
     await using fleet = await startFleet(2, { role: (index) => (index === 1 ? "observer" : "voter") });
     const [voter, observer] = [fleet.host(0), fleet.host(1)];
     expect(voter.network.sendNotice("h1", drain)).toEqual({ kind: "dropped", reason: "not-entitled" });
@@ -68,11 +68,11 @@ describe("notices", () => {
   });
 
   it.each<[string, object]>([
-    ["a command that no order may have", { command: { kind: "confirm-dead", host: "h1", operator: "ann" } }],
+    ["a command that cannot be sent remotely", { command: { kind: "confirm-dead", host: "h1", operator: "ann" } }],
     ["an unknown field", { command: { kind: "drain", force: true } }],
-    ["an id of another shape", { id: "1" }],
+    ["a malformed id", { id: "1" }],
     ["no operator", { operator: "" }],
-  ])("that are orders with %s are refused as malformed, and the link goes on", async (_what, change) => {
+  ])("with a remote command that has %s are rejected as malformed, and the link stays open", async (_what, change) => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const told = noticesOf(b);
@@ -82,7 +82,7 @@ describe("notices", () => {
     expect(b.network.counters().malformed).toBe(1);
   });
 
-  it("keep the secrets of guests from observers, and take none from them", async () => {
+  it("with guest definitions are neither sent to observers nor accepted from them", async () => {
     await using fleet = await startFleet(2, { role: (index) => (index === 1 ? "observer" : "voter") });
     const [a, b] = [fleet.host(0), fleet.host(1)];
     expect(a.network.sendNotice("h1", definition(1))).toEqual({ kind: "dropped", reason: "not-entitled" });
@@ -95,7 +95,7 @@ describe("notices", () => {
 });
 
 describe("an observer", () => {
-  it("does not say what all others would refuse and log for ever, and asks for gossip all the same", async () => {
+  it("does not send votes or gossip that peers would refuse, but may send digests", async () => {
     await using fleet = await startFleet(2, { role: (index) => (index === 1 ? "observer" : "voter") });
     const [voter, observer] = [fleet.host(0), fleet.host(1)];
     expect(observer.network.broadcast(push("h1", 1))).toEqual({ kind: "dropped", reason: "not-entitled" });
@@ -107,8 +107,8 @@ describe("an observer", () => {
   });
 });
 
-describe("a member that sends without end", () => {
-  it("is read no faster than a fleet needs, and served again when it has calmed down", async () => {
+describe("a member that floods its link", () => {
+  it("is rate-limited, and is served again when it slows down", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const told = noticesOf(b);

@@ -7,7 +7,7 @@ import { push, renewal } from "./support/peer-messages.ts";
 const soon = { timeout: 30_000, interval: 5 };
 
 describe("a fleet of three hosts", () => {
-  it("carries votes both ways, and says who sent them", async () => {
+  it("delivers votes in both directions, with their sender", async () => {
     await using fleet = await startFleet(3);
     const [a, b, c] = [fleet.host(0), fleet.host(1), fleet.host(2)];
     expect(a.network.send("h1", renewal(1))).toEqual({ kind: "queued" });
@@ -17,7 +17,7 @@ describe("a fleet of three hosts", () => {
     expect(c.heard).toEqual([]);
   });
 
-  it("hears a member by the role that the list gives it now, on links that stand already", async () => {
+  it("applies a member's changed role to existing links", async () => {
     const roles: Member["role"][] = ["voter", "observer"];
     await using fleet = await startFleet(2, { role: (index) => roles[index] ?? "voter" });
     const [a, b] = [fleet.host(0), fleet.host(1)];
@@ -32,7 +32,7 @@ describe("a fleet of three hosts", () => {
     expect(a.heard).toHaveLength(1);
   });
 
-  it("goes on dialling a member one of whose addresses leads to another machine, such as the bridge that every host has", async () => {
+  it("keeps dialing a member if only some of its addresses lead to a machine with a different key", async () => {
     await using fleet = new Fleet({});
     const [host, other] = [await fleet.add(), await fleet.add()];
     const { peerId } = await createHostKey();
@@ -45,7 +45,7 @@ describe("a fleet of three hosts", () => {
     await expect.poll(() => host.network.counters()["wrong-key"], soon).toBeGreaterThan(0);
   });
 
-  it("carries gossip to every host once, with each entry signed by its origin", async () => {
+  it("delivers gossip to every host once, with each entry signed by its origin", async () => {
     await using fleet = await startFleet(3);
     for (let seq = 1; seq <= 20; seq += 1) fleet.host(0).network.broadcast(push("h0", seq));
     const numbers = Array.from({ length: 20 }, (_, index) => index + 1);
@@ -57,7 +57,7 @@ describe("a fleet of three hosts", () => {
     expect(told?.kind === "gossip-push" && told.entries[0]?.proof?.length).toBe(88);
   });
 
-  it("cuts a push that is too big into pieces that all arrive", async () => {
+  it("splits an oversized push and delivers all of its entries", async () => {
     await using fleet = await startFleet(2);
     fleet.host(0).network.broadcast(push("h0", 0, 128, "x".repeat(500)));
     fleet.host(0).network.send("h1", push("h0", 1_000, 128, "y".repeat(500)));

@@ -6,7 +6,7 @@ import { Requests } from "../src/requests.ts";
 const request = (id: string): AgentNotice => ({ kind: "move-call", id, call: "plan", body: null });
 const slow = { timeoutMs: 60_000 };
 
-/** h0 asks; `ids` has the requests that reached h1. */
+/** Sets up h0 as the client. `ids` collects the requests that reached h1. */
 function client(fleet: Fleet) {
   const { network } = fleet.host(0);
   const requests = new Requests<Extract<AgentNotice, { kind: "move-answer" }>>(network);
@@ -20,7 +20,7 @@ function client(fleet: Fleet) {
   return { network, requests, ids, responders };
 }
 
-it("matches responses by id, and only from the host that was asked", async () => {
+it("matches responses by id, and only from the host that the request was sent to", async () => {
   await using fleet = await startFleet(3, { fenceMs: 4_000 });
   const { requests, ids, responders } = client(fleet);
   const outcomes = Promise.all([requests.send("h1", request, slow), requests.send("h1", request, slow)]);

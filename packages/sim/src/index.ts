@@ -1,4 +1,7 @@
-/** A fleet in one process from one seed: the world, the oracle, seeds, scenarios and mutants. */
+/**
+ * A deterministic simulator that runs a whole fleet in one process from a seed: world, oracle, seeds, scenarios and
+ * mutants.
+ */
 
 export type { Fault, FaultKind } from "./faults/faults.ts";
 export type { Violation, ViolationCode } from "./oracle/violation.ts";

@@ -11,7 +11,7 @@ import type { SeedSums } from "./seeds/seed-worker.ts";
 import { Journal } from "./time/journal.ts";
 import type { ProfileName, Timing } from "./world/fleet-spec.ts";
 
-/** The command of the simulator. Exit codes: 0 fine, 1 a promise was broken, 64 wrong usage. */
+/** The simulator's command line. Exit codes: 0 success, 1 a violation, 64 invalid usage. */
 const usage = `usage: npm run sim -- [options]
   --seed N [--hosts H]           one fleet, with a readable log
   --seed S --seeds K             K fleets from seed S; stops at the first violation, with the line that replays it
@@ -33,7 +33,7 @@ const usage = `usage: npm run sim -- [options]
   --list                         names of scenarios, mutants and measurements
   measure NAME|all               ${measurementNames.join(", ")}`;
 
-// A reader that has seen enough (`measure outages | head`) ends the work: the rest has no reader.
+// Exit when the reader closes the pipe, as in `measure outages | head`.
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code !== "EPIPE") throw error;
   process.exit();
@@ -107,7 +107,7 @@ function drawOptions(): GeneratorOptions {
   };
 }
 
-/** The options that a replay must repeat. */
+/** Returns the generator options as command-line flags, for the replay command. */
 function sameDraw(): string {
   const parts = [];
   for (const name of ["hosts", "profile", "timing"] as const) {

@@ -3,7 +3,7 @@ import { directedFleet } from "../src/mutants/directed-fleet.ts";
 import { runFleet } from "../src/seeds/run-fleet.ts";
 
 test.each([1, 9, 10])(
-  "a host that returns does not end the only copy with the report of one that it gave up (%i)",
+  "a returning host's stale report of a copy that it gave up does not terminate the only copy (seed %i)",
   (seed) => {
     const fleet = directedFleet([
       { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },

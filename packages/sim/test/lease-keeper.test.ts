@@ -6,7 +6,10 @@ import { World } from "../src/world/world.ts";
 
 const atMs = 20_000;
 
-/** Every start and stop of the guest's execution after the first fault. It begins on h1; h2 to h4 vote. */
+/**
+ * Returns every start and stop of the guest's execution after the first fault. The guest starts on h1, and h2 to h4
+ * vote.
+ */
 function interruptions(faults: readonly Fault[], blocksDatagrams = false) {
   const world = new World({ ...directedFleet([anyHost, ...faults]), blocksDatagrams });
   world.runUntil(atMs - 1);
@@ -24,17 +27,17 @@ test.each<[string, Fault[]]>([
   ["the owner's main thread is blocked", [{ atMs, kind: "agent-stall", host: 0, forMs: 40_000 }]],
   ["every main thread is blocked", onAll({ kind: "agent-stall", forMs: 40_000 })],
   ["the owner's connections deliver nothing", [{ atMs, kind: "streams-lost", host: 0, forMs: 90_000 }]],
-])("a guest runs on while %s, and pauses without the lease channel", (_, faults) => {
+])("a guest keeps running while %s, but pauses if the lease channel is blocked", (_, faults) => {
   expect(interruptions(faults)).toEqual([]);
   expect(interruptions(faults, true)[0]?.what).toBe("stops on h1");
 });
 
-test("a guest runs through an outage of 2.7 s, wherever it falls between two renewals", () => {
+test("a guest keeps running through an outage of 2.7 s, wherever it falls between two renewals", () => {
   for (let offsetMs = 0; offsetMs < 1_000; offsetMs += 125)
     expect(interruptions([{ atMs: atMs + offsetMs, kind: "outage", forMs: 2_700 }])).toEqual([]);
 });
 
-test("an agent that stays blocked loses its guest to another host after a minute", () => {
+test("a guest fails over when its agent stays blocked for a minute", () => {
   const [stop, start] = interruptions([{ atMs, kind: "agent-stall", host: 0, forMs: 200_000 }]);
   expect(stop?.what).toBe("stops on h1");
   expect(stop?.afterMs).toBeGreaterThan(stuckMs - 1_000);

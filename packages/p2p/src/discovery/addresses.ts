@@ -1,16 +1,17 @@
 /**
- * Addresses in member lists and tokens. A wildcard (`0.0.0.0`) is replaced by the machine's own addresses; port 0 is left out.
+ * Addresses in member lists and join tokens. A wildcard (`0.0.0.0`) is replaced by the machine's own addresses, and
+ * addresses with port 0 are omitted.
  */
 import { networkInterfaces } from "node:os";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 
-/** The join listener uses the next port. */
+/** Default port for peer connections. The join listener uses the next port. */
 export const defaultPort = 7946;
 
 export const defaultListen: readonly string[] = [`/ip4/0.0.0.0/tcp/${defaultPort}`];
 
-/** From `os.networkInterfaces`. */
+/** A local address, as reported by `os.networkInterfaces`. */
 export interface OwnAddress {
   readonly interfaceName: string;
   readonly family: string;
@@ -40,7 +41,7 @@ export function reachableAddresses(listen: readonly string[], own: readonly OwnA
   return [...new Set(found)];
 }
 
-/** Leaves out the addresses that this machine has on a host-internal interface. */
+/** Filters out the addresses that this machine has on a host-internal interface. */
 export function withoutHostInternal(
   addresses: readonly string[],
   own: readonly OwnAddress[] = ownAddresses(),
@@ -49,17 +50,20 @@ export function withoutHostInternal(
   return addresses.filter((address) => !internal.includes(portPattern.exec(address)?.[2] ?? ""));
 }
 
-/** The IP address or DNS name. */
+/** Returns the IP address or DNS name in a multiaddr. */
 export function hostOf(address: Multiaddr): string {
   return address.getComponents().find(({ name }) => name !== "ip6zone")?.value ?? "";
 }
 
-/** In canonical form and without the peer id. */
+/** Returns the address in canonical form and without the peer id. */
 export function dialledAddress(address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, "");
 }
 
-/** An own IPv4 address on each network that other hosts may be on; loopback's where there is none. */
+/**
+ * Returns one local IPv4 address for each interface that may reach other hosts. Falls back to internal interfaces such
+ * as loopback if there is none.
+ */
 export function hostNetworks(own: readonly OwnAddress[] = ownAddresses()): string[] {
   const all = own.filter(({ family }) => family === "IPv4");
   const outside = all.filter(({ internal, interfaceName }) => !internal && !hostInternal.test(interfaceName));
@@ -69,7 +73,7 @@ export function hostNetworks(own: readonly OwnAddress[] = ownAddresses()): strin
   return [...first.values()];
 }
 
-/** The same addresses with the port after theirs; any port stays any port. */
+/** Increments the port of each address. Port 0 (any port) is unchanged. */
 export function withNextPort(addresses: readonly string[]): string[] {
   return addresses.map((address) => {
     const port = Number(/\/tcp\/(\d+)$/.exec(address)?.[1] ?? 0);
@@ -77,11 +81,14 @@ export function withNextPort(addresses: readonly string[]): string[] {
   });
 }
 
-/** multiaddr also accepts Unix socket paths and many transports that no agent supports. */
+/**
+ * The supported protocol stacks. multiaddr also accepts Unix socket paths and many transports that no agent supports.
+ */
 const dialled = /^(ip4|ip6|ip6zone\/ip6|dns|dns4|dns6)\/tcp$/;
 
 /**
- * Why an address cannot be dialled or listened on; undefined if it is valid. Applies to operators' and peers' input alike.
+ * Returns why an address cannot be dialed or listened on, or undefined if it is valid. Applies to input from both
+ * operators and peers.
  */
 export function faultOfAddress(address: string): string | undefined {
   let protocols: string;
@@ -101,7 +108,11 @@ export function faultOfAddresses(addresses: readonly string[]): string | undefin
   return addresses.map(faultOfAddress).find((fault) => fault !== undefined);
 }
 
-/** `of` names the setting in the message. @throws AgentError CONFIG_INVALID */
+/**
+ * Validates addresses. `setting` is the name to use in the error message.
+ *
+ * @throws AgentError CONFIG_INVALID
+ */
 export function checkAddresses(addresses: readonly string[], of?: string): void {
   const fault = faultOfAddresses(addresses);
   if (fault === undefined) return;

@@ -7,23 +7,32 @@ import type { PeerTally } from "../peer-tally.ts";
 import { dialledAddress, faultOfAddress, withoutHostInternal } from "./addresses.ts";
 import { LanQuestions } from "./lan-questions.ts";
 
-/** mDNS's own port. */
+/** The standard mDNS port. */
 const defaultPort = 5353;
-/** Members of a fleet in which all answer while one is missing. In a larger one so many answers would be a flood. */
+/**
+ * Only in fleets up to this size do all hosts respond while a member is missing. In larger fleets the responses would
+ * flood the network.
+ */
 const answeringMax = 32;
-/** Default delays before discovery starts and stops, in ms: an ordinary restart is over by then, and peers may still be querying. */
+/**
+ * Delays before discovery starts and stops. An ordinary restart is over within the first; peers may still be querying
+ * during the second.
+ */
 const beginsAfterMs = 5_000;
 const endsAfterMs = 60_000;
-/** Addresses that are kept of one member; a member that answers with more than that is not moving but lying. */
+/** Limit on discovered addresses per member, against forged responses. */
 const addressesMax = 8;
 
 export interface LanDiscoveryInit {
   readonly fleet: string;
   readonly members: () => MemberList;
   readonly tally: PeerTally;
-  /** UDP port. @default 5353, mDNS's own; tests take another */
+  /**
+   * UDP port. Tests use a different one.
+   * @default 5353
+   */
   readonly port?: number | undefined;
-  /** Also while all members are reachable. */
+  /** Whether to run discovery even while all members are reachable. */
   readonly always: boolean;
 }
 
@@ -32,10 +41,12 @@ export interface LanDependencies {
   readonly addressManager: { getAddresses(): readonly Multiaddr[] };
 }
 
-/** `asks`: asks and answers. */
+/** In mode `asks` the host sends queries and responds to them. In mode `answers` it only responds. */
 export type LanMode = "off" | "answers" | "asks";
 
-/** A host that reaches no peer queries for them; the others only answer. */
+/**
+ * Chooses the discovery mode: a host that reaches no peer sends queries, and a host that reaches some only responds.
+ */
 export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
   if (heard === all) return "off";
   if (heard === 0) return "asks";
@@ -43,9 +54,9 @@ export function wantedMode({ heard, all }: { readonly heard: number; readonly al
 }
 
 /**
- * Addresses of members that multicast DNS finds on the local network, beside those of the signed list. A host that is not on the list is
- * forgotten at once, so no stranger can fill this host's memory with names; and an address that is a lie leads to a host that cannot
- * prove the member's key. libp2p dials no host by itself: the dialler takes these.
+ * Discovers members' addresses on the local network by multicast DNS, in addition to those in the signed member list.
+ * Responses from non-members are discarded, so they cannot exhaust memory. A forged address leads to a host that cannot
+ * authenticate with the member's key. libp2p does not dial these addresses itself; the dialer does.
  */
 export class LanDiscovery {
   readonly #init: LanDiscoveryInit;
@@ -59,12 +70,15 @@ export class LanDiscovery {
     this.#switch = new LanSwitch(init.always ? "asks" : "off");
   }
 
-  /** Newest first. */
+  /** Returns the member's discovered addresses, newest first. */
   addressesOf({ peerId }: { readonly hostId: HostId; readonly peerId: string }): readonly string[] {
     return this.#found.get(peerId) ?? [];
   }
 
-  /** libp2p starts and stops it with the node. Not as its discovery: that would keep every machine that ever answered. */
+  /**
+   * Returns a service that libp2p starts and stops with the node. It is not registered as peer discovery, because
+   * libp2p would then store every machine that ever responded.
+   */
   service(deps: LanDependencies): { start(): Promise<void>; stop(): Promise<void> } {
     return {
       start: async () => {
@@ -91,7 +105,7 @@ export class LanDiscovery {
     this.#running = undefined;
     await before?.stop();
     if (mode === "off" || this.#deps === undefined) return;
-    // The fleet's name does not belong on the wire; its hash keeps two fleets apart as well.
+    // The fleet's name must not be broadcast, and its hash separates fleets just as well.
     const label = createHash("sha256").update(`berth-lan ${fleet}`).digest("hex").slice(0, 16);
     const { peerId, addressManager } = this.#deps;
     this.#running = new LanQuestions({
@@ -124,7 +138,7 @@ export class LanDiscovery {
   }
 }
 
-/** Debounces the mode: more discovery starts soon, less only after a longer delay. */
+/** Debounces the discovery mode: it is raised after a short delay and lowered only after a longer one. */
 export class LanSwitch {
   #mode: LanMode;
   #wanted: LanMode;
@@ -139,7 +153,7 @@ export class LanSwitch {
     return this.#mode;
   }
 
-  /** The new mode when it changes. */
+  /** Returns the new mode if it has changed. */
   look(nowMs: number, wanted: LanMode): LanMode | undefined {
     if (wanted !== this.#wanted) {
       this.#wanted = wanted;

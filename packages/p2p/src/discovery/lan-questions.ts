@@ -1,6 +1,6 @@
 /**
- * Questions and answers by multicast DNS, on each network of this machine. libp2p's own discovery leaves it to the kernel where a question goes:
- * to the network of the default route, and nowhere where there is none, as between hosts on a network of their own.
+ * Sends multicast DNS queries and responses on each of this machine's networks. libp2p's own discovery lets the kernel
+ * choose the interface, so its queries follow the default route. They are lost without one, as on an isolated network.
  */
 import { isPrivate } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
@@ -9,24 +9,24 @@ import { hostNetworks } from "./addresses.ts";
 
 /** Interval between queries, and between scans of this machine's networks, in ms. */
 const intervalMs = 10_000;
-/** What one record of text holds (RFC 6763, 6.1). */
+/** Size limit of a string in a TXT record (RFC 6763, 6.1). */
 const recordBytes = 255;
 
 export interface LanQuestionsInit {
-  /** What is asked for; who has another one does not answer. */
+  /** The service name to query. Only hosts with the same service name respond. */
   readonly service: string;
   readonly port: number;
-  /** Asks again and again; else once, and answers others. */
+  /** Whether to repeat the query periodically. Otherwise the host queries once and then only responds. */
   readonly asks: boolean;
   readonly peerId: string;
   readonly addresses: () => readonly string[];
-  /** Addresses without the peer's id at their end. */
+  /** Called with a responder's addresses, without the trailing peer id. */
   readonly onAnswer: (peerId: string, addresses: readonly string[]) => void;
 }
 
 export class LanQuestions {
   readonly #init: LanQuestionsInit;
-  /** By own address: the socket of that network. */
+  /** One socket per network, keyed by local address. */
   readonly #sockets = new Map<string, MulticastDNS>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -60,9 +60,9 @@ export class LanQuestions {
   }
 
   #open(network: string): MulticastDNS {
-    // Bound to all addresses: a socket bound to its own address receives no multicast.
+    // Bind to all addresses, because a socket bound to a unicast address receives no multicast.
     const socket = multicastDns({ port: this.#init.port, interface: network, bind: "0.0.0.0" });
-    // The port is taken or the network is gone: the next scan retries, and the member list is used meanwhile.
+    // The port is in use or the network is gone. The next scan retries, and the member list is used meanwhile.
     socket.on("error", () => {
       if (this.#sockets.get(network) === socket) this.#sockets.delete(network);
       void closed(socket);
@@ -108,7 +108,10 @@ export class LanQuestions {
   }
 }
 
-/** Private ones only; those of loopback where there is nothing else, as on a machine without a network. */
+/**
+ * Selects the private addresses. Loopback addresses are used only if there are no others, as on a machine without a
+ * network.
+ */
 function told(addresses: readonly string[]): readonly string[] {
   const local = addresses.filter((address) => isPrivate(multiaddr(address)));
   const others = local.filter((address) => !/^\/ip4\/127\.|^\/ip6\/::1\//.test(address));

@@ -1,17 +1,18 @@
 /**
- * Resolves the names of unreachable members. Addresses change more often than names, and the member list cannot follow
- * while its signer is unreachable. A host found this way must still prove the member's key.
+ * Resolves the host names of unreachable members in DNS. Addresses change more often than names, and the member list
+ * cannot be updated while its signer is unreachable. A host found this way must still authenticate with the member's
+ * key.
  */
 import type { HostId } from "@berth/claims";
 import type { Member } from "../peer-network.ts";
 import { defaultPort, hostNetworks } from "./addresses.ts";
 
-/** A member is silent for so long before its name is looked up. Milliseconds: an ordinary restart is over by then. */
+/** How long a member must be unreachable before its name is looked up. An ordinary restart is over by then. */
 const delayMs = 5_000;
-/** Between two look-ups of one name. Milliseconds. */
+/** Interval between lookups of the same name. */
 const againMs = 30_000;
 
-/** Addresses of a name; throws where it has none. */
+/** Resolves a name to its addresses. Throws if the name has none. */
 export type Resolve = (name: string) => Promise<readonly { readonly address: string; readonly family: number }[]>;
 
 interface Known {
@@ -20,7 +21,7 @@ interface Known {
   addresses: readonly string[];
 }
 
-/** Looks up one name at a time: a name server that does not answer keeps one thread of this process waiting. */
+/** Looks up one name at a time, because each query to an unresponsive name server blocks a thread of the pool. */
 export class NameLookup {
   readonly #resolve: Resolve;
   readonly #silent = new Map<HostId, Known>();
@@ -30,7 +31,7 @@ export class NameLookup {
     this.#resolve = components.resolve;
   }
 
-  /** Those that the member list does not have. */
+  /** Returns the member's resolved addresses that are not already in the member list. */
   addressesOf({ hostId, addresses }: Member): readonly string[] {
     return this.#silent.get(hostId)?.addresses.filter((address) => !addresses.includes(address)) ?? [];
   }
@@ -59,7 +60,7 @@ export class NameLookup {
         return portsOf(member).map((port) => `/ip${family}/${address}/tcp/${port}`);
       });
     } catch {
-      // Without a name in DNS the addresses of the list are all there is.
+      // If the name does not resolve, only the addresses in the member list are used.
     } finally {
       this.#asking = false;
     }
@@ -70,7 +71,10 @@ function isDue(known: Known | undefined, nowMs: number): boolean {
   return known !== undefined && nowMs - known.silentSinceMs >= delayMs && nowMs - known.askedMs >= againMs;
 }
 
-/** Debian gives a host's own name to 127.0.1.1, and a copied `/etc/hosts` another host's. */
+/**
+ * Excludes this machine's addresses. Debian maps a host's own name to 127.0.1.1, and a copied `/etc/hosts` does so for
+ * another host's name.
+ */
 function isElsewhere({ address }: { readonly address: string }): boolean {
   return !/^127\.|^::1$|^fe80:/.test(address) && !hostNetworks().includes(address);
 }

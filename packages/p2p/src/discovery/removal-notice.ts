@@ -1,6 +1,7 @@
 /**
- * Delivers the member list to a host that was removed while it was unreachable. Members refuse that host's connections, so the
- * signer dials it from a temporary node. The host trusts the list for its signature alone, like any other.
+ * Delivers the member list to a host that was removed while it was unreachable. Members refuse that host's connections,
+ * so the signer dials it from a temporary node. As with any member list, the host trusts only the signature. On the
+ * wire, the notice is `farewell` and its acknowledgment `heard`.
  */
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Libp2p, Stream } from "@libp2p/interface";
@@ -21,7 +22,7 @@ const timeoutMs = 4_000;
 /** How long the receiver waits for the sender to disconnect. */
 const lingerMs = 1_000;
 
-/** @returns whether the host acknowledged it */
+/** Returns whether the removed host acknowledged the notice. */
 export async function sendRemovalNotice(
   target: Omit<CallOptions, "protocol" | "maxReadBytes">,
   document: MemberDocument,
@@ -60,7 +61,8 @@ async function receive(stream: Stream, connection: Connection, receiver: Receive
     }
     await messages.write({ t: "heard" } satisfies z.infer<typeof ackSchema>);
     await stream.close({ signal });
-    // A removed host leaves the network at once. If that lost the acknowledgement, the sender would retry for a month.
+    // A removed host leaves the network immediately. If that dropped the acknowledgment, the sender would retry for a
+    // month.
     await disconnected(connection);
     receiver.onDocument(member, notice.value.document);
   } catch (error) {

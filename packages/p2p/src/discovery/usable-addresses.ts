@@ -1,8 +1,8 @@
 import { createServer } from "node:net";
 
 /**
- * The listen addresses that this machine has now: one of two networks may be down. If it has none, all are returned, so that listening
- * fails with the reason.
+ * Returns the listen addresses that this machine currently has, since one of two networks may be down. If it has none,
+ * all are returned, so that listening fails with a useful error.
  */
 export async function usableAddresses(listen: readonly string[]): Promise<readonly string[]> {
   if (listen.length < 2) return listen;
@@ -10,7 +10,10 @@ export async function usableAddresses(listen: readonly string[]): Promise<readon
   return missing.every(Boolean) ? listen : listen.filter((_, index) => !missing[index]);
 }
 
-/** Asks the kernel: `os.networkInterfaces` leaves out addresses that can be bound, such as those of an interface without carrier. */
+/**
+ * Tests an address by binding to it. `os.networkInterfaces` omits some addresses that can be bound, such as those of an
+ * interface without carrier.
+ */
 function isMissing(address: string): Promise<boolean> {
   const host = /^\/ip[46]\/([^/]+)\//.exec(address)?.[1];
   if (host === undefined) return Promise.resolve(false);

@@ -1,12 +1,12 @@
 /**
- * A clock that stands still while this process does. A process that was stopped, starved or busy received nothing,
- * which is no evidence against its peers. So each tick's lateness is subtracted from all ages.
+ * A clock that excludes stalls of this process. While the process is stopped, starved or busy it receives nothing,
+ * which is no evidence that its peers have failed. Each tick's lateness is therefore subtracted from all ages.
  */
 
-/** So long after it was late a process counts as short of time. Milliseconds. */
+/** How long after a late tick the process still counts as lagging. */
 const lagMemoryMs = 1_000;
 
-/** Milliseconds of a monotonic clock, less this process's own lag. */
+/** A monotonic clock in milliseconds, minus this process's accumulated lag. */
 export class AwakeClock {
   readonly #read: () => number;
   #tickMs: number;
@@ -20,9 +20,9 @@ export class AwakeClock {
     this.#tickedMs = read();
   }
 
-  /** Since an arbitrary moment. */
+  /** Milliseconds since an arbitrary origin. */
   get nowMs(): number {
-    // Between ticks no more can have passed than one tick and its tolerance, or this process slept.
+    // Anything beyond one tick plus its tolerance is a stall of this process and is not counted.
     const sinceTick = this.#read() - this.#tickedMs;
     return this.#tickedMs - this.#lagMs + Math.min(sinceTick, 2 * this.#tickMs);
   }
@@ -31,7 +31,7 @@ export class AwakeClock {
     return this.#lagMs;
   }
 
-  /** Whether this process is late with its work, or was a moment ago. */
+  /** Whether this process is running late, or was within the last `lagMemoryMs`. */
   get isLagging(): boolean {
     const now = this.#read();
     return now - this.#tickedMs > 2 * this.#tickMs || now - this.#laggedMs < lagMemoryMs;

@@ -1,42 +1,44 @@
 /**
- * Detects two machines with one key, such as a host restored from an image while the original still runs.
+ * Detects two machines with the same key, such as a host restored from an image while the original still runs.
  *
- * Each agent run has its own number in its hello. A replaced run never sends another hello, so a number that returns
- * means two machines. The first is kept, and the second is refused while the first is reachable.
+ * Each agent run has its own number in its hello. A replaced run never sends another hello, so a number that reappears
+ * means that there are two machines. The first is kept, and the second is refused while the first is reachable.
  */
 import type { HostId } from "@berth/claims";
 import type { PeerId } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 
-/** One run of a host's agent, as announced in its hello. */
+/** One run of a host's agent, as announced in its hello. `life` is the number of the agent run. */
 export interface Greeting {
   readonly life: number;
-  /** IP address that it came from. */
+  /** The IP address that the hello came from. */
   readonly at: string;
 }
 
-/** Two runs of one host at the same time. */
+/** Two concurrent agent runs with the same host key. */
 export interface Clones {
   readonly kept: Greeting;
   readonly refused: Greeting;
 }
 
-/** What a hello implies. `moved`: a new run from another address; the former run should be probed. */
+/**
+ * The conclusion from a hello. `moved` means a new run at another address, so the previous address should be probed.
+ */
 export type GreetingVerdict =
   | { readonly kind: "ordinary" }
   | { readonly kind: "moved"; readonly former: Greeting }
   | { readonly kind: "clones"; readonly clones: Clones };
 
-/** Runs that are remembered of one host. */
+/** Number of agent runs remembered per host. */
 const runsMax = 8;
-/** A clone is reported for this long after its last activity, in ms. */
+/** How long a clone is reported after its last activity. */
 const toldMs = 120_000;
 
 /** Whether a connection comes from a second machine with the key of a reachable member. */
 export type ClonePredicate = (peerId: PeerId, address: Multiaddr) => boolean;
 
 interface Known {
-  /** In the order in which they came for the first time. */
+  /** The host's agent runs, in order of first appearance. */
   runs: readonly Greeting[];
   current: Greeting;
   clones?: Clones;
@@ -46,7 +48,11 @@ interface Known {
 export class CloneDetector {
   readonly #known = new Map<HostId, Known>();
 
-  /** @param isFormerHeard the previous run was reachable until just now, so it is being replaced */
+  /**
+   * Records a hello and classifies it.
+   *
+   * @param isPreviousReachable whether the previous run was reachable until this hello
+   */
   greeted(host: HostId, greeting: Greeting, isFormerHeard: boolean, nowMs: number): GreetingVerdict {
     const known = this.#known.get(host);
     if (known === undefined) {
@@ -71,7 +77,10 @@ export class CloneDetector {
     return current.at === greeting.at || !isFormerHeard ? { kind: "ordinary" } : { kind: "moved", former: current };
   }
 
-  /** Whether a connection in this host's name comes from the clone. `isHeard`: the first machine is reachable. */
+  /**
+   * Whether a connection with this host's key comes from the clone. `isReachable` is whether the first machine is
+   * reachable.
+   */
   refuses(host: HostId, at: string, isHeard: boolean, nowMs: number): boolean {
     const known = this.#known.get(host);
     if (known?.clones === undefined || !isHeard) return false;
@@ -81,7 +90,7 @@ export class CloneDetector {
     return true;
   }
 
-  /** The two machines, while there are signs of both. */
+  /** Returns the two machines that share the host's key, if the clone was active recently. */
   clonesOf(host: HostId, nowMs: number): Clones | undefined {
     const known = this.#known.get(host);
     return known !== undefined && nowMs - known.seenMs < toldMs ? known.clones : undefined;

@@ -13,7 +13,10 @@ import { CloneDetector, type Clones } from "./clone-detector.ts";
 import type { PeerRecord } from "./peer-record.ts";
 import { cut } from "./silent-links.ts";
 
-/** A run seen within this time counts as alive when another sends its hello, in ms. @default 5 s: more than the heartbeat interval */
+/**
+ * An agent run seen within this time counts as alive when another run sends its hello. Longer than the heartbeat
+ * interval.
+ */
 const aliveMs = 5_000;
 
 export interface CloneGuardDependencies {
@@ -24,7 +27,7 @@ export interface CloneGuardDependencies {
   readonly connections: (member: Member) => readonly Connection[];
 }
 
-/** Keeps the link to the first of two machines with one key, and the second one out. */
+/** When two machines have the same key, keeps the link to the first and refuses the second. */
 export class CloneGuard {
   readonly #deps: CloneGuardDependencies;
   readonly #watch = new CloneDetector();
@@ -33,7 +36,7 @@ export class CloneGuard {
     this.#deps = deps;
   }
 
-  /** Call with each hello, before the peer record counts it as activity. */
+  /** Call with each hello, before the peer record counts the hello as activity. */
   greeted({ member, connection }: PeerLink, { life }: Hello, record: PeerRecord): void {
     const { clock, tally, connections } = this.#deps;
     const now = clock.nowMs;
@@ -52,7 +55,7 @@ export class CloneGuard {
     cut(ofSecond, "another machine with the same key connected first");
   }
 
-  /** Whether a connection is of the second machine. */
+  /** Whether a connection comes from the member's clone. */
   refuses({ hostId }: Member, address: Multiaddr, isHeard: boolean): boolean {
     return this.#watch.refuses(hostId, hostOf(address), isHeard, this.#deps.clock.nowMs);
   }
@@ -61,7 +64,10 @@ export class CloneGuard {
     return this.#watch.clonesOf(hostId, this.#deps.clock.nowMs);
   }
 
-  /** A host that this one dials would else wait for ever behind its copy, which has its place. */
+  /**
+   * Dials the member's previous address. If a clone has taken over the link, the original would otherwise never be
+   * dialed again.
+   */
   async #askFormer(member: Member, at: string): Promise<void> {
     const { node, links } = this.#deps;
     const addresses = member.addresses.map((address) => multiaddr(`${address}/p2p/${member.peerId}`));
@@ -71,7 +77,7 @@ export class CloneGuard {
     try {
       await links.open(await node.dial(former, { signal, force: true }), member, signal);
     } catch {
-      // It has moved, as it seemed.
+      // Nothing responds at the previous address, so the host really has moved.
     }
   }
 }

@@ -7,7 +7,7 @@ import type { PeerRecord } from "./peer-record.ts";
 import { SilentLinks, type SilentLinksDependencies } from "./silent-links.ts";
 import type { Suspicions } from "./suspicions.ts";
 
-/** A link that is replaced by another within this time was never down. Milliseconds. */
+/** A peer whose link is replaced within this time is not reported down. */
 const replaceMs = 200;
 
 export interface SilenceWatchDependencies extends Pick<SilentLinksDependencies, "onBroken"> {
@@ -17,7 +17,7 @@ export interface SilenceWatchDependencies extends Pick<SilentLinksDependencies, 
   readonly suspicions: Suspicions;
   readonly records: () => Iterable<PeerRecord>;
   readonly connections: (member: Member) => readonly Connection[];
-  /** The member has another address that a redial may reach, and no standby connection. */
+  /** Whether the member has no standby connection, but another address that a redial may reach. */
   readonly hasUntriedAddress: (member: Member) => boolean;
   readonly onDown: (event: PeerDown) => void;
 }
@@ -43,11 +43,11 @@ export class FailureDetector {
       if (record.state === "up") dueMs = Math.min(dueMs, suspicions.dueMs(record, now));
     }
     if (dueMs - now >= timing.tickMs) return;
-    // A millisecond later: what is due has then passed.
+    // Add a millisecond, so that the deadline has passed when the timer fires.
     this.#due = setTimeout(() => this.look(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
   }
 
-  /** Reports a peer as down, unless it already was. */
+  /** Reports a peer as down, unless it is already down. */
   tellDown(record: PeerRecord, reason: PeerDown["reason"]): void {
     const { clock, suspicions, onDown } = this.#deps;
     const now = clock.nowMs;
@@ -83,7 +83,8 @@ export class FailureDetector {
       if (hasUntriedAddress(record.member))
         void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.tickMs / 2);
     } else if (link.unechoedMs > suspicionMs(timing, links.beatPauseMs)) {
-      // Only this direction may be blocked, as by an MTU black hole. The peer then takes this host for busy and keeps the connection.
+      // Only the outbound direction may be blocked, as by an MTU black hole. The peer then assumes that this host is
+      // busy and keeps the connection.
       void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.confirmMs);
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Whether the peer's kernel acknowledges what this host sends. That separates an overloaded peer from a dead one or a
- * broken path. Node does not expose retransmissions; `/proc/net/tcp` (proc(5)) does, at no cost to the peer.
+ * Finds out whether the peer's kernel acknowledges what this host sends. That distinguishes an overloaded peer from a
+ * dead peer or a broken path. Node does not expose retransmissions; `/proc/net/tcp` (proc(5)) does, at no cost to the
+ * peer.
  */
 import { SocketAddress } from "node:net";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
@@ -9,23 +10,27 @@ import type { Multiaddr } from "@multiformats/multiaddr";
 const tables = ["/proc/net/tcp", "/proc/net/tcp6"] as const;
 /** TCP_ESTABLISHED. */
 const established = "01";
-/** `::ffff:0:0/96` as the table writes it: an IPv4 peer at a socket that takes both. */
+/** The prefix `::ffff:0:0/96` in the table's notation: an IPv4 peer of a dual-stack socket. */
 const mapped = "0000000000000000FFFF0000";
 
 /**
- * What became of the bytes that were sent: `arrived`, every one; `under-way`, some are not acknowledged yet, which a kernel may put
- * off for a moment; `repeated`, some were sent again after that, and are still not; `repeated-large`, the same with
- * enough bytes for a packet that a path may find too large.
+ * The delivery state of the bytes sent on a connection:
+ * - `arrived`: all are acknowledged.
+ * - `under-way`: some are not acknowledged yet, which may just be a delayed ACK.
+ * - `repeated`: some were retransmitted and are still not acknowledged.
+ * - `repeated-large`: the same, with enough bytes outstanding for a packet that may exceed the path's MTU.
  */
 export type Arrival = "arrived" | "under-way" | "repeated" | "repeated-large";
 
-/** Less than this fits into the smallest MTU of IPv6, 1,280 bytes. */
+/** Up to this many bytes fit into one packet at IPv6's minimum MTU of 1,280 bytes. */
 const largeBytes = 1_200;
 
-/** By remote address and port. */
+/** Delivery states, keyed by remote address and port. */
 export type KernelAcks = ReadonlyMap<string, Arrival>;
 
-/** Covers every connection of this host; empty where the kernel has no such table. */
+/**
+ * Reads the delivery state of every TCP connection of this host. The result is empty if the kernel has no such table.
+ */
 export async function readKernelAcks(): Promise<KernelAcks> {
   const texts = await Promise.all(
     tables.map((path) =>
@@ -38,10 +43,13 @@ export async function readKernelAcks(): Promise<KernelAcks> {
   return parseKernelAcks(texts.join("\n"));
 }
 
-/** From good to bad. */
+/** Delivery states from best to worst. */
 const arrivals: readonly Arrival[] = ["arrived", "under-way", "repeated", "repeated-large"];
 
-/** Reads the lines of such tables. Of two connections to one address the worse one counts. */
+/**
+ * Parses the lines of `/proc/net/tcp` and `tcp6`. If two connections have the same remote endpoint, the worse state is
+ * used.
+ */
 export function parseKernelAcks(text: string): KernelAcks {
   const acks = new Map<string, Arrival>();
   for (const line of text.split("\n")) {
@@ -60,7 +68,7 @@ function arrivalOf(unacknowledgedBytes: number, retransmissions: number): Arriva
   return unacknowledgedBytes > largeBytes ? "repeated-large" : "repeated";
 }
 
-/** Undefined where the table does not have it, as with one that was dialled by a name. */
+/** Returns a connection's delivery state, or undefined if it is not in the table, as when it was dialed by name. */
 export function arrivalAt(acks: KernelAcks, remote: Multiaddr): Arrival | undefined {
   const [ip, port] = remote.getComponents();
   if (ip?.value === undefined || port?.value === undefined || (ip.name !== "ip4" && ip.name !== "ip6"))
@@ -68,7 +76,10 @@ export function arrivalAt(acks: KernelAcks, remote: Multiaddr): Arrival | undefi
   return acks.get(keyOf(ip.value, ip.name === "ip4" ? "ipv4" : "ipv6", port.value));
 }
 
-/** `0100007F:1F0A`: words of four bytes in this machine's order, which is little-endian wherever Berth runs. */
+/**
+ * Parses an endpoint such as `0100007F:1F0A`. The address consists of 32-bit words in native byte order, which is
+ * little-endian wherever Berth runs.
+ */
 function keyOfHex(text: string): string {
   const [address = "", port = ""] = text.replace(mapped, "").split(":");
   const bytes = Buffer.from(address, "hex");
@@ -78,7 +89,7 @@ function keyOfHex(text: string): string {
   return keyOf(ip ?? "", isShort ? "ipv4" : "ipv6", String(Number.parseInt(port, 16)));
 }
 
-/** One text for each address, however it was written. */
+/** Returns a canonical key for an endpoint, whichever notation the address uses. */
 function keyOf(address: string, family: "ipv4" | "ipv6", port: string): string {
   return `${family === "ipv4" ? address : new SocketAddress({ address, family }).address} ${port}`;
 }

@@ -3,29 +3,29 @@ import { GossipSequence } from "../gossip/gossip-sequence.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "../peer-network.ts";
 import { directRate, TokenBucket } from "../transport/token-bucket.ts";
 
-/** What is remembered of one member between its connections. All times are of the awake clock. */
+/** The state of one member that outlives its connections. All times are read from the `AwakeClock`. */
 export class PeerRecord {
   readonly sequence = new GossipSequence();
-  /** For gossip. */
+  /** Rate limit for the member's gossip. */
   readonly allowance = new TokenBucket();
-  /** For what comes over its link. */
+  /** Rate limit for frames on the member's link. */
   readonly direct = new TokenBucket(directRate);
   /** When the peer was probed, directly and through others; undefined while it is reachable. */
   suspectedMs: number | undefined;
-  /** When the others were asked last. */
+  /** When other hosts were last asked to probe the peer. */
   askedMs = Number.NEGATIVE_INFINITY;
-  /** When it was last decided to keep the link although nothing arrives over it. */
+  /** When it was last decided to keep the link although no frames arrive on it. */
   keptMs = Number.NEGATIVE_INFINITY;
-  /** When the kernel was last asked about the link of a peer that is still up. */
+  /** When the kernel's delivery state was last read for this peer while it was still up. */
   kernelAskedMs = Number.NEGATIVE_INFINITY;
-  /** When the link was lost; undefined while there is one, and before the first. */
+  /** When the link was lost. Undefined while a link exists, and before the first link. */
   lostMs: number | undefined;
   #member: Member;
   #state: MemberStatus["state"] = "down";
   #sinceMs: number;
   #heardMs: number | undefined;
   #features: readonly string[] = [];
-  /** Other hosts that reached it, and when. */
+  /** Other hosts that reached the peer, and when they did. */
   readonly #heardBy = new Map<HostId, number>();
 
   constructor(member: Member, nowMs: number) {
@@ -55,18 +55,17 @@ export class PeerRecord {
     if (this.#heardBy.size > 0) this.#heardBy.clear();
   }
 
-  /** Records another host's probe reply: when it last reached this peer, or undefined. */
+  /** Records another host's probe reply: when that host last reached this peer, or undefined if it cannot. */
   heardThrough(host: HostId, atMs: number | undefined): void {
     if (atMs === undefined) this.#heardBy.delete(host);
     else this.#heardBy.set(host, atMs);
   }
 
-  /** The hosts that have reached it since then. */
+  /** Returns the hosts that have reached the peer since `sinceMs`. */
   reachableFromSince(sinceMs: number): HostId[] {
     return [...this.#heardBy].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
   }
 
-  /** Since it came into its state. */
   stateAgeMs(nowMs: number): number {
     return nowMs - this.#sinceMs;
   }
@@ -75,7 +74,10 @@ export class PeerRecord {
     return nowMs - (this.#heardMs ?? this.#sinceMs);
   }
 
-  /** The event to emit, unless it was up already. `isSameLink`: the link was only silent, and there was no new hello. */
+  /**
+   * Marks the peer as up and returns the event to emit, or undefined if it was already up. `isSameLink` means that the
+   * link was only silent, and there was no new hello.
+   */
   up(nowMs: number, features: readonly string[], isSameLink: boolean): PeerUp | undefined {
     const wasHeard = this.#heardMs !== undefined;
     const downMs = nowMs - this.#sinceMs;
@@ -87,7 +89,10 @@ export class PeerRecord {
     return { kind: "up", host: this.#member.hostId, ...(wasHeard && { downMs }), isSameLink, features };
   }
 
-  /** The event to emit, unless it was not up. Only probe replies since `sinceMs` count. */
+  /**
+   * Marks the peer as down and returns the event to emit, or undefined if it was not up. Only probe replies since
+   * `sinceMs` count.
+   */
   down(nowMs: number, reason: PeerDown["reason"], sinceMs: number): PeerDown | undefined {
     if (this.#state !== "up") return undefined;
     this.#enter("down", nowMs);
@@ -97,12 +102,12 @@ export class PeerRecord {
     return { kind: "down", host: this.#member.hostId, reason, heardAgeMs: this.silentMs(nowMs), heardBy };
   }
 
-  /** Connected, but without a common protocol version. */
+  /** Marks the peer as connected, but without a common protocol version. */
   incompatible(nowMs: number): void {
     if (this.#state === "down") this.#enter("incompatible", nowMs);
   }
 
-  /** `sinceMs`: earlier probe replies are stale. */
+  /** Returns the member's status. Probe replies from before `sinceMs` are stale and ignored. */
   status(
     nowMs: number,
     sinceMs: number,

@@ -10,18 +10,18 @@ const silence = "closed because the peer stopped responding";
 export interface SilentLinksDependencies {
   readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
   readonly connections: (member: Member) => readonly Connection[];
-  /** Before a connection is closed whose data the peer does not acknowledge. */
+  /** Called before closing a connection whose data the peer does not acknowledge. */
   readonly onBroken?: (member: Member, connection: Connection, isLarge: boolean) => void;
-  /** @default the kernel's own */
+  /** @default readKernelAcks */
   readonly readAcks?: () => Promise<KernelAcks>;
 }
 
 /**
- * Handles the connection to a peer that was declared down for its silence.
+ * Handles the connection to a peer that was declared down after a timeout.
  *
- * Behind a broken path it is closed: TCP backs off so far that a new connection recovers sooner. If the peer's kernel
- * still acknowledges data, the peer is only overloaded and the connection is kept. Reconnecting costs both sides
- * twenty times as much as a heartbeat, so in an overloaded fleet it would silence more hosts.
+ * If the path is broken, the connection is closed: TCP backs off so far that a new connection recovers sooner. If the
+ * peer's kernel still acknowledges data, the peer is only overloaded and the connection is kept. Reconnecting costs
+ * both sides twenty times as much as a heartbeat, so in an overloaded fleet it would make more hosts time out.
  */
 export class SilentLinks {
   readonly #deps: SilentLinksDependencies;
@@ -31,19 +31,19 @@ export class SilentLinks {
     this.#deps = deps;
   }
 
-  /** To be called when a peer is called down that is still connected, and at every tick as long as it is. */
+  /** Call when a peer that is still connected is declared down, and at every tick while it stays connected. */
   look(record: PeerRecord, nowMs: number): void {
     const { timing, connections } = this.#deps;
     if (nowMs - record.keptMs < timing.suspectMs) return;
     record.keptMs = nowMs;
-    // After so long something may be stuck that no kernel knows of, such as a proxy in between.
+    // After `keptMs` the connection may be stuck somewhere that neither kernel sees, such as in a proxy.
     if (record.stateAgeMs(nowMs) >= timing.keptMs) cut(connections(record.member), silence);
     else void this.#cutIfBroken(record);
   }
 
   /**
-   * Closes the connection of a peer that is still up, if the kernel is retransmitting on it. The kernel is asked at most once in
-   * `intervalMs`.
+   * Closes the connection of a peer that is still up, if the kernel is retransmitting on it. The kernel is queried at
+   * most once per `intervalMs`.
    */
   async cutIfRetransmitting(
     record: PeerRecord,
@@ -58,7 +58,7 @@ export class SilentLinks {
   }
 
   #acks(): Promise<KernelAcks> {
-    // All peers of a partitioned host fall silent at once, so one read serves them all.
+    // A partitioned host loses all peers at the same time, so one read is shared among them.
     this.#reading ??= (this.#deps.readAcks ?? readKernelAcks)().finally(() => {
       this.#reading = undefined;
     });
@@ -79,7 +79,7 @@ export class SilentLinks {
       if (isRepeated(arrival)) this.#cutBroken(record, connection, arrival);
       else if (arrival === undefined) cut([connection], silence);
     }
-    // To be known in a moment: at the next tick.
+    // An acknowledgment may still be pending, so check again at the next tick.
     if (arrivals.some(({ arrival }) => arrival === "under-way")) record.keptMs = Number.NEGATIVE_INFINITY;
   }
 }

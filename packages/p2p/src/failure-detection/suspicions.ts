@@ -1,9 +1,9 @@
 /**
- * Suspect first, then confirm (after SWIM, Das et al. 2002, and Lifeguard).
+ * Failure detection by suspicion and confirmation (after SWIM, Das et al. 2002, and Lifeguard).
  *
- * A silent peer is probed directly and through three others. Only its own reply ends the suspicion. The other replies
- * are attached to the down event, so that a broken link is not taken for a dead host, but never delay it. None of this
- * decides about guests: only the expiry of a lease does.
+ * An unresponsive peer is probed directly and through three other hosts. Only its own reply ends the suspicion. The
+ * other replies are attached to the down event, so that a broken link is not mistaken for a dead host, but they never
+ * delay the event. Failure detection never decides about guests: only the expiry of a lease does.
  */
 import type { HostId } from "@berth/claims";
 import type { PeerTally } from "../peer-tally.ts";
@@ -13,7 +13,7 @@ import type { PeerLink } from "../transport/peer-link.ts";
 import type { PeerLinks } from "../transport/peer-links.ts";
 import type { PeerRecord } from "./peer-record.ts";
 
-/** Others that are asked about one peer: one of them may be cut off as well. */
+/** Number of hosts asked to probe a suspect. More than one, because some may be partitioned from it too. */
 const witnessesMax = 3;
 
 export interface SuspicionsDependencies {
@@ -32,8 +32,8 @@ export class Suspicions {
   }
 
   /**
-   * Earlier sightings by other hosts are stale: too old, or not clearly later than this host's last one. (When a host
-   * dies, all others last received from it within one round of heartbeats.)
+   * Returns the time before which other hosts' contact with the peer is stale: too old, or not clearly later than this
+   * host's last contact. When a host dies, all others last received from it within one heartbeat interval.
    */
   sinceMs(record: PeerRecord, nowMs: number): number {
     const { suspectMs, confirmMs, tickMs } = this.#deps.timing;
@@ -41,7 +41,7 @@ export class Suspicions {
     return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastHeardMs + this.#deps.links.beatPauseMs + tickMs);
   }
 
-  /** The earliest time at which checking a peer that is up can change anything. */
+  /** Returns the earliest time at which checking a peer that is up can change its state. */
   dueMs(record: PeerRecord, nowMs: number): number {
     const { timing, links } = this.#deps;
     const { suspectedMs } = record;
@@ -49,7 +49,7 @@ export class Suspicions {
     return nowMs - record.silentMs(nowMs) + suspicionMs(timing, links.beatPauseMs);
   }
 
-  /** True if the peer was probed and did not answer in time. */
+  /** Probes the peer if it is overdue, and returns true if the probe has timed out. */
   isGone(record: PeerRecord, nowMs: number): boolean {
     const { timing, links } = this.#deps;
     if (record.suspectedMs === undefined && record.silentMs(nowMs) > suspicionMs(timing, links.beatPauseMs)) {
@@ -60,13 +60,16 @@ export class Suspicions {
     return nowMs - record.suspectedMs >= timing.confirmMs;
   }
 
-  /** Asks others again, now and then, about a peer that is down: for status. */
+  /** Periodically asks other hosts to probe a peer that is down. The replies are used for status output. */
   lookAtDown(record: PeerRecord, nowMs: number): void {
     const { suspectMs, confirmMs } = this.#deps.timing;
     if (nowMs - record.askedMs > suspectMs + confirmMs) this.#askOthers(record, nowMs);
   }
 
-  /** Answers a peer's probe. If the target is silent here too, this host probes it at once instead of waiting. */
+  /**
+   * Responds to a peer's probe. If the target has been quiet here too, this host probes it immediately instead of
+   * waiting.
+   */
   answer(from: PeerLink, { host }: Probe, nowMs: number): void {
     const { self, record, timing, links } = this.#deps;
     if (host === self) {
@@ -77,12 +80,12 @@ export class Suspicions {
     if (asked === undefined) return;
     const isHeard = asked.state === "up" && asked.suspectedMs === undefined;
     from.sendProbe({ t: "probed", host, ...(isHeard && { heardMs: asked.silentMs(nowMs) }) });
-    // A target seen just now is alive; otherwise probe it, because its next heartbeat may be far off.
+    // Probe the target unless it was seen very recently, because its next heartbeat may be a long way off.
     const isStale = asked.silentMs(nowMs) > timing.turnMs;
     if (isHeard && isStale && links.beatPauseMs > timing.beatMs) this.#suspect(asked, nowMs);
   }
 
-  /** Takes a probe reply. A reply about the sender itself has already counted as activity. */
+  /** Handles a probe reply. A reply about the sender itself has already counted as activity. */
   take(from: HostId, { host, heardMs }: ProbeReply, nowMs: number): void {
     if (host === from) return;
     this.#deps.record(host)?.heardThrough(from, heardMs === undefined ? undefined : nowMs - heardMs);

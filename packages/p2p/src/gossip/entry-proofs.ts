@@ -8,14 +8,18 @@ import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { RecentMap } from "./recent-map.ts";
 
-/** Others' entries that are known to be signed: after a re-connect each peer sends the same ones again. */
+/** Size of the cache of verified entries. After a reconnect, every peer sends the same entries again. */
 const provedMax = 16_384;
-/** Own entries whose signature is remembered: they are sent again for digests, on connect and when asked for. */
+/**
+ * Size of the cache of this host's own signatures. Entries are sent again after digest exchanges, on connect and on
+ * request.
+ */
 const rememberedMax = 8_192;
 
 /**
- * Gossip entries are relayed, so only a signature proves their origin. It covers the fleet, the origin, the run, the
- * number, the key and the body. Signatures are cached until their entry is withdrawn, so that former guests take no memory here.
+ * Signs and verifies gossip entries. Entries are relayed, so only a signature proves their origin. It covers the fleet,
+ * the origin, the agent run, the sequence number, the key and the body. A cached signature is dropped when its entry is
+ * withdrawn, so that deleted guests use no memory here.
  */
 export class EntryProofs {
   readonly #fleet: string;
@@ -24,7 +28,7 @@ export class EntryProofs {
   readonly #tally: PeerTally;
   readonly #made = new RecentMap<string, Pick<GossipEntry, "life" | "seq"> & { readonly proof: string }>(rememberedMax);
   readonly #publicKeys = new Map<string, KeyObject>();
-  /** The last entry of each origin and key whose signature was good, as a digest of all that was signed and the signature. */
+  /** For each origin and key, a digest of the signed bytes and signature of the last entry that was verified. */
   readonly #proved = new RecentMap<string, string>(provedMax);
 
   constructor(init: { readonly fleet: string; readonly self: HostId; readonly key: HostKey }, tally: PeerTally) {
@@ -34,7 +38,7 @@ export class EntryProofs {
     this.#tally = tally;
   }
 
-  /** The message with every own entry signed; others' entries keep the signature they came with. */
+  /** Returns the message with this host's own entries signed. Relayed entries keep their signatures. */
   signed(message: Message): Message {
     if (message.kind !== "gossip-push") return message;
     const entries = message.entries.map((entry) => (entry.origin === this.#self ? this.#sign(entry) : entry));
@@ -42,8 +46,8 @@ export class EntryProofs {
   }
 
   /**
-   * The message without entries that no origin answers for. What the sender says of itself is proved by its connection; what it
-   * passes on needs its origin's signature.
+   * Returns the message without the entries that cannot be authenticated. The connection authenticates the sender's own
+   * entries; relayed entries need their origin's signature.
    */
   checked(from: HostId, message: Message, members: MemberList): Message {
     if (message.kind !== "gossip-push") return message;
@@ -63,7 +67,7 @@ export class EntryProofs {
 
   #isProved(entry: GossipEntry, members: MemberList, from: HostId): boolean {
     const peerId = entry.origin === this.#self ? this.#key.peerId : members.host(entry.origin)?.peerId;
-    // A host that left the fleet: others may not know yet, so the sender is not at fault.
+    // The origin has left the fleet. The sender may not know that yet, so no warning is logged.
     if (peerId === undefined) return false;
     const proof = Buffer.from(entry.proof ?? "", "base64");
     const bytes = this.#signedBytes(entry);

@@ -12,9 +12,11 @@ import type { ProtocolNames } from "../transport/protocol-names.ts";
 import type { GossipHistory } from "./gossip-history.ts";
 import type { Hole } from "./gossip-sequence.ts";
 
-/** Batches of one answer. */
+/** Limit on batches per response. */
 const answersMax = 64;
-/** At a time: a host that misses batches of many is short of time, and each pull costs a stream. */
+/**
+ * Limit on concurrent pulls. A host that misses batches from many peers is overloaded, and each pull costs a stream.
+ */
 const pullsMax = 4;
 const framing = { maxDataLength: frameBytesMax, maxBufferSize: readBufferBytes };
 
@@ -27,7 +29,7 @@ export interface GapPullsDependencies {
   readonly onBatch: (member: Member, bytes: Uint8Array) => void;
 }
 
-/** Asks a host for gossip batches of its own that got lost, on a stream of their own so that votes do not wait behind them. */
+/** Requests lost gossip batches from their origin. Each pull has its own stream, so that it does not delay votes. */
 export class GapPulls {
   readonly #deps: GapPullsDependencies;
   readonly #pulling = new Set<HostId>();
@@ -50,7 +52,10 @@ export class GapPulls {
     return !this.#pulling.has(host) && this.#pulling.size < pullsMax;
   }
 
-  /** Pulls a hole. What arrives is delivered like gossip; the rest is requested again at the next check. */
+  /**
+   * Pulls the batches of a gap. Those that arrive are delivered like gossip; the rest are requested again at the next
+   * check.
+   */
   async pull(member: Member, connection: Connection, major: number, hole: Hole): Promise<void> {
     if (this.#pulling.has(member.hostId)) return;
     this.#pulling.add(member.hostId);
@@ -68,7 +73,7 @@ export class GapPulls {
       }
       await stream.close({ signal });
     } catch (error) {
-      // The origin has less than was asked for, or is gone; the sequence asks again, and gives up by itself.
+      // The origin lacks some of the batches or has disconnected. `GossipSequence` retries and eventually gives up.
       stream?.abort(error instanceof Error ? error : new DOMException("pull ended", "AbortError"));
     } finally {
       this.#pulling.delete(member.hostId);

@@ -1,14 +1,17 @@
 import { historyBatches, historyBytes } from "../peer-limits.ts";
 import type { GossipPosition } from "../schemas/frame-schema.ts";
 
-/** This host's own last batches, as bytes, for peers that missed some. Bounded by number and bytes. */
+/** This host's most recent batches, encoded, for peers that missed some. Bounded by count and by size. */
 export class GossipHistory {
   readonly life: number;
   readonly #batches = new Map<number, Uint8Array>();
   #bytes = 0;
   #seq = 0;
 
-  /** @param life the run number, larger than any earlier one of this host; a clock that was set back costs one digest round. */
+  /**
+   * @param life the number of the agent run, normally larger than any earlier one of this host. If the clock was set
+   * back, recovery costs one digest exchange.
+   */
   constructor(life: number) {
     this.life = life;
   }
@@ -23,7 +26,8 @@ export class GossipHistory {
 
   add(bytes: Uint8Array): void {
     this.#seq += 1;
-    // The encoder returns a view of a buffer shared with other frames, and a view would keep all of it.
+    // Copy the bytes: the encoder returns a view of a shared buffer, and keeping the view would retain the whole
+    // buffer.
     this.#batches.set(this.#seq, new Uint8Array(bytes));
     this.#bytes += bytes.length;
     for (const [seq, old] of this.#batches) {

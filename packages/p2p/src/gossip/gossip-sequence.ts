@@ -1,24 +1,27 @@
 /**
  * Tracks which of one host's gossip batches are missing. Batches are numbered and heartbeats carry the latest number,
- * so both losses and duplicates show. The mesh reorders batches, so a hole counts only after a short delay.
+ * so both losses and duplicates are detected. The mesh reorders batches, so a gap counts only after a short delay.
  */
 import type { GossipPosition } from "../schemas/frame-schema.ts";
 
-/** A hole younger than this may still fill by itself. Milliseconds. */
+/** A gap younger than this may still be filled by reordered gossip. */
 const holeMs = 200;
-/** A jump above this is not a hole but a stranger's number, or a sleep of hours: the digests repair it. */
+/** A larger jump in sequence numbers means a bogus number or hours of suspension. It is left to the digest exchange. */
 const jumpMax = 1_024;
-/** Pulls of one hole before it is left to the digests. */
+/** Number of pulls for one gap before it is left to the digest exchange. */
 const pullsMax = 3;
 
-/** Numbers to ask for, both included. */
+/** An inclusive range of missing sequence numbers in the agent run `life`. Its fields are sent in a pull request. */
 export interface Hole {
   readonly life: number;
   readonly from: number;
   readonly to: number;
 }
 
-/** `new` is to be delivered; `duplicate` came twice by our own pull; `replayed` has no honest reason. */
+/**
+ * A `new` batch must be delivered. A `duplicate` arrived twice because this host pulled it. A `replayed` batch has no
+ * such explanation.
+ */
 export type Arrival = "new" | "duplicate" | "replayed";
 
 export class GossipSequence {
@@ -32,31 +35,34 @@ export class GossipSequence {
   readonly #above = new Set<number>();
   readonly #pulled = new Set<number>();
 
-  /** Numbers given up since the last call. */
+  /** Returns the number of batches given up as lost since the last call. */
   takeLost(): number {
     const lost = this.#lost;
     this.#lost = 0;
     return lost;
   }
 
-  /** Gossip of this origin came, whatever it was worth: it is not deaf. */
+  /** Records that gossip from this origin arrived, valid or not, which shows that delivery works. */
   arrived(): void {
     this.#pullsWithoutGossip = 0;
   }
 
-  /** Holes in a row that nothing but pulls could fill: gossip itself has gone silent. */
+  /** Number of pulls since gossip last arrived from this origin. A high count means that gossip delivery is broken. */
   get pullsWithoutGossip(): number {
     return this.#pullsWithoutGossip;
   }
 
-  /** The origin reports its run and position over its own connection; earlier batches are not requested. */
+  /**
+   * Handles the agent run and position in the origin's hello. Batches from before a newly seen run's position are not
+   * requested.
+   */
   greet(position: GossipPosition): void {
     if (position.life === this.#life) this.announce(position);
     else this.#begin(position.life, position.seq);
     this.#pullsWithoutGossip = 0;
   }
 
-  /** The origin reports its position. */
+  /** Handles the position in the origin's heartbeat. */
   announce(position: GossipPosition): void {
     if (position.life !== this.#life || position.seq <= this.#highest) return;
     this.#raise(position.seq);
@@ -77,7 +83,7 @@ export class GossipSequence {
     return "new";
   }
 
-  /** The oldest hole that is due to be asked for; each call that returns one counts as a pull. */
+  /** Returns the oldest gap if it is due to be pulled. Each call that returns a gap counts as a pull. */
   takeHole(nowMs: number, crowding = 1): Hole | undefined {
     if (this.#highest <= this.#upTo) {
       this.#holeSinceMs = undefined;
@@ -115,7 +121,8 @@ export class GossipSequence {
   }
 
   #giveUp(to: number): void {
-    // By what is there and not by what is missing: a number out of the blue must not cost as many steps as it is high.
+    // Iterate over the received numbers instead of the missing ones, so that a huge bogus number does not cause a huge
+    // loop.
     let came = 0;
     for (const seq of this.#above) {
       if (seq > to) continue;
@@ -128,7 +135,7 @@ export class GossipSequence {
     this.#close();
   }
 
-  /** Moves the lower edge over everything that came. */
+  /** Advances `#upTo` over all consecutive numbers that have arrived. */
   #close(): void {
     const before = this.#upTo;
     while (this.#above.delete(this.#upTo + 1)) this.#upTo += 1;

@@ -23,18 +23,18 @@ export interface GossipTopicDependencies {
   readonly guards: PeerGuards;
   readonly tally: PeerTally;
   readonly members: () => MemberList;
-  /** The highest major that every connected member speaks. */
+  /** Returns the highest major protocol version that every connected member supports. */
   readonly commonMajor: () => number;
 }
 
 export interface GossipTopicEvents {
-  /** Whether this member may publish as much as that now. */
+  /** Whether the member's rate limit allows it to publish this many bytes now. */
   readonly isAllowed: (member: Member, bytes: number) => boolean;
   readonly onArrival: (member: Member, position: GossipPosition) => Arrival;
   readonly onMessage: (member: Member, message: Message) => void;
 }
 
-/** What a peer lacks to which gossipsub has no stream. */
+/** The result of `missingPart` when gossipsub has no outbound stream to the peer. */
 export const lacksOwnStream = "an outbound gossip stream";
 
 export class GossipTopic {
@@ -63,7 +63,7 @@ export class GossipTopic {
       node.services.gossip.topicValidators.set(topic, (_source, message) => this.#onPublished(message));
       node.services.gossip.subscribe(topic);
     }
-    // Left alone, these two timers would each wake an idle host once a second, at moments of their own.
+    // Align both timers with the other ticks. Otherwise each would wake an idle host separately once a second.
     alignHeartbeat(node.services.gossip);
     const { intervalMs, decay } = takeOverScoreDecay(node.services.gossip);
     this.#scoreDecay = new WallTicks(intervalMs, decay);
@@ -73,7 +73,7 @@ export class GossipTopic {
     this.#scoreDecay?.stop();
   }
 
-  /** Publishes one message; a push that is too big goes as two halves, each in its turn. */
+  /** Publishes a message. An oversized push is split in half, recursively. */
   publish(message: Message): SendOutcome {
     const { self, guards, tally, node, names } = this.#deps;
     const batch: GossipBatch = { t: "batch", ...this.history.next, origin: self, m: message };
@@ -82,13 +82,16 @@ export class GossipTopic {
     this.history.add(bytes);
     tally.count("published");
     node.services.gossip.publish(names.topic(this.#deps.commonMajor()), bytes).catch((error: unknown) => {
-      // A peer that misses it sees the number missing and pulls it.
+      // A peer that misses the batch notices the gap and pulls it.
       tally.warn("slow-reader", `a gossip batch was not published to all: ${String(error)}`);
     });
     return { kind: "queued" };
   }
 
-  /** What gossip with a connected peer lacks: our stream to it, its stream to us, or its subscription. */
+  /**
+   * Returns what is missing for gossip with a connected peer: the outbound stream, the inbound stream, or the peer's
+   * subscription.
+   */
   lackOf(peerId: PeerId, connections: readonly Connection[], major: number): string | undefined {
     const { node, names } = this.#deps;
     const protocols = names.gossip;
@@ -130,7 +133,7 @@ export class GossipTopic {
     return outcomes.find(({ kind }) => kind === "dropped") ?? { kind: "queued" };
   }
 
-  /** Called once per message, after gossipsub has verified the signature. What is rejected is not passed on either. */
+  /** Validates a message once, after gossipsub has verified its signature. A rejected message is not relayed. */
   #onPublished(message: PublishedMessage): TopicValidatorResult {
     if (message.type !== "signed") return TopicValidatorResult.Reject;
     const { tally, members } = this.#deps;
@@ -140,7 +143,7 @@ export class GossipTopic {
       return TopicValidatorResult.Reject;
     }
     if (!this.#events.isAllowed(member, message.data.length)) {
-      // Not rejected: an honest host's batches are pulled later, at the pace of the pulls.
+      // Ignore instead of reject: a well-behaved host's batches are pulled later, at the limited rate of pulls.
       tally.warn("flooded", `${member.hostId} exceeds the gossip rate limit`, member.hostId);
       return TopicValidatorResult.Ignore;
     }

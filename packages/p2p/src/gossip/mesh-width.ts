@@ -1,18 +1,18 @@
 /**
- * How many peers gossip is relayed to.
+ * Controls how many peers relay gossip.
  *
  * A fleet is fully connected and the origin sends each batch to all, so relaying would only produce duplicates: the
- * mesh is empty while every link is up. When a peer is unreachable from here but reachable from another host, this
- * host grafts three peers, which relay to it if they have capacity, and prunes them once the link is back.
+ * mesh is empty while every link is up. When a peer is unreachable from this host but reachable from another, this host
+ * grafts three peers, which relay to it if they have capacity. It prunes them once the link is back.
  */
 import type { GossipSub } from "@libp2p/gossipsub";
 import { type MeshDegree, meshPeers, setMeshDegree } from "../patches/gossipsub.ts";
 
 /** Grafts no peer and accepts up to six: two hosts that cannot reach each other graft three each. */
 export const narrowMesh: MeshDegree = { D: 0, Dlo: 0, Dhi: 6, Dout: 0 };
-/** Three are asked: two of them may be cut off as well. */
+/** Grafts three peers, because two of them may be partitioned from the origin too. */
 const wideMesh: MeshDegree = { D: 3, Dlo: 2, Dhi: 6, Dout: 0 };
-/** No peer is wanted any more; gossipsub prunes the excess at its next heartbeat. */
+/** Allows no mesh peers, so that gossipsub prunes them at its next heartbeat. */
 const leavingMesh: MeshDegree = { D: 0, Dlo: 0, Dhi: 0, Dout: 0 };
 
 export class MeshWidth {

@@ -1,4 +1,4 @@
-/** A cache that drops its oldest key to take a new one, so that its size is steady once it is full. */
+/** A bounded cache that evicts its oldest key. */
 export class RecentMap<Key, Value> {
   readonly #entries = new Map<Key, Value>();
   readonly #most: number;

@@ -4,18 +4,18 @@ import { createPrivateKey, createPublicKey, generateKeyPairSync, type KeyObject 
 const privatePrefix = Buffer.from("302e020100300506032b657004220420", "hex");
 const publicPrefix = Buffer.from("302a300506032b6570032100", "hex");
 
-/** `raw` starts with the 32-byte seed. */
+/** Imports a private key. `raw` starts with the 32-byte seed. */
 export function privateKeyOf(raw: Uint8Array): KeyObject {
   const key = Buffer.concat([privatePrefix, raw.subarray(0, 32)]);
   return createPrivateKey({ key, format: "der", type: "pkcs8" });
 }
 
-/** Throws node:crypto's error unless `raw` is a 32-byte public key. */
+/** Imports a public key. Throws node:crypto's error unless `raw` is a 32-byte public key. */
 export function publicKeyOf(raw: Uint8Array): KeyObject {
   return createPublicKey({ key: Buffer.concat([publicPrefix, raw]), format: "der", type: "spki" });
 }
 
-/** Seed and public key, 32 bytes each. */
+/** Generates a key: the seed followed by the public key, 32 bytes each. */
 export function createRawKey(): Uint8Array {
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
   const seed = privateKey.export({ format: "der", type: "pkcs8" }).subarray(-32);

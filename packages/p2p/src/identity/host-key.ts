@@ -6,12 +6,12 @@ import { peerIdFromPrivateKey, peerIdFromString } from "@libp2p/peer-id";
 import { createRawKey, privateKeyOf, publicKeyOf } from "./ed25519.ts";
 import { createKeyFile, type KeyFileKind, readKeyFile, removeKeyFile, replaceKeyFile } from "./key-file.ts";
 
-/** A host's identity: the holder of the private key is this host. */
+/** A host's identity. Whoever has the private key is accepted as this host. */
 export interface HostKey {
-  /** Text form of the public key, as in member lists. */
+  /** The public key as a libp2p peer id, as it appears in member lists. */
   readonly peerId: string;
   readonly privateKey: Ed25519PrivateKey;
-  /** The same key for Node's own signatures, which cost a third of libp2p's. */
+  /** The same key for node:crypto, which signs at a third of libp2p's cost. */
   readonly signer: KeyObject;
 }
 
@@ -34,16 +34,20 @@ export async function loadHostKey(stateDir: string): Promise<HostKey> {
   if (found !== undefined) return toHostKey(found);
   const made = createRawKey();
   createKeyFile(path, kind, made);
-  // Two agents may have started at once: the file decides, whichever of them wrote it.
+  // Read the file back, in case another agent started at the same time and created it first.
   return toHostKey(readKeyFile(path, kind) ?? made);
 }
 
-/** Stored beside the current key until the fleet has accepted it. */
+/** A new host key, stored beside the current key until the fleet has accepted it. */
 export interface NextHostKey extends HostKey {
   install(): void;
 }
 
-/** Reuses the key of an interrupted rotation. @throws AgentError STATE_FILE_CORRUPT */
+/**
+ * Creates the next host key, or reuses the key of an interrupted rotation.
+ *
+ * @throws AgentError STATE_FILE_CORRUPT
+ */
 export function prepareNextHostKey(stateDir: string): NextHostKey {
   const path = join(stateDir, `${hostKeyFile}.next`);
   createKeyFile(path, kind, createRawKey());
@@ -60,7 +64,7 @@ export async function createHostKey(): Promise<HostKey> {
   return toHostKey(createRawKey());
 }
 
-/** Undefined if the text is not an Ed25519 peer id. */
+/** Returns the public key in a peer id, or undefined if the string is not an Ed25519 peer id. */
 export function publicKeyOfPeer(peerId: string): KeyObject | undefined {
   try {
     const parsed = peerIdFromString(peerId);

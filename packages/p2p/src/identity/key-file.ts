@@ -20,17 +20,17 @@ import { FileRefused, readBytes, readFailure } from "@berth/runtime/state/read-f
 export interface KeyFileKind {
   /** First field of the file, such as `berth-host-key-1`. */
   readonly header: string;
-  /** For messages, such as `host key`. */
+  /** What error messages call the key, such as `host key`. */
   readonly noun: string;
-  /** For a corrupt file. */
+  /** The remedy to suggest for a corrupt file. */
   readonly remedy: string;
 }
 
-/** Seed and public key of Ed25519, 32 bytes each, in this order. */
+/** Length of a raw Ed25519 key: the seed followed by the public key, 32 bytes each. */
 const rawBytes = 64;
 
 /**
- * Undefined if the file does not exist. One that is corrupt or readable by others is refused.
+ * Reads a key file, or returns undefined if it does not exist. A file that is corrupt or readable by others is refused.
  *
  * @throws AgentError STATE_FILE_CORRUPT
  */
@@ -45,7 +45,7 @@ export function readKeyFile(path: string, kind: KeyFileKind): Uint8Array | undef
   return raw;
 }
 
-/** Atomic. An existing key is left in place. */
+/** Creates a key file atomically. An existing key is left in place. */
 export function createKeyFile(path: string, kind: KeyFileKind, raw: Uint8Array): void {
   const temporary = writeTemporary(path, kind, raw);
   try {

@@ -7,14 +7,15 @@ import { dialledAddress, faultOfAddress } from "../discovery/addresses.ts";
 import type { Member, MemberRole } from "../peer-network.ts";
 
 /**
- * Who belongs to the fleet, by host and by key. Immutable; a change is a new list. An address that cannot be dialled is left out and told in
- * `faults`: the list is signed and on every disk, so one that were refused for it would keep every agent from starting.
+ * An immutable index of the fleet's members, by host and by peer id. An invalid address is skipped and reported in
+ * `faults`. Rejecting the list instead would keep every agent from starting, because the same signed list is on every
+ * disk.
  */
 export class MemberList {
   readonly others: readonly Member[];
-  /** Members with an address that is none, and what is wrong with it. */
+  /** Members that have an invalid address, each with the reason. */
   readonly faults: ReadonlyMap<HostId, string>;
-  /** What this host itself may do; a voter where the list does not have it. */
+  /** This host's role, or `voter` if the host is not on the list. */
   readonly selfRole: MemberRole;
   readonly #byHost: ReadonlyMap<HostId, Member>;
   readonly #byPeer: ReadonlyMap<string, Member>;
@@ -24,7 +25,7 @@ export class MemberList {
   readonly #paths = new Map<HostId, readonly string[]>();
   #places: BlockList | undefined;
 
-  /** @throws AgentError CONFIG_INVALID for a peer id that is none, or one that stands there twice. */
+  /** @throws AgentError CONFIG_INVALID for an invalid or duplicate peer id */
   constructor(self: { readonly host: HostId; readonly peerId: string }, listed: readonly Member[]) {
     for (const member of listed) checkPeerId(member);
     const faults = new Map<HostId, string>();
@@ -61,16 +62,20 @@ export class MemberList {
     return paths;
   }
 
-  /** Whether a member is listed at this IP address. Who is listed by name, or comes through a NAT, is not recognised. */
+  /**
+   * Whether a member is listed with this IP address. Members that are listed by name or connect through a NAT are not
+   * recognized.
+   */
   hasAddress(ip: string): boolean {
     this.#places ??= placesOf(this.others);
     return isIP(ip) !== 0 && this.#places.check(ip, isIP(ip) === 6 ? "ipv6" : "ipv4");
   }
 
   /**
-   * Whether this host is the one of the two that dials: the lower peer id, so that no pair ever has two links (that
-   * is how gossip goes silent); the higher one where the lower has no address to dial. Addresses that only the local
-   * network tells (`isFound`) count where neither has one on the list: each side must come to the same answer.
+   * Whether this host dials the member, instead of being dialed. The host with the lower peer id dials, so that no pair
+   * has two links, which would silently break gossip. If that host cannot because its peer has no address, the peer
+   * dials. Discovered addresses (`isFound`) count only if neither host has a listed address, because both sides must
+   * reach the same decision.
    */
   isDialledBySelf(member: Member, isFound = false): boolean {
     const isLower = this.#selfPeer < member.peerId;
@@ -97,7 +102,10 @@ function withoutFaults(member: Member, faults: Map<HostId, string>): Member {
   return addresses.length === member.addresses.length ? member : { ...member, addresses };
 }
 
-/** Node's list of addresses to block is a list like any other, and knows that an IPv4 address may come dressed as IPv6. */
+/**
+ * Collects the members' IP addresses. Node's `BlockList` is used as a set because it also matches IPv4-mapped IPv6
+ * addresses.
+ */
 function placesOf(members: readonly Member[]): BlockList {
   const places = new BlockList();
   for (const address of members.flatMap(({ addresses }) => addresses)) {

@@ -8,7 +8,7 @@
 import { hash, type KeyObject, sign, verify } from "node:crypto";
 import type { Extension, HostId } from "@berth/claims";
 
-/** A probe shows whether datagrams get through; its reply repeats `attempt`. */
+/** A datagram of the lease channel. A probe tests whether datagrams get through; its reply echoes `attempt`. */
 export type Datagram = Omit<Extension, "kind"> & { readonly kind: (typeof kinds)[number] };
 
 export interface Route {
@@ -29,7 +29,10 @@ export function senderTag(host: HostId): string {
   return hash("sha256", host, "hex").slice(0, 16);
 }
 
-/** The sender that the bytes claim, not yet verified. Undefined if they cannot be a datagram of this version. */
+/**
+ * Returns the tag of the claimed sender, not yet verified, or undefined if the bytes cannot be a datagram of this
+ * version.
+ */
 export function claimedSender(bytes: Buffer): string | undefined {
   const fits = bytes.length >= nonceAt + signatureBytes && bytes.length <= datagramBytesMax;
   return fits && bytes[0] === version ? bytes.toString("hex", 2, numbersAt) : undefined;
@@ -44,7 +47,7 @@ export function encodeDatagram(datagram: Datagram, route: Route, signer: KeyObje
   return Buffer.concat([body, sign(null, signedBytes(route, body), signer)]);
 }
 
-/** Undefined unless `route.from` signed it for `route.to`. */
+/** Decodes a datagram. Returns undefined unless `route.from` signed it for `route.to`. */
 export function decodeDatagram(bytes: Buffer, route: Route, publicKey: KeyObject): Datagram | undefined {
   if (claimedSender(bytes) === undefined) return undefined;
   const body = bytes.subarray(0, -signatureBytes);

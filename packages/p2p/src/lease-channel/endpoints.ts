@@ -3,7 +3,10 @@ import type { Endpoint } from "./lease-channel.ts";
 
 const addressPattern = /^(?:\/ip6zone\/([^/]+))?\/(ip[46]|dns[46]?)\/([^/]+)\/tcp\/(\d+)$/;
 
-/** The UDP endpoints with the numbers of a peer network address; none for port 0 or a name that does not resolve. */
+/**
+ * Returns the UDP endpoints with the same host and port as a peer network address. Empty for port 0 or a name that does
+ * not resolve.
+ */
 export async function endpointsOf(address: string): Promise<readonly Endpoint[]> {
   const [, zone, protocol = "", name = "", digits] = addressPattern.exec(address) ?? [];
   const port = Number(digits ?? 0);

@@ -1,7 +1,7 @@
 /**
- * The lease keeper's transport: UDP on the port numbers of the peer network, to every address of a host at once. It has no
- * connection to set up, no queue behind a large message and no retransmission backoff. It must not import libp2p, resolve a name
- * or open a file.
+ * The lease extender's transport: UDP on the port numbers of the peer network, sent to every address of a host
+ * concurrently. It has no connection setup, no queue behind a large message and no retransmission backoff. This module
+ * must not import libp2p, resolve a name or open a file.
  */
 import type { KeyObject } from "node:crypto";
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
@@ -27,7 +27,7 @@ export interface ChannelIdentity {
 }
 
 export interface ChannelListener {
-  /** Returns the reply, if there is one. */
+  /** Handles a message and returns the reply, if any. */
   receive(from: HostId, message: Extension): Extension | undefined;
   onProbed(host: HostId): void;
   onListenFailed(endpoint: Endpoint, code: string): void;
@@ -49,7 +49,7 @@ export class LeaseChannel {
     this.#peers = new Map(peers.map((peer) => [senderTag(peer.host), peer]));
   }
 
-  /** May be repeated: it binds what is not bound yet, such as an address that was missing. */
+  /** Binds the endpoints that are not bound yet. Call again to retry an address that was missing. */
   listen(endpoints: readonly Endpoint[]): void {
     for (const endpoint of endpoints) this.#socketAt(endpoint);
   }
@@ -58,7 +58,7 @@ export class LeaseChannel {
     const { fleet, self, signer } = this.#identity;
     const endpoints = this.#peers.get(senderTag(to))?.endpoints ?? [];
     const bytes = encodeDatagram(datagram, { fleet, from: self, to }, signer);
-    // From a wildcard address, so that the kernel picks the source that fits each network.
+    // Send from a wildcard address, so that the kernel picks the right source address for each network.
     for (const { ip, port } of endpoints)
       this.#socketAt({ ip: isIPv6(ip) ? "::" : "0.0.0.0", port: 0 }).send(bytes, port, ip, ignore);
   }
@@ -115,5 +115,5 @@ export class LeaseChannel {
   }
 }
 
-/** A datagram that cannot be sent is as good as lost, and is repeated. */
+/** Send errors are ignored: the datagram counts as lost and is retransmitted. */
 function ignore(): void {}

@@ -1,4 +1,4 @@
-/** Members of gossipsub's class that its public `GossipSub` interface leaves out. */
+/** Access to members of gossipsub's class that its public `GossipSub` interface omits. */
 import type { GossipSub } from "@libp2p/gossipsub";
 import type { Connection, PeerId } from "@libp2p/interface";
 
@@ -12,7 +12,7 @@ export interface MeshDegree {
 
 interface Internals {
   readonly opts: MeshDegree;
-  /** The spelling is gossipsub's. */
+  /** `hearbeat` is misspelled in gossipsub. */
   readonly status: { hearbeatStartMs: number };
   readonly score: {
     readonly params: { readonly decayInterval: number };
@@ -25,7 +25,7 @@ interface Internals {
 
 const internals = (gossip: GossipSub) => gossip as unknown as Internals;
 
-/** Takes effect at gossipsub's next heartbeat. */
+/** Sets the mesh degree, which takes effect at gossipsub's next heartbeat. */
 export function setMeshDegree(gossip: GossipSub, degree: MeshDegree): void {
   Object.assign(internals(gossip).opts, degree);
 }
@@ -34,7 +34,9 @@ export function meshPeers(gossip: GossipSub, topic: string): readonly string[] {
   return internals(gossip).getMeshPeers(topic);
 }
 
-/** gossipsub tries only once per connection to open its stream, and that attempt can time out on a busy peer. */
+/**
+ * Reopens the outbound stream. gossipsub tries only once per connection, and that attempt can time out on a busy peer.
+ */
 export function reopenStream(gossip: GossipSub, peerId: PeerId, connection: Connection): void {
   internals(gossip).outboundInflightQueue.push({ peerId, connection });
 }

@@ -10,14 +10,16 @@ interface PacketDecoder {
   lengthDecoder(data: Bytes): number;
 }
 
-/** Reported for an incomplete prefix, so that the decoder waits for more data. */
+/** The length to report for an incomplete prefix, so that the decoder waits for more data. */
 const maxPacketLength = 0xffff;
 
 /**
- * noise with two optimisations, both compatible on the wire:
+ * noise with two optimizations, both compatible on the wire:
  *
- * - It writes a packet's length and ciphertext separately: two system calls and two TCP segments per heartbeat. They are now one.
- * - After each packet it reads the next length from an empty buffer and catches the error, which took 4% of an idle agent's CPU time.
+ * - noise writes a packet's length and ciphertext separately, which costs two system calls and two TCP segments per
+ *   heartbeat. The patch combines them.
+ * - After each packet noise reads the next length from an empty buffer and catches the error, which costs 4% of an idle
+ *   agent's CPU time. The patch avoids the error.
  */
 export function patchedNoise(): EncrypterFactory {
   const make = noise();

@@ -1,6 +1,6 @@
 import type { MultiaddrConnection } from "@libp2p/interface";
 
-/** Read from the TCP transport's private socket; undefined for other transports. */
+/** Returns the bytes received on the TCP transport's private socket, or undefined for other transports. */
 export function bytesRead(connection: MultiaddrConnection): number | undefined {
   return (connection as { readonly socket?: { readonly bytesRead: number } }).socket?.bytesRead;
 }

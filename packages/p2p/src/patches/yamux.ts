@@ -17,7 +17,7 @@ interface WindowedStream {
   readonly state: number;
   /** Size of the receive window in bytes. */
   readonly recvWindow: number;
-  /** The part of it that is still unused. */
+  /** Unused bytes of the receive window. */
   readonly recvWindowCapacity: number;
   sendWindowUpdate(): void;
 }
@@ -28,16 +28,19 @@ interface StreamFactory {
 
 type Bytes = Parameters<MessageStream["send"]>[0];
 
-/** Buffered frames are written at once from this size on, so that senders see backpressure. */
+/** Buffered frames are written immediately once they reach this size, so that senders see backpressure. */
 const flushBytes = 16 * 1024;
 
-/** With the overhead of Noise, TCP and IPv6, this stays below IPv6's smallest MTU of 1,280 bytes. */
+/**
+ * Size of a small write. With the overhead of Noise, TCP and IPv6, it stays below IPv6's minimum MTU of 1,280 bytes.
+ */
 const smallWriteBytes = 1_100;
 const smallWriters = new WeakSet<object>();
 
 /**
- * Makes a connection write one small piece per millisecond, so that each leaves as a packet of its own and passes an MTU black hole.
- * Node cannot set TCP_MAXSEG. The kernel still merges pieces when it has to wait, so this is best effort.
+ * Makes a connection write one small chunk per millisecond, so that each is sent as a separate packet and gets through
+ * an MTU black hole. Node cannot set TCP_MAXSEG. The kernel still merges chunks when it has to wait, so this is best
+ * effort.
  */
 export function setSmallWrites(connection: Connection, isSmall: boolean): void {
   const { muxer } = connection as unknown as { readonly muxer: object };
@@ -54,11 +57,11 @@ interface MuxerOutput {
 /**
  * yamux with three changes, all compatible on the wire:
  *
- * - It opens a stream with a window update from a microtask, which throws uncaught if the connection has closed meanwhile.
- *   That update is dropped; whoever waits for the stream gets the error from the connection.
- * - It answers every data frame with a window update, which is half of all packets between idle agents. The update is now sent
- *   when half of the window is used, as in other implementations.
- * - It writes each frame as a packet of its own. The frames of one turn of the event loop are now written together.
+ * - yamux opens a stream with a window update from a microtask, which throws an uncaught error if the connection has
+ *   closed meanwhile. The patch drops that update; the stream's user gets the error from the connection.
+ * - yamux responds to every data frame with a window update, which is half of all packets between idle agents. The
+ *   patch sends the update when half of the window is used, as other implementations do.
+ * - yamux writes each frame as a separate packet. The patch combines the frames of one event loop iteration.
  */
 export function patchedYamux(init: Parameters<typeof yamux>[0] = {}): MuxerFactory {
   const make = yamux(init);
@@ -69,7 +72,7 @@ export function patchedYamux(init: Parameters<typeof yamux>[0] = {}): MuxerFacto
       const muxer = create(connection);
       const sender = muxer as unknown as FrameSender;
       const send = sender.sendFrame.bind(muxer);
-      // Streams bind the method when they are created, so they get this one.
+      // Streams bind `sendFrame` when they are created, so they get the patched method.
       sender.sendFrame = (header, data) => {
         try {
           return send(header, data);
@@ -103,13 +106,16 @@ function coalesceWrites(muxer: MuxerOutput): void {
     bytes = 0;
     return send.call(muxer, all);
   };
-  /** There is no caller to report an error to; the streams learn of it from the connection. */
+  /**
+   * Flushes and ignores errors, because there is no caller to report them to. The streams get the error from the
+   * connection.
+   */
   const flushQuietly = () => {
     try {
       flush();
     } catch {}
   };
-  /** The streams' windows limit how much can be waiting. */
+  /** Writes the next small chunk. The streams' flow control windows bound the buffered data. */
   const writePiece = () => {
     paced = undefined;
     if (!smallWriters.has(muxer)) return flushQuietly();

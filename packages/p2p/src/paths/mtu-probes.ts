@@ -1,8 +1,10 @@
 /**
- * Finds MTU black holes: paths that drop large packets without the ICMP message that would make TCP send smaller ones (RFC 2923).
+ * Detects MTU black holes: paths that drop large packets without the ICMP message that would make TCP send smaller ones
+ * (RFC 2923).
  *
- * One such packet blocks its connection for good, so a probe uses a connection of its own: a small ping must be answered, and then a
- * large one must not be, while the peer is still heard on its link. Nothing is probed until a connection has broken.
+ * One dropped packet blocks its connection permanently, so a probe uses a separate connection. The probe fails if a
+ * small ping is answered and a large ping is not, while the peer is still reachable on its link. Nothing is probed
+ * until a connection has broken.
  */
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
 import type { PeerRecord } from "../failure-detection/peer-record.ts";
@@ -26,7 +28,7 @@ export interface MtuProbesDependencies {
 }
 
 interface Suspect {
-  /** This host has connected to the address before, so a failed dial means that the whole path is down. */
+  /** Whether this host has connected to the address before. If so, a failed dial means that the whole path is down. */
   readonly wasDialled: boolean;
   untilMs: number;
   nextMs: number;
@@ -35,10 +37,10 @@ interface Suspect {
 
 type Verdict = "passes" | "fails" | "unreachable" | "unknown";
 
-/** The suspected addresses of one peer. */
+/** Probes those addresses of one peer that are suspected of an MTU black hole. */
 export class MtuProbes {
   readonly #deps: MtuProbesDependencies;
-  /** The key is undefined for a peer that cannot be dialled. */
+  /** Suspects by address. The key is undefined for a peer that cannot be dialed. */
   readonly #suspects = new Map<string | undefined, Suspect>();
   #running: { untilMs: number; readonly limit: AbortController; channel?: PingChannel } | undefined;
 
@@ -46,7 +48,7 @@ export class MtuProbes {
     this.#deps = deps;
   }
 
-  /** A black hole is suspected or proven. */
+  /** Whether a black hole is suspected or proven. */
   get needsSmallPackets(): boolean {
     return this.#suspects.size > 0;
   }
@@ -55,7 +57,6 @@ export class MtuProbes {
     return [...this.#suspects].flatMap(([address, { failures }]) => (failures >= failuresMin ? (address ?? []) : []));
   }
 
-  /** The connection of the probe that is running. */
   get connection() {
     return this.#running?.channel?.connection;
   }
@@ -69,7 +70,7 @@ export class MtuProbes {
     onChange();
   }
 
-  /** @param mayProbe the link is up, and the peer accepts further connections */
+  /** @param mayProbe whether the link is up and the peer accepts additional connections */
   tick(mayProbe: boolean, nowMs: number): void {
     if (this.#running !== undefined) {
       if (nowMs > this.#running.untilMs) this.abort();

@@ -1,19 +1,22 @@
 import type { ConnectionBreaks, PathStatus } from "../peer-network.ts";
 import type { PathReport } from "../schemas/path-schema.ts";
 
-/** An address counts as lost after this long, which is time for several dials. */
+/** An address counts as lost after being down this long, which allows for several dials. */
 const lostAfterMs = 5_000;
 /** A link flaps when this many connections over one address break within the window. */
 const flapsMin = 4;
 const flapWindowMs = 600_000;
 
-/** Which of one host's addresses are reached. An address that was never reached is not lost: it may not be meant to work. */
+/**
+ * Tracks which of one host's addresses are reachable. An address that never worked is not reported as lost, because it
+ * may not be meant to work.
+ */
 export class AddressStates {
-  /** Undefined while the address is up. */
+  /** When each address went down. The value is undefined while the address is up. */
   readonly #downSinceMs = new Map<string, number | undefined>();
   readonly #worked = new Set<string>();
 
-  /** @returns whether that is a change */
+  /** Records an address's state and returns whether it changed. */
   set(address: string, isUp: boolean, nowMs: number): boolean {
     if (this.#downSinceMs.has(address) && isUp === (this.#downSinceMs.get(address) === undefined)) return false;
     this.#downSinceMs.set(address, isUp ? undefined : nowMs);
@@ -29,7 +32,7 @@ export class AddressStates {
     return this.#worked.has(address);
   }
 
-  /** Forgets all other addresses. @returns whether that is a change */
+  /** Forgets all addresses except these, and returns whether any state was removed. */
   retain(addresses: readonly string[]): boolean {
     const before = this.#downSinceMs.size;
     for (const known of [this.#downSinceMs, this.#worked])
@@ -37,12 +40,17 @@ export class AddressStates {
     return this.#downSinceMs.size < before;
   }
 
-  /** What was seen before the peer was away says nothing about now. */
+  /**
+   * Clears the states, which are stale after the peer has reconnected. Keeps the record of which addresses have worked.
+   */
   reset(): void {
     this.#downSinceMs.clear();
   }
 
-  /** Takes the states from the peer that dials. Whichever of the two has run for longer knows what has worked. */
+  /**
+   * Adopts the states reported by the dialing peer. The records of which addresses have worked are merged, because
+   * either host may have restarted.
+   */
   adopt(paths: PathReport["paths"], nowMs: number): void {
     for (const address of this.#downSinceMs.keys())
       if (!paths.some((path) => path.address === address)) this.#downSinceMs.delete(address);
@@ -67,7 +75,7 @@ export class AddressStates {
   }
 }
 
-/** Connections to one peer that the network broke. */
+/** Recent connections to one peer that broke because of the network. */
 export class BreakHistory {
   #breaks: { readonly address: string; readonly atMs: number }[] = [];
   #life: number | undefined;
@@ -76,7 +84,7 @@ export class BreakHistory {
     this.#breaks = [...this.#recent(nowMs), { address, atMs: nowMs }];
   }
 
-  /** A host that reboots breaks its connections too. */
+  /** Clears the history when the peer starts a new agent run, because a reboot also breaks connections. */
   greeted(life: number): void {
     if (life !== this.#life) this.#breaks = [];
     this.#life = life;

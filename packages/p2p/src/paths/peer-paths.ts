@@ -27,20 +27,27 @@ export interface PeerPathsDependencies extends PingChannelDependencies {
 }
 
 /**
- * The network paths to one peer: standby connections, MTU probes, and what is known of each address. Further connections are opened
- * only to a peer with the feature `paths`, because earlier releases take a second connection for a replacement of the first.
+ * The network paths to one peer: standby connections, MTU probes and the state of each address. Additional connections
+ * are opened only to a peer with the feature `paths`, because earlier releases treat a second connection as a
+ * replacement of the first.
  */
 export class PeerPaths {
   readonly #deps: PeerPathsDependencies;
   readonly #record: PeerRecord;
   readonly #standbys: Standbys;
   readonly #probes: MtuProbes;
-  /** The peer's addresses as this host dials them, and this host's as the peer reports them. */
+  /**
+   * `#remote` has the peer's addresses as this host dials them; `#local` has this host's addresses as the peer reports
+   * them.
+   */
   readonly #remote = new AddressStates();
   readonly #local = new AddressStates();
   readonly #breaks = new BreakHistory();
   #reported: Pick<PathReport, "blackHoles" | "smallPackets"> = { blackHoles: [], smallPackets: false };
-  /** IP addresses that the peer has dialled from. After a change of addresses the two hosts can swap roles. */
+  /**
+   * IP addresses that the peer has dialed from. After an address change the two hosts can swap roles, and these
+   * addresses count as having worked.
+   */
   #sources: readonly string[] = [];
   #isReportDue = false;
   #keepsStandbys = false;
@@ -75,7 +82,7 @@ export class PeerPaths {
     return this.#keepsStandbys && this.standby() === undefined;
   }
 
-  /** A standby or a probe, as opposed to the connection of the link. */
+  /** Whether a connection is a standby or a probe, as opposed to the link's connection. */
   isAuxiliary(connection: Connection): boolean {
     return this.#standbys.has(connection) || this.#probes.connection === connection;
   }
@@ -84,13 +91,13 @@ export class PeerPaths {
     return this.#standbys.candidate();
   }
 
-  /** Takes a standby or a probe that the peer dialled. The two look alike from here. */
+  /** Accepts a standby or probe connection that the peer dialed. The receiver cannot distinguish the two. */
   accept(stream: Stream, connection: Connection): void {
     this.#noteSource(connection);
     this.#standbys.add(new PingChannel(connection, stream, this.#deps));
   }
 
-  /** The network broke this connection. `mayBeMtu`: possibly only for large packets. */
+  /** Records a connection that the network broke. `mayBeMtu` means that possibly only large packets were dropped. */
   broken({ remoteAddr, direction }: Connection, mayBeMtu: boolean): void {
     const host = hostOf(remoteAddr);
     this.#breaks.add(host, this.#deps.clock.nowMs);
@@ -100,23 +107,26 @@ export class PeerPaths {
     this.#probes.suspect(direction === "outbound" ? dialledAddress(remoteAddr) : listed, direction === "outbound");
   }
 
-  /** A link was opened. `former` are the other connections that are neither standbys nor probes. @returns whether it uses a standby */
+  /**
+   * Handles a new link and returns whether it uses a standby connection. `former` lists the other connections that are
+   * neither standbys nor probes.
+   */
   opened(link: PeerLink, former: readonly Connection[]): boolean {
     this.#noteSource(link.connection);
     const wasStandby = this.#standbys.promote(link.connection);
-    // The former link still seemed open, so the peer's reset did not get through.
+    // The previous link still appeared open, so the peer's TCP reset did not get through.
     if (wasStandby && this.#record.lostMs === undefined)
       for (const connection of former) this.broken(connection, false);
     return wasStandby;
   }
 
-  /** Call before anything is sent in answer to the hello. */
+  /** Handles the peer's hello. Call before sending anything in response. */
   greeted(link: PeerLink, { life, features }: Hello): void {
     this.#breaks.greeted(life);
     this.#remote.reset();
     this.#local.reset();
     this.#reported = { blackHoles: [], smallPackets: features.includes(smallPacketsRequest) };
-    // The hello may have asked for small packets that are no longer needed.
+    // This host's hello may have requested small packets that are no longer needed.
     this.#isReportDue ||= this.needsSmallPackets;
     this.#sizePackets(link);
   }
@@ -128,12 +138,12 @@ export class PeerPaths {
   }
 
   /**
-   * @param wantsStandbys this host or the peer is a voter
-   * @returns true if the link is silent and a standby is not, so that the link should move
+   * @param wantsStandbys whether this host or the peer is a voter
+   * @returns true if the link is unresponsive and a standby works, so that the link should switch to the standby
    */
   tick(link: PeerLink | undefined, wantsStandbys: boolean, nowMs: number): boolean {
     const { timing, members } = this.#deps;
-    // A new link has enough to do with gossip and status; more handshakes can wait.
+    // Delay further handshakes while a new link is busy with gossip and status.
     const settleMs = Math.min(timing.beatMs, 1_000) * crowding(members().others.length);
     const isSettled = link?.isWhole === true && nowMs - link.openedMs >= settleMs && link.can("paths");
     this.#standbys.watch(link, nowMs);
@@ -143,13 +153,14 @@ export class PeerPaths {
       return false;
     }
     if (isSettled && link.connection.direction === "outbound") this.#maintain(link, wantsStandbys, nowMs);
-    // Only the side that dialled the link refreshes these states: on the other, one left from an earlier link would stay lost.
+    // Only the side that dialed the link refreshes these states. On the other side, a state from an earlier link would
+    // stay `lost` forever.
     else if (isSettled && this.#remote.retain([])) this.#isReportDue = true;
     if (this.#isReportDue && link.hello !== undefined) this.#report(link);
     return link.hello !== undefined && this.#standbys.isLinkBypassed(nowMs);
   }
 
-  /** Ends a link that {@link tick} found silent. The host that dials then opens the next one over a standby. */
+  /** Closes a link that {@link tick} found unresponsive. The dialing host then opens the next link over a standby. */
   abandon(link: PeerLink): void {
     this.broken(link.connection, true);
     cut([link.connection], "unresponsive while a standby connection works");

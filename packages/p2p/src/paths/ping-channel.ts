@@ -13,11 +13,11 @@ export interface PingChannelDependencies {
   readonly tally: PeerTally;
 }
 
-/** The only stream of a connection that carries no link. Either side may ping. Times are of the awake clock. */
+/** The only stream of a standby or probe connection. Either side may ping. Times are read from the `AwakeClock`. */
 export class PingChannel {
   readonly connection: Connection;
   heardMs: number;
-  /** When the unanswered ping was sent. */
+  /** When the outstanding ping was sent, if there is one. */
   pingedMs: number | undefined;
   readonly #deps: PingChannelDependencies;
   readonly #frames: FrameChannel;
@@ -40,7 +40,10 @@ export class PingChannel {
     return this.#isOpen;
   }
 
-  /** Resolves true with the answer, which has the same padding, and false if the channel ends first. One ping at a time. */
+  /**
+   * Sends a ping, unless one is outstanding. Resolves to true when the pong arrives with the same padding, and to false
+   * if the channel ends first.
+   */
   ping(paddingBytes = 0): Promise<boolean> {
     if (!this.#isOpen) return Promise.resolve(false);
     if (this.#answer === undefined) {

@@ -8,7 +8,7 @@ import { pathsMax } from "../schemas/path-schema.ts";
 import type { PeerLink } from "../transport/peer-link.ts";
 import type { PingChannel } from "./ping-channel.ts";
 
-/** The longest pause between dials of an address that has never worked. */
+/** Maximum backoff between dials of an address that has never worked. */
 const unprovenPauseMs = 30_000;
 
 export interface StandbysDependencies {
@@ -23,9 +23,9 @@ export interface StandbysDependencies {
 
 interface Standby {
   readonly channel: PingChannel;
-  /** When the peer was seen to answer over the link but not here. */
+  /** When the peer was found to respond on the link but not on this standby. */
   overdueMs?: number | undefined;
-  /** When the peer was seen to answer here while the link was silent or gone. */
+  /** When the peer responded on this standby while the link was unresponsive or closed. */
   provenMs?: number | undefined;
 }
 
@@ -36,8 +36,8 @@ interface Redial {
 }
 
 /**
- * The idle connections to one peer, one for each of its addresses that the link does not use. The host that dials the link dials
- * these too, and pings each once per lease. Both sides ping them as soon as the link is silent.
+ * The idle connections to one peer: one for each address that the link does not use. The host that dials the link also
+ * dials the standbys, and pings each once per lease duration. Both sides ping them as soon as the link is unresponsive.
  */
 export class Standbys {
   readonly #deps: StandbysDependencies;
@@ -58,27 +58,27 @@ export class Standbys {
     this.#all.set(channel.connection, { channel });
   }
 
-  /** The link now runs over this connection. @returns whether it was a standby */
+  /** Records that the link now uses this connection, and returns whether it was a standby. */
   promote(connection: Connection): boolean {
     for (const standby of this.#all.values()) standby.provenMs = undefined;
     for (const redial of this.#redials.values()) Object.assign(redial, { nextMs: 0, failures: 0 });
     return this.#all.delete(connection);
   }
 
-  /** The peer answers on a standby, and has had a tick to do so on the silent link. */
+  /** Whether the peer has responded on a standby, and the link has stayed unresponsive for half a tick since. */
   isLinkBypassed(nowMs: number): boolean {
     const dueMs = nowMs - this.#deps.timing.tickMs / 2;
     return [...this.#all.values()].some(({ provenMs }) => provenMs !== undefined && provenMs <= dueMs);
   }
 
-  /** For a new link: a connection that works, `pending` while one may yet answer, else undefined. */
+  /** Returns a working standby for a new link, `pending` if a standby may still respond, or undefined. */
   candidate(): Connection | "pending" | undefined {
     const dialled = this.#dialled();
     const proven = dialled.find(({ provenMs }) => provenMs !== undefined);
     return proven?.channel.connection ?? (dialled.length > 0 ? "pending" : undefined);
   }
 
-  /** Pings what is due, and closes what does not answer. */
+  /** Pings the standbys that are due, and closes those that do not respond. */
   watch(link: PeerLink | undefined, nowMs: number): void {
     const { record } = this.#deps;
     const isLinkHeard = link !== undefined && record.state === "up" && record.suspectedMs === undefined;
@@ -89,7 +89,7 @@ export class Standbys {
     }
   }
 
-  /** Keeps a standby to each of `addresses` but the link's own, and to no other. */
+  /** Keeps a standby to each of `addresses` except the one that the link uses, and closes all others. */
   maintain(addresses: readonly string[], link: PeerLink, nowMs: number): void {
     const inUse = dialledAddress(link.connection.remoteAddr);
     const missing = new Set(addresses.filter((address) => address !== inUse));
@@ -131,7 +131,8 @@ export class Standbys {
       if (nowMs - channel.heardMs >= timing.standbyMs * (isDialled ? 1 : 3)) void channel.ping();
       return;
     }
-    // A busy peer answers late on both connections, in either order. So it must be heard twice on the link.
+    // A busy peer responds late on both connections, in either order. So the standby is closed only after two further
+    // frames on the link.
     const linkHeardMs = nowMs - record.silentMs(nowMs);
     if (linkHeardMs - channel.pingedMs > timing.suspectMs) standby.overdueMs ??= nowMs;
     if (standby.overdueMs === undefined || linkHeardMs - standby.overdueMs < timing.beatMs / 2) return;
@@ -150,7 +151,10 @@ export class Standbys {
     }
   }
 
-  /** Two round trips: by the second, a peer that was only busy has also read and answered the probe on its link. */
+  /**
+   * Verifies a standby with two round trips. By the second, a peer that was only busy has also responded to the probe
+   * on its link.
+   */
   async #prove(standby: Standby): Promise<void> {
     const { channel } = standby;
     if ((await channel.ping()) && (await channel.ping())) standby.provenMs = this.#deps.clock.nowMs;
@@ -163,7 +167,7 @@ export class Standbys {
     try {
       this.add(await dial(address, signal));
     } catch {
-      // A handshake that runs out of time shows a busy peer, not a lost network.
+      // A handshake timeout indicates a busy peer, not a failed path.
       if (!signal.aborted) onState(address, false);
     } finally {
       const pauseMaxMs = hasWorked(address) ? timing.standbyMs / 2 : unprovenPauseMs;

@@ -4,16 +4,16 @@ import type { FleetMember, JoinEndpoint, MemberDocument } from "../member-docume
 import { count, counter, hostId, id } from "./common-schema.ts";
 import { configurationSchema } from "./message-schema.ts";
 
-/** Gossip was measured with 200. */
+/** Limit on the number of members. Gossip has been measured with 200. */
 export const membersMax = 512;
 
-/** Fleet and host names, which appear in protocol names, file names and tables. */
+/** Pattern for fleet and host names, which appear in protocol names, file names and tables. */
 export const plainName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 
 const address = z.string().startsWith("/").max(256);
-/** Lenient: a signed or stored list must stay readable even if it has an invalid address. */
+/** Does not validate the addresses, because a signed or stored list must stay readable even if one is invalid. */
 export const addressesSchema = z.array(address).max(16);
-/** Strict: an invalid address that a host reports for itself must not get onto the list. */
+/** Validates the addresses that a host reports for itself, so that no invalid address gets onto the member list. */
 export const reportedAddressesSchema = addressesSchema.superRefine((addresses, context) => {
   const message = faultOfAddresses(addresses);
   if (message !== undefined) context.addIssue({ code: "custom", message });
@@ -45,7 +45,7 @@ export interface FleetFile {
   readonly fleet: string;
   readonly self: string;
   readonly hypervisor: boolean;
-  /** Pinned when this host joined, and updated by each rotation. */
+  /** The fleet's public key, pinned when this host joined and updated by each rotation. */
   readonly fleetKey: string;
   readonly founding: z.infer<typeof configurationSchema>;
   readonly listen: readonly string[];

@@ -1,4 +1,6 @@
-/** The frames around messages: hello, heartbeat, notice, probe, gossip batch, and the pull of a lost batch. */
+/**
+ * Wire frames: hello, heartbeat, message, notice, probe, gossip batch and pull request. Their field names are fixed.
+ */
 import type { HostId, Message } from "@berth/claims";
 import { z } from "zod";
 import { maxNoticeLength } from "../agent-notice.ts";
@@ -6,14 +8,14 @@ import { counter, hostId, id } from "./common-schema.ts";
 import { messageSchema } from "./message-schema.ts";
 import { type PathReport, pathReportSchema } from "./path-schema.ts";
 
-/** A host's gossip position: batches are numbered within one run (`life`) of the sender. */
+/** A host's gossip position. `life` is the number of the agent run, and batches are numbered within each run. */
 export interface GossipPosition {
   readonly life: number;
   /** Number of the last batch, 0 before the first. */
   readonly seq: number;
 }
 
-/** First frame on a message stream, both ways. */
+/** The first frame on a message stream, in both directions. */
 export interface Hello extends GossipPosition {
   readonly t: "hello";
   readonly fleet: string;
@@ -24,30 +26,36 @@ export interface MessageFrame {
   readonly t: "message";
   readonly m: Message;
 }
-/** A piece of a notice, which is JSON: a big one has several. */
+/** One chunk of a notice's JSON. A large notice is split into several chunks. */
 export interface NoticeFrame {
   readonly t: "notice";
-  /** Grows by one with each notice of a link. */
+  /** Incremented with each notice on a link. */
   readonly id: number;
-  /** From 0. */
+  /** Zero-based index of this chunk. */
   readonly part: number;
   readonly parts: number;
   readonly text: string;
 }
-/** Asks whether the receiver reaches this host. If it is the receiver itself, any reply is enough. */
+/** Asks whether the receiver reaches `host`. If `host` is the receiver itself, any reply shows that it is alive. */
 export interface Probe {
   readonly t: "probe";
   readonly host: HostId;
 }
-/** How long ago the sender last reached that host; absent if it is unreachable. */
+/**
+ * The reply to a probe. `heardMs` is the time since the sender last reached `host`, and is absent if `host` is
+ * unreachable.
+ */
 export interface ProbeReply {
   readonly t: "probed";
   readonly host: HostId;
   readonly heardMs?: number;
 }
-/** What follows the hello on a message stream. */
+/** The frames that may follow the hello on a message stream. */
 export type LinkFrame = MessageFrame | NoticeFrame | Probe | ProbeReply | PathReport;
-/** `seq` is the sender's gossip position; it held the receiver's heartbeat `echo` for `heldMs`. */
+/**
+ * A heartbeat, numbered `n`. `seq` is the sender's gossip position. `echo` is the number of the receiver's last
+ * heartbeat, which arrived `heldMs` before this one was sent.
+ */
 export interface Heartbeat extends GossipPosition {
   readonly t: "beat";
   readonly n: number;
@@ -59,7 +67,7 @@ export interface GossipBatch extends GossipPosition {
   readonly origin: HostId;
   readonly m: Message;
 }
-/** Requests the batches `from` to `to` of the run `life` again. */
+/** Requests retransmission of the batches `from` to `to` of the agent run `life`. */
 export interface Pull {
   readonly t: "pull";
   readonly life: number;
@@ -76,7 +84,7 @@ export const helloSchema: z.ZodType<Hello> = z.strictObject({
   host: hostId,
   features: z.array(id).max(64),
 });
-/** Characters of one piece of a notice: 16,000 of three bytes fit into a frame. */
+/** Characters per notice chunk. Even at three bytes per character, a chunk fits into a frame. */
 export const noticePartChars = 16_000;
 const notice = z.strictObject({
   t: z.literal("notice"),

@@ -12,11 +12,11 @@ import { id, text } from "./common-schema.ts";
 import { addressesSchema, memberDocumentSchema, plainName } from "./fleet-schema.ts";
 import { configurationSchema } from "./message-schema.ts";
 
-/** Small, because any host may send one. */
+/** Size limit of a join request. It is small because any host may send one. */
 export const maxJoinRequestBytes = 8 * 1024;
-/** Enough for 512 members with a few addresses each. */
+/** Size limit of a join response: enough for 512 members with a few addresses each. */
 export const maxJoinResponseBytes = 1024 * 1024;
-/** For all three steps. */
+/** Timeout for all three steps of a join together. */
 export const joinTimeoutMs = 10_000;
 
 export function joinProtocol(fleet: string): string {
@@ -29,7 +29,7 @@ export const joinOfferSchema = z.strictObject({
   fleetKey: z.string().length(44),
 });
 
-/** The joiner's peer id is taken from the connection. */
+/** A join request (`knock` on the wire). The joiner's peer id is taken from the connection. */
 export const joinRequestSchema = z.strictObject({
   t: z.literal("knock"),
   secret: z.string().length(43),

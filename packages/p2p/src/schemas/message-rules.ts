@@ -1,4 +1,4 @@
-/** What a message's kind means for the wire: who may send it, what may overtake it, and how it is cut when it is too big. */
+/** Transport rules by message kind: who may send it, its priority, and how it is split when it is too large. */
 import type { Message } from "@berth/claims";
 import type { MemberRole } from "../peer-network.ts";
 
@@ -8,20 +8,20 @@ export function isAllowed(role: MemberRole, message: Message): boolean {
   return message.kind === "gossip-digest" || message.kind === "gossip-summary" || message.kind === "gossip-want";
 }
 
-/** Whether the other side's release knows this kind: to it, any other one is malformed. */
+/** Whether the peer's release supports this kind of message. The peer would reject an unknown kind as malformed. */
 export function isKnownTo(peer: { can(feature: string): boolean }, { kind }: Message): boolean {
   if (kind === "collect" || kind === "collect-reply") return peer.can("collection");
   return (kind !== "hold" && kind !== "hold-reply") || peer.can("holds");
 }
 
-/** The message without the fields that the other side's release would reject. */
+/** Returns the message without the fields that the peer's release would reject. */
 export function readableBy(peer: { can(feature: string): boolean }, message: Message): Message {
   if (!("stops" in message) || peer.can("guest-power")) return message;
   const { stops: _unknown, ...rest } = message;
   return rest;
 }
 
-/** Gossip waits for votes and renewals, of which every millisecond counts. */
+/** Votes and lease renewals are latency-critical, so they take priority over gossip and snapshots. */
 export function priorityOf(message: Message): "urgent" | "bulk" {
   switch (message.kind) {
     case "gossip-push":
@@ -36,7 +36,7 @@ export function priorityOf(message: Message): "urgent" | "bulk" {
   }
 }
 
-/** Two halves that mean the same together, where there are such. */
+/** Splits a message into two that together are equivalent to it. Returns undefined if it cannot be split. */
 export function splitMessage(message: Message): readonly [Message, Message] | undefined {
   if (message.kind !== "gossip-push" || message.entries.length < 2) return undefined;
   const middle = message.entries.length >> 1;

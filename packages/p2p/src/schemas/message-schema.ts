@@ -1,4 +1,4 @@
-/** The schema of every protocol message, key by key. Anything else is refused. */
+/** Strict schemas for all protocol messages. Unknown kinds and keys are rejected. */
 import {
   type AcceptReply,
   type Ballot,
@@ -42,7 +42,7 @@ const profile = z.strictObject({
   pollMs: z.number(),
   clockResolutionMs: z.number(),
 });
-/** The configuration that all members share. */
+/** The voter configuration, which all members share. */
 export const configurationSchema: z.ZodType<Configuration> = z.strictObject({
   number: counter,
   voters,
@@ -54,7 +54,7 @@ export const configurationSchema: z.ZodType<Configuration> = z.strictObject({
 
 const request = { ...head, life: counter };
 const reply = { ...request, voter: id };
-// Not the number that this release puts into a message: the next one may choose another. The frame bounds both.
+// Deliberately not this release's batch size, which a later release may change. The frame size bounds both.
 const guests = count;
 const lateHosts = z.array(z.strictObject({ host: hostId, inc: counter, remainingMs: z.number() })).max(count);
 const ack = z.strictObject({ kind: z.literal("ack") });

@@ -54,7 +54,7 @@ const requestId = z.string().regex(/^[0-9a-f]{32}$/);
 
 const event: z.ZodType<ReportedEvent> = z.strictObject({
   id: counter,
-  // What a Date can hold.
+  // Limited to the range of a Date.
   atMs: z.number().min(0).max(8e15),
   level: z.enum(["info", "warning", "alarm"]),
   code: id,

@@ -2,11 +2,11 @@ import { type Options, Packr } from "msgpackr";
 import type { ZodType } from "zod";
 import { isPlainMessagePack } from "./wire-shape.ts";
 
-/** Bytes that one frame or gossip batch may have, in and out. */
+/** Size limit of a frame or gossip batch, inbound and outbound. */
 export const frameBytesMax = 64 * 1024;
 
-// Records would be state shared with a peer; maps as objects and 64-bit numbers as bigint leave one reading for each byte string.
-// An absent property and one that is `undefined` mean the same, and only the former can be encoded.
+// Records are disabled because they would be state shared with a peer. Maps as objects and 64-bit numbers as bigint
+// give each byte string exactly one decoding. An `undefined` property is encoded as absent, which means the same.
 const options: Options & { readonly skipValues: readonly unknown[] } = {
   useRecords: false,
   mapsAsObjects: true,
@@ -21,12 +21,15 @@ export type Decoded<T> =
   | { readonly kind: "oversize" }
   | { readonly kind: "malformed"; readonly reason: string };
 
-/** Bytes of a plain value (numbers, texts, booleans, null, arrays, objects). */
+/** Encodes a plain value (numbers, strings, booleans, null, arrays and objects) as MessagePack. */
 export function encodeFrame(value: unknown): Uint8Array {
   return packr.pack(value);
 }
 
-/** Size, shape, decoding and schema, in this order: nothing is built from bytes that are not plain and small. */
+/**
+ * Decodes and validates a frame. Size and structure are checked first, so that the decoder never sees oversized or
+ * unsafe input.
+ */
 export function decodeFrame<T>(bytes: Uint8Array, schema: ZodType<T>): Decoded<T> {
   if (bytes.length > frameBytesMax) return { kind: "oversize" };
   if (!isPlainMessagePack(bytes)) return { kind: "malformed", reason: "not plain MessagePack" };

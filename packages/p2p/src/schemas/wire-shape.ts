@@ -6,13 +6,13 @@
  * must be present, nesting is bounded, and only nil, booleans, numbers, strings, arrays and maps may occur.
  */
 
-/** Nesting that a message may have; the deepest of ours has 7. */
+/** Limit on nesting depth. Berth's deepest message has 7 levels. */
 export const depthMax = 16;
 
 /** Whether these bytes are exactly one value of plain MessagePack. */
 export function isPlainMessagePack(bytes: Uint8Array): boolean {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  // Values that are still to come at each level; a stack of our own, bounded by depthMax.
+  // Number of values still expected at each nesting level. This explicit stack is bounded by `depthMax`.
   const open: number[] = [1];
   let at = 0;
   while (open.length > 0) {
@@ -31,9 +31,9 @@ export function isPlainMessagePack(bytes: Uint8Array): boolean {
 }
 
 interface Item {
-  /** Offset after the head and, for text and numbers, its content. */
+  /** Offset after the item's header and, for strings and numbers, its content. */
   readonly next: number;
-  /** Values inside it. */
+  /** Number of values that the item contains; a map entry counts as two. */
   readonly values: number;
 }
 
@@ -72,7 +72,7 @@ function readItem(view: DataView, at: number): Item | undefined {
       if (at + 3 > view.byteLength) return undefined;
       return { next: at + 3, values: view.getUint16(at + 1) * (code === 0xde ? 2 : 1) };
     default:
-      // Binary, extensions, and anything longer than a frame can be.
+      // Reject binary, extension types, and 32-bit lengths, which exceed any frame.
       return undefined;
   }
 }

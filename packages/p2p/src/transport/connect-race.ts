@@ -4,19 +4,20 @@ import type { Connect } from "./quick-connect.ts";
 
 export interface RaceOptions {
   readonly signal: AbortSignal;
-  /** Between two attempts at the same address. */
+  /** Interval between two attempts at the same address. */
   readonly intervalMs: number;
-  /** No attempt is started once this is false. */
+  /** No further attempt is started while this returns false. */
   readonly mayStart: () => boolean;
-  /** TCP has connected, and the handshake begins. */
+  /** Called when TCP has connected and the handshake begins. */
   readonly onOpen: () => void;
 }
 
 /**
- * Starts overlapping TCP connections to the addresses in turn, and keeps the first that opens (as in RFC 8305). A path that returns is
- * found within `intervalMs`, however slow it is, whereas the kernel would repeat a SYN only after a second.
+ * Starts overlapping TCP connections to the addresses in turn, and keeps the first that opens (as in RFC 8305). A path
+ * that recovers is found within `intervalMs` whatever its latency, whereas the kernel would retransmit a SYN only after
+ * a second.
  *
- * Rejects when every address has been tried and no attempt is left, or when the handshake fails.
+ * Rejects when every address has been tried and no attempt is pending, or when the handshake fails.
  */
 export function connectRace(
   connect: Connect,
@@ -47,7 +48,7 @@ export function connectRace(
     });
   };
   const timer = setInterval(() => {
-    // After one more turn of the event loop: a stalled process has not seen its open socket yet.
+    // Wait one more event loop iteration, because a stalled process may not have seen its open socket yet.
     setImmediate(() => {
       if (!isDecided && !options.signal.aborted && options.mayStart()) start();
     });

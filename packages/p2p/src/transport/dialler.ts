@@ -14,29 +14,35 @@ import type { PeerNode } from "./libp2p-node.ts";
 import type { PeerLinks } from "./peer-links.ts";
 import { isWrongKey } from "./wrong-key.ts";
 
-/** First pause after a failure; doubled each time. Milliseconds. */
+/** Initial backoff after a failed dial. It doubles with each failure. */
 const firstPauseMs = 100;
-/** Longest pause for a host that does not answer: a dial costs a millisecond, and a heal is to be noticed at once. */
+/**
+ * Maximum backoff for an unreachable host. It is short because a dial costs only a millisecond, and a healed partition
+ * must be noticed immediately.
+ */
 const pauseMaxMs = 400;
-/** With more hosts than these out of reach, they take turns: a dial a millisecond adds up in a fleet that boots or is cut in two. */
+/**
+ * With more unreachable hosts than this, dials are staggered. Their cost adds up in a fleet that is booting or
+ * partitioned.
+ */
 const fewMissing = 4;
 const turnMaxMs = 8_000;
-/** Pause for a host that answered and cannot be talked to (another key, another fleet, no common version). */
+/** Backoff for a host that responded but is unusable: wrong key, wrong fleet or no common protocol version. */
 const hopelessPauseMs = 30_000;
 
 interface Attempt {
-  /** The member's key and addresses: a change to either resets this state. */
+  /** The member's key and addresses. A change to either resets this state. */
   readonly target: string;
-  /** Earliest moment of the next dial, of the awake clock. */
+  /** Earliest time of the next dial, by the `AwakeClock`. */
   nextMs: number;
-  /** Of a turn it waits this much, 1 in the mean: so some host is dialled at any time. */
+  /** Random multiplier of the stagger interval, with mean 1, which spreads dials evenly over time. */
   place: number;
   failures: number;
-  /** Its link was up in this run, and is gone. */
+  /** Whether the member had a link in this agent run and has lost it. */
   isLost?: boolean;
-  /** Until then, connections are raced and failures are retried without backoff. */
+  /** Until this time, connections are raced and failures are retried without backoff. */
   urgentUntilMs: number;
-  /** Dials in a row that were given up, though something answered. */
+  /** Number of consecutive dials that timed out although something responded. */
   timeouts: number;
   dial: Dial | undefined;
 }
@@ -51,25 +57,30 @@ export interface DiallerDependencies {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly tally: PeerTally;
-  /** Measures backoff and timeouts: time spent on other work does not count, so an overloaded host dials less often. */
+  /** Measures backoff and timeouts. Stalls of this process do not count, so an overloaded host dials less often. */
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   /** Open connections that are neither standbys nor probes. */
   readonly connections: (member: Member) => readonly Connection[];
-  /** A standby connection that answers; `pending` while that is being checked. */
+  /** Returns a working standby connection, or `pending` while a standby is being checked. */
   readonly standby: (member: Member) => Connection | "pending" | undefined;
   readonly isDialled: (member: Member) => boolean;
   /** The member's addresses, from the member list and from local discovery. */
   readonly addressesOf: (member: Member) => readonly string[];
-  /** For a member that answers but shares no protocol with this host: why a retry is pointless for now, or undefined. */
+  /**
+   * For a member that responds but shares no protocol with this host, returns why an early retry is pointless, or
+   * undefined.
+   */
   readonly diagnose: (member: Member) => Promise<string | undefined>;
 }
 
-/** Dials members without a link for ever, with growing pauses and jitter: two hosts that lost each other meet again. */
+/** Dials members that have no link, indefinitely, with exponential backoff and jitter. */
 export class Dialler {
   readonly #deps: DiallerDependencies;
   readonly #attempts = new Map<HostId, Attempt>();
-  /** When a lost link last came back: the way may be open to the others too, and none waits for its turn. */
+  /**
+   * When a lost link last recovered. The other members may be reachable again too, so their dials are not staggered.
+   */
   #healedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: DiallerDependencies) {
@@ -84,7 +95,7 @@ export class Dialler {
     attempt.timeouts = 0;
   }
 
-  /** The link is gone. Dialled at once, but for a little jitter that keeps a whole fleet from dialling at the same moment. */
+  /** Schedules a redial for a lost link. A small jitter keeps the whole fleet from dialing at the same time. */
   lost(member: Member): void {
     const attempt = this.#attempt(member);
     attempt.isLost = true;
@@ -97,7 +108,7 @@ export class Dialler {
     for (const { dial } of this.#attempts.values()) dial?.limit.abort();
   }
 
-  /** Dials the peers that are due, and gives up what takes too long. */
+  /** Dials the peers that are due, and aborts dials that have timed out. */
   tick(members: readonly Member[]): void {
     const now = this.#deps.clock.nowMs;
     for (const { dial } of this.#attempts.values()) if (dial !== undefined && now > dial.untilMs) dial.limit.abort();
@@ -178,7 +189,7 @@ export class Dialler {
       multiaddr(`${address}/p2p/${member.peerId}`),
     );
     if (this.#isUrgent(attempt)) {
-      // Each SYN has a timeout of its own, so the dial's begins with the handshake.
+      // Each SYN has its own timeout, so the dial's timeout starts with the handshake.
       dial.untilMs = Number.POSITIVE_INFINITY;
       const onOpen = () => {
         dial.untilMs = clock.nowMs + dial.waitMs;
@@ -188,7 +199,8 @@ export class Dialler {
         const intervalMs = timing.synMs * crowded;
         return await connectRace(node.services.connect, addresses, { signal, intervalMs, mayStart, onOpen });
       } catch (error) {
-        // If another machine answered at one address, the others are still to be tried.
+        // If the handshake failed, a different machine may have responded at one address, so fall through and try the
+        // others.
         if (signal.aborted || addresses.length === 1 || !Number.isFinite(dial.untilMs)) throw error;
       }
     }
@@ -197,7 +209,10 @@ export class Dialler {
   }
 }
 
-/** All of them, one after the other; but each by itself once something that does not go on has used up all the time. */
+/**
+ * Returns the addresses to dial: normally all of them. After a timeout it returns one per attempt, in rotation, so that
+ * a stalling address cannot use up every dial.
+ */
 function addressesInTurn(all: readonly string[], { timeouts, failures }: Attempt): readonly string[] {
   const one = timeouts > 0 ? all[failures % all.length] : undefined;
   return one === undefined ? all : [one];

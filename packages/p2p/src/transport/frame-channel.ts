@@ -12,19 +12,20 @@ interface Waiting {
 
 export interface FrameEvents {
   readonly onFrame: (bytes: Uint8Array) => void;
-  /** Once, whichever side ended it. `error` is absent after an orderly end. */
+  /** Called once, whichever side ended the channel. `error` is absent after an orderly close. */
   readonly onEnd: (error?: Error) => void;
 }
 
 export interface FrameChannelInit {
-  /** Frames that wait longer are dropped. Milliseconds. */
+  /** Frames that are queued for longer than this are dropped. */
   readonly frameMs: number;
   readonly tally: PeerTally;
 }
 
 /**
- * One stream as a sequence of frames, length first. Sending never waits: frames queue, votes before gossip, within bounds of
- * number, bytes and age; a peer that does not read loses the oldest, and then the stream. What is offered in one turn is one write.
+ * Sends and receives length-prefixed frames on a stream. Sending never blocks: frames are queued, votes before gossip,
+ * within limits on count, size and age. If the peer does not read, the oldest frames are dropped and eventually the
+ * stream is closed. Frames that are queued together are sent in one write.
  */
 export class FrameChannel {
   readonly #stream: Stream;
@@ -35,7 +36,7 @@ export class FrameChannel {
   readonly #bulk: Waiting[] = [];
   #queuedBytes = 0;
   #isWriteDue = false;
-  /** Runs while the stream takes no more; until it does again nothing is written. */
+  /** Runs while the stream applies backpressure. Nothing is written until the stream drains. */
   #patience: NodeJS.Timeout | undefined;
   #ended = false;
 
@@ -53,11 +54,11 @@ export class FrameChannel {
     return this.#queuedBytes;
   }
 
-  /** Queues a frame; false if the queue is full of more urgent ones. */
+  /** Queues a frame. Returns false if the channel has ended or the queue is full of more urgent frames. */
   offer(bytes: Uint8Array, priority: "urgent" | "bulk"): boolean {
     if (this.#ended) return false;
     while (!this.#hasRoom(bytes)) {
-      // Of frames that wait, the oldest gossip is worth least; the digests repair it.
+      // Drop the oldest gossip first, because the digest exchange repairs its loss.
       const dropped = this.#bulk.shift() ?? (priority === "urgent" ? this.#urgent.shift() : undefined);
       if (dropped === undefined) return false;
       this.#queuedBytes -= dropped.bytes.length;
@@ -104,7 +105,7 @@ export class FrameChannel {
     }
   }
 
-  /** What was handed over goes out as the peer reads; a peer that reads nothing for so long loses the stream. */
+  /** Waits for the stream to drain, and closes it if the peer does not read within `frameMs`. */
   #waitForReader(): void {
     this.#patience = setTimeout(() => {
       this.#init.tally.warn("slow-reader", "a peer stopped reading its stream, which was closed");
@@ -119,7 +120,7 @@ export class FrameChannel {
     this.#write();
   }
 
-  /** As much as fits into one write of about one frame's size. */
+  /** Dequeues frames for one write, up to roughly the size limit of a frame. */
   #takeBatch(): Uint8Array[] {
     const batch: Uint8Array[] = [];
     const now = performance.now();

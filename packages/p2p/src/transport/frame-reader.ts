@@ -1,9 +1,9 @@
 /**
- * Frames out of a stream of bytes: before each stands its length, seven bits to a byte, the lowest first, the top bit saying that
- * another byte follows (a varint, as in Protocol Buffers).
+ * Splits a byte stream into frames. Each frame is prefixed with its length as a varint, as in Protocol Buffers.
  *
- * Mostly a piece of the stream holds whole frames, and they are passed on as they lie there. A frame that comes in many
- * pieces is gathered in memory of its own, taken once its length is known: however small the pieces, each byte is copied once.
+ * Usually a chunk of the stream contains whole frames, which are passed on without copying. A frame that spans several
+ * chunks is assembled in a buffer allocated once its length is known, so each byte is copied only once, however small
+ * the chunks.
  */
 
 export class FrameTooLongError extends Error {
@@ -13,7 +13,7 @@ export class FrameTooLongError extends Error {
 export class FrameReader {
   readonly #bytesMax: number;
   #length = 0;
-  /** Bits of the length that are known; undefined while the frame itself comes. */
+  /** Number of length bits read so far. Undefined while the frame's body is being read. */
   #bits: number | undefined = 0;
   #frame: Uint8Array | undefined;
   #filled = 0;
@@ -23,7 +23,7 @@ export class FrameReader {
   }
 
   /**
-   * The frames that end in this piece.
+   * Yields the frames that end in this chunk.
    *
    * @throws FrameTooLongError as soon as a length above the limit is announced
    */
@@ -53,7 +53,7 @@ export class FrameReader {
     this.#bits = byte >= 0x80 ? bits + 7 : undefined;
   }
 
-  /** The frame, once the last of it is there. */
+  /** Appends part of a frame, and returns the frame once it is complete. */
   #take(part: Uint8Array): Uint8Array | undefined {
     if (part.length === this.#length) return part;
     this.#frame ??= new Uint8Array(this.#length);

@@ -1,12 +1,11 @@
 /**
- * Assigns handshake slots. libp2p refuses every caller while all slots are taken, so a few idle sockets could lock out
- * each member that reconnects. Two rules prevent that:
+ * Assigns handshake slots. libp2p refuses every connection while all slots are taken, so a few idle sockets could lock
+ * out each member that reconnects. Two rules prevent that:
  *
- * 1. The oldest caller that has sent nothing gives way to a new one. A real host sends as soon as it is connected, and
- * no work is lost.
- *
+ * 1. The oldest connection that has sent nothing is evicted for a new one. A real host sends as soon as it is
+ *    connected, so no work is lost.
  * 2. A member's address has reserved slots. They are limited, unlike libp2p's allow list, because the member's guests
- * connect from that address too.
+ *    connect from that address too.
  */
 
 import { AgentError } from "@berth/runtime/agent-error";
@@ -17,14 +16,14 @@ import { ownPlaces, pendingConnectionsMax } from "../peer-limits.ts";
 
 export class HandshakeSlots {
   readonly #members: () => MemberList;
-  /** Each with the address that it comes from; the first came first. */
+  /** The connections that occupy a slot, oldest first, with their source addresses. */
   readonly #taken = new Map<MultiaddrConnection, string>();
 
   constructor(members: () => MemberList) {
     this.#members = members;
   }
 
-  /** Takes a place until {@link leave} or the connection's end; false when there is none. */
+  /** Takes a slot until {@link leave} is called or the connection closes. Returns false if no slot is available. */
   enter(connection: MultiaddrConnection): boolean {
     const address = connection.remoteAddr.getComponents()[0]?.value ?? "";
     const hasRoom = this.#taken.size < pendingConnectionsMax || this.#makeRoom() || this.#hasOwnPlace(address);

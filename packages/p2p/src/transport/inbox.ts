@@ -1,15 +1,19 @@
 /**
- * The order in which messages that came reach the protocol.
+ * Prioritizes the delivery of received messages to the protocol.
  *
- * A renewal that is handled late costs a lease. Gossip that is late costs nothing, and digests repair what is lost of it; a claim of many
- * guests is asked for again. When much changes at once those two are nearly all the work, so they wait, and a turn of the event loop stays short.
+ * A late renewal can cost a lease. Late gossip is harmless and digests repair its loss, and a claim of many guests is
+ * retransmitted. During large changes these two kinds are nearly all the work, so they are queued to keep each event
+ * loop iteration short.
  */
 import { type HostId, largeRequestFrom, type Message } from "@berth/claims";
 import { Listeners } from "../listeners.ts";
 import { SlowLane } from "./slow-lane.ts";
 
 export interface InboxDependencies {
-  /** Gossip without what no origin has signed. Not asked of what was dropped. */
+  /**
+   * Removes gossip entries that their origin has not signed. Called at delivery, so dropped messages are never
+   * verified.
+   */
   readonly checked: (from: HostId, message: Message) => Message;
   readonly onDropped: () => void;
   readonly isLagging: () => boolean;
@@ -32,7 +36,8 @@ export class Inbox {
     });
     this.#claims = new SlowLane({
       onDropped,
-      // Guests wait for these: every turn has a slice.
+      // Guests are waiting for these claims, so the queue gets a time slice in every iteration, even when the process
+      // lags.
       isLagging: () => false,
       deliver: ({ from, message }) => this.listeners.emitNow(from, message),
     });
@@ -52,7 +57,7 @@ export class Inbox {
   }
 }
 
-/** The same for a request for many registers and its repetitions; undefined for any other message. */
+/** Returns an id shared by a request for many registers and its retransmissions, or undefined for any other message. */
 function largeRequestId(from: HostId, message: Message): string | undefined {
   if (message.kind !== "prepare" && message.kind !== "accept") return undefined;
   const names = message.kind === "prepare" ? message.guests : message.values.map(({ guest }) => guest);

@@ -1,6 +1,7 @@
 /**
- * Short exchanges of JSON messages with hosts that are not members: joining and removal. They use a libp2p node of their own,
- * encrypted and authenticated like the peer network's, so that such a host never has to be admitted to the peers' port.
+ * Short exchanges of JSON messages with hosts that are not members, for joining and removal. They use a separate libp2p
+ * node, encrypted and authenticated like the peer network, so that non-members never have to be admitted to the peer
+ * port.
  */
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { Connection, Libp2p, Stream } from "@libp2p/interface";
@@ -20,9 +21,9 @@ import { PortProbes } from "./port-probes.ts";
 import { upgradeFailures } from "./upgrade-failures.ts";
 import { isWrongKey } from "./wrong-key.ts";
 
-/** Hosts join one at a time, and a flood of connections must not exhaust memory. */
+/** Connection limit. Hosts join one at a time, and a flood of connections must not exhaust memory. */
 const maxConnections = 16;
-/** For the handshake, and again for protocol negotiation. */
+/** Timeout for the handshake, and separately for protocol negotiation. */
 const upgradeMs = 3_000;
 
 export type Received<T> =
@@ -38,9 +39,9 @@ export interface JsonStream {
 interface ExchangeOptions {
   readonly key: HostKey;
   readonly protocol: string;
-  /** Per message. */
+  /** Size limit of each received message. */
   readonly maxReadBytes: number;
-  /** The private-network key, which the peers' port requires if the fleet has one. */
+  /** The private-network key, which the peer port requires if the fleet has one. */
   readonly networkKey?: Uint8Array | undefined;
 }
 
@@ -52,10 +53,10 @@ export interface CallOptions extends ExchangeOptions {
 
 export type CallOutcome<T> =
   | { readonly kind: "ok"; readonly value: T }
-  /** `wrong-key`: a different host answered. `unsupported`: the host does not serve this protocol. */
+  /** `wrong-key`: a different host responded. `unsupported`: the host does not serve this protocol. */
   | { readonly kind: "wrong-key" | "unsupported" | "unreachable"; readonly reason: string };
 
-/** Runs `exchange` over a new connection. An AgentError that it throws is passed on. */
+/** Runs `exchange` over a new connection. An AgentError thrown by `exchange` is rethrown. */
 export async function callHost<T>(
   options: CallOptions,
   exchange: (stream: JsonStream) => Promise<T>,
@@ -83,18 +84,21 @@ export async function callHost<T>(
 
 export interface ServerOptions extends ExchangeOptions {
   readonly listen: readonly string[];
-  /** For one whole exchange. */
+  /** Timeout for a whole exchange. */
   readonly timeoutMs: number;
   readonly report: (counter: PeerCounter, text: string) => void;
 }
 
 export interface JsonServer {
-  /** With the actual port. */
+  /** The listen addresses, with the port that was actually bound. */
   readonly addresses: readonly string[];
   stop(): Promise<void>;
 }
 
-/** Accepts any host. Its `peerId` is authenticated; authorisation is up to `exchange`. Rejects if it cannot listen. */
+/**
+ * Starts a server that accepts any host. The `peerId` is authenticated, but authorization is up to `exchange`. Rejects
+ * if the server cannot listen.
+ */
 export async function serveHosts(
   options: ServerOptions,
   exchange: (stream: JsonStream, peerId: string) => Promise<void>,

@@ -39,7 +39,10 @@ export interface PeerNodeDependencies {
   readonly lan?: LanDiscovery;
 }
 
-/** A libp2p node with limits, not yet started. It discovers nothing: peers come from the member list. */
+/**
+ * Creates a libp2p node with resource limits, without starting it. libp2p's discovery is off: peers come from the
+ * member list.
+ */
 export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
   const { init, names, guards, tally, members, lan } = deps;
   const probes = new PortProbes();
@@ -63,7 +66,7 @@ export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
     ...(init.networkKey !== undefined && { connectionProtector: preSharedKey({ psk: init.networkKey }) }),
     streamMuxers: [
       patchedYamux({
-        // Its pings add nothing to our heartbeats, and each wakes both hosts.
+        // yamux's pings add nothing to Berth's heartbeats, and each would wake both hosts.
         enableKeepAlive: false,
         maxInboundStreams: limits.streamsMax,
         maxOutboundStreams: limits.streamsMax,
@@ -75,8 +78,8 @@ export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
     ],
     connectionGater: connectionRules(deps, probes),
     connectionManager: connectionLimits(memberCount, guards),
-    // A second net below our own heartbeats, slow enough to cost nothing: each ping is a stream of its own. By default it takes a host
-    // that is busy for five seconds, this one included, for a reason to cut all its links.
+    // libp2p's connection monitor is only a fallback for Berth's heartbeats, and runs rarely because each ping opens a
+    // stream. With its default timeout it would close all links when either host is busy for five seconds.
     connectionMonitor: {
       protocolPrefix: names.prefix,
       pingInterval: limits.pingEveryMs(memberCount),
@@ -90,7 +93,7 @@ export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
         maxMessageSize: 8 * 1024,
         maxInboundStreams: 2,
         maxObservedAddresses: 1,
-        // Gossip starts on the connection that is identified, which must be the link's and not a standby.
+        // Gossip starts on the connection that is identified, which must be the link's connection and not a standby.
         runOnConnectionOpen: false,
       }),
       gossip: gossipService(names, guards),
@@ -112,16 +115,16 @@ function connectionLimits(memberCount: number, guards: PeerGuards) {
   return {
     maxConnections: limits.connectionsMax(memberCount),
     inboundConnectionThreshold: limits.connectionsPerSecond(memberCount),
-    // The rules above know better whom to refuse.
+    // `HandshakeSlots` enforces this limit instead, with a better choice of which connection to refuse.
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
     maxParallelDials: 16,
     inboundUpgradeTimeout: Math.max(limits.upgradeMs, meetingMs),
     outboundStreamProtocolNegotiationTimeout: guards.negotiationMs * crowding,
     inboundStreamProtocolNegotiationTimeout: Math.max(limits.greetingTimeoutMs, meetingMs),
-    // Our own loop gives up sooner, by a clock that stands still while this process does.
+    // The dialer times out sooner, by a clock that excludes stalls of this process.
     dialTimeout: limits.dialMaxMs * crowding,
     addressDialTimeout: limits.dialMaxMs * crowding,
-    // Dialling again is our own loop's: libp2p's stops for good after a minute.
+    // The dialer handles reconnects, because libp2p gives up permanently after a minute.
     reconnectRetries: 0,
   };
 }
@@ -129,7 +132,8 @@ function connectionLimits(memberCount: number, guards: PeerGuards) {
 function gossipService(names: ProtocolNames, guards: PeerGuards) {
   const make = gossipsub({
     globalSignaturePolicy: "StrictSign",
-    // Sender and number name a message; without this each duplicate's signature is verified.
+    // Sender and sequence number identify a message. Without this function, the signature of every duplicate would be
+    // verified.
     fastMsgIdFn: ({ from, seqno }) => `${latin1(from)}/${latin1(seqno)}`,
     allowedTopics: names.majors.map((major) => names.topic(major)),
     allowPublishToZeroTopicPeers: true,
@@ -137,7 +141,8 @@ function gossipService(names: ProtocolNames, guards: PeerGuards) {
     doPX: false,
     emitSelf: false,
     ...narrowMesh,
-    // Advertising message ids is not needed: batches are numbered, heartbeats carry the last number, and holes are pulled.
+    // Advertising message ids is unnecessary: batches are numbered, heartbeats carry the last number, and gaps are
+    // pulled.
     Dlazy: 0,
     gossipFactor: 0,
     maxInboundStreams: 2,
@@ -168,8 +173,8 @@ function latin1(bytes: Uint8Array | undefined): string {
 }
 
 /**
- * Noise has already proved that the remote side holds the key of its peer id. Only members may connect or be dialled,
- * and of two machines with one key only the first.
+ * Admits only members, inbound and outbound, and of two machines with the same key only the first. Noise has already
+ * proved that the remote side holds the key of its peer id.
  */
 function connectionRules({ members, tally, isClone }: PeerNodeDependencies, probes: PortProbes): ConnectionGater {
   const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
@@ -195,7 +200,7 @@ function connectionRules({ members, tally, isClone }: PeerNodeDependencies, prob
     denyDialMultiaddr: () => false,
     denyInboundEncryptedConnection: refuseCloneToo,
     denyOutboundEncryptedConnection: refuseCloneToo,
-    // Addresses come from the member list only; those that peers advertise are not kept.
+    // Addresses come from the member list only; those that peers advertise are not stored.
     filterMultiaddrForPeer: () => false,
   };
 }

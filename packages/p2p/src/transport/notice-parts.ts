@@ -1,9 +1,9 @@
 /**
- * Notices that are bigger than a frame.
+ * Splits and reassembles notices that are larger than a frame.
  *
- * A notice is JSON. It is cut into pieces, each in a frame of its own, so that votes may go between them. The other side keeps the
- * pieces of one notice at a time, and of the newest: what a peer can make it keep is bounded by one notice, however many
- * it begins. Nothing of a notice is believed before it is whole and fits its schema.
+ * A notice's JSON is split into chunks, each in its own frame, so that votes can be sent between them. The receiver
+ * buffers only the newest notice, so a peer cannot make it hold more than one. A notice is delivered only when it is
+ * complete and matches its schema.
  */
 import type { HostId } from "@berth/claims";
 import type { AgentNotice } from "../agent-notice.ts";
@@ -11,7 +11,7 @@ import { type NoticeFrame, noticePartChars } from "../schemas/frame-schema.ts";
 import { noticeSchema } from "../schemas/notice-schema.ts";
 import type { Decoded } from "../schemas/wire-codec.ts";
 
-/** The pieces of a text; no piece ends inside a character of two units. */
+/** Splits a string into chunks, never inside a surrogate pair. */
 export function cutText(text: string, chars: number = noticePartChars): readonly string[] {
   const pieces: string[] = [];
   let at = 0;
@@ -24,7 +24,10 @@ export function cutText(text: string, chars: number = noticePartChars): readonly
   return pieces;
 }
 
-/** What became of a piece. `replayed`: of a notice that was whole before, or out of order. */
+/**
+ * The result of receiving a chunk. `replayed` means that the chunk belongs to an earlier notice or was already
+ * received.
+ */
 export type NoticeArrival = Decoded<AgentNotice> | { readonly kind: "waiting" } | { readonly kind: "replayed" };
 
 export class NoticeAssembly {
@@ -45,7 +48,8 @@ export class NoticeAssembly {
       this.#next = 0;
       this.#pieces = [];
     } else if (id !== this.#id || part !== this.#next || parts !== this.#parts) {
-      // The one before was dropped on the way, because its sender could not wait: nothing can be made of the rest.
+      // Either a replay, or the sender dropped an earlier chunk from its queue, which makes the rest of the notice
+      // useless.
       return id < this.#id || (id === this.#id && part < this.#next) ? { kind: "replayed" } : { kind: "waiting" };
     }
     this.#pieces.push(text);
@@ -73,7 +77,10 @@ function parseNotice(text: string): Decoded<AgentNotice> {
   };
 }
 
-/** Not for observers, neither way: definitions and policy hold secrets of guests, orders stop them, `set-back` ends an agent. */
+/**
+ * Notices that observers neither send nor receive: definitions and policy contain guests' secrets, remote commands can
+ * stop guests, and `set-back` terminates an agent.
+ */
 const membersOnly: ReadonlySet<AgentNotice["kind"]> = new Set([
   "definition",
   "definition-want",
@@ -96,7 +103,10 @@ export function isNoticeAllowed(role: "voter" | "member" | "observer", notice: A
   return role !== "observer" || !membersOnly.has(notice.kind);
 }
 
-/** What the other side's release must know, beside notices, to take this one: to it, any other kind is malformed. */
+/**
+ * Returns the feature that a peer needs for this notice, in addition to `notices`. A peer without it would reject the
+ * notice as malformed.
+ */
 export function featureOfNotice(notice: AgentNotice): string {
   const { kind } = notice;
   if (kind === "holds" || kind === "failed-promises" || kind === "readiness" || kind === "stores") return kind;

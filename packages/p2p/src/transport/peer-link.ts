@@ -21,9 +21,12 @@ import { type Decoded, decodeFrame, encodeFrame } from "../schemas/wire-codec.ts
 import { FrameChannel } from "./frame-channel.ts";
 import { cutText, NoticeAssembly } from "./notice-parts.ts";
 
-/** Frames that do not fit before a link is cut. A few are another release's; a stream of them is an attack or a bug. */
+/**
+ * Number of malformed frames after which a link is closed. A few may come from a different release; many indicate an
+ * attack or a bug.
+ */
 const malformedMax = 32;
-/** Heartbeats whose sending time is remembered for the round trip. */
+/** Number of heartbeats whose send time is kept for measuring the round-trip time. */
 const beatsRemembered = 16;
 
 export interface PeerLinkDependencies {
@@ -31,15 +34,15 @@ export interface PeerLinkDependencies {
   readonly tally: PeerTally;
   readonly timing: PeerTiming;
   readonly clock: AwakeClock;
-  /** This host's hello, with its current gossip position. */
+  /** Returns this host's hello, with its current gossip position. */
   readonly hello: (member: Member) => Hello;
 }
 
 export interface PeerLinkEvents {
-  /** The link has replaced any older one; nothing has been received over it yet. */
+  /** Called when the link has replaced any older link, before anything is received on it. */
   readonly onOpened: (link: PeerLink) => void;
   readonly onGreeted: (link: PeerLink, hello: Hello) => void;
-  /** Anything valid came. */
+  /** Called for every valid frame after the hello. */
   readonly onHeard: (link: PeerLink) => void;
   readonly onMessage: (link: PeerLink, message: Message) => void;
   readonly onNotice: (link: PeerLink, notice: AgentNotice) => void;
@@ -95,7 +98,7 @@ export class PeerLink {
     return this.#hello;
   }
 
-  /** Both streams are open and the peer's hello has arrived. */
+  /** Whether both streams are open and the peer's hello has arrived. */
   get isWhole(): boolean {
     return !this.#ended && this.#hello !== undefined && this.#beats !== undefined;
   }
@@ -141,19 +144,18 @@ export class PeerLink {
     });
   }
 
-  /** Sends a probe or a probe reply. */
   sendProbe(frame: Probe | ProbeReply): void {
     this.#messages.offer(encodeFrame(frame), "urgent");
   }
 
   /**
-   * Sends a heartbeat once in `pauseMs`; `phase` says when, from 0 to 1. With the same phase all hosts send theirs at the same moment of
-   * the day, so that each wakes up once to write them all and once to read them all.
+   * Sends a heartbeat once per `pauseMs` of wall-clock time, at the offset `phase` (0 to 1). With the same phase all
+   * hosts send at the same time, so that each wakes once to write all heartbeats and once to read them.
    */
   beat({ pauseMs, phase }: { readonly pauseMs: number; readonly phase: number }): void {
     const now = performance.now();
-    // By what has passed and not by what is now: a late tick must not lose a turn.
-    // And a tick that comes a moment early is the one that it was meant to be.
+    // Count elapsed intervals, so that a late tick does not skip a heartbeat. The quarter tick tolerates a timer that
+    // fires slightly early.
     const turn = Math.floor((Date.now() + this.#deps.timing.tickMs / 4) / pauseMs + phase);
     if (this.#beats === undefined || turn === this.#lastTurn) return;
     this.#lastTurn = turn;
@@ -166,7 +168,7 @@ export class PeerLink {
     this.#beats.offer(encodeFrame({ t: "beat", life, seq, n: this.#beatNumber, echo: n, heldMs }), "urgent");
   }
 
-  /** Ends both streams; the connection stays for its other streams. */
+  /** Ends both streams. The connection stays open for its other streams. */
   end(error?: Error): void {
     if (this.#ended) return;
     this.#ended = true;
@@ -219,7 +221,7 @@ export class PeerLink {
     if (notice !== undefined) this.#events.onNotice(this, notice);
   }
 
-  /** Asked before anything is decoded, so that a flood costs as little as it can. */
+  /** Applies the rate limit. Called before decoding, so that a flood costs as little as possible. */
   #isAllowed(bytes: Uint8Array): boolean {
     if (this.#events.isAllowed(this, bytes.length)) return true;
     this.#deps.tally.warn("flooded", `${this.member.hostId} exceeds the message rate limit`, this.member.hostId);

@@ -14,11 +14,14 @@ export interface PeerLinksDependencies extends PeerLinkDependencies {
   readonly members: () => MemberList;
   /** Timeout for a peer's hello. */
   readonly greetMs: number;
-  /** Peers that get every heartbeat; with more, each has its turn. */
+  /** Number of peers that get a heartbeat in one round. With more peers, heartbeats are spread over several rounds. */
   readonly beatPeersMax: number;
 }
 
-/** The link to each member: opened by the side that dialled, taken by the other. A newer link replaces an older one. */
+/**
+ * The link to each member. The host that dialed opens the link, and the other accepts it. A newer link replaces an
+ * older one.
+ */
 export class PeerLinks {
   readonly #deps: PeerLinksDependencies;
   readonly #events: PeerLinkEvents;
@@ -54,9 +57,9 @@ export class PeerLinks {
   }
 
   /**
-   * Opens the link over a connection that this host dialled, until `signal`.
+   * Opens the link over a connection that this host dialed.
    *
-   * @throws libp2p's UnsupportedProtocolError where the other side shares no major, or belongs to another fleet
+   * @throws libp2p's UnsupportedProtocolError if the peer shares no major version or belongs to another fleet
    */
   async open(connection: Connection, member: Member, signal: AbortSignal): Promise<void> {
     const { names } = this.#deps;
@@ -68,7 +71,7 @@ export class PeerLinks {
     link.attachHeartbeats(beats);
   }
 
-  /** Between two heartbeats to one peer, and of each peer to this host. Milliseconds. */
+  /** The heartbeat interval of each link, in both directions. */
   get beatPauseMs(): number {
     return beatPauseMs(this.#deps.timing, this.#links.size, this.#deps.beatPeersMax);
   }
@@ -76,7 +79,8 @@ export class PeerLinks {
   /** Sends heartbeats that are due, and ends links whose peer sends no hello. */
   tick(nowMs: number): void {
     const pauseMs = this.beatPauseMs;
-    // Where they take turns each link has its own moment, evenly spread: of those that wait for a dead peer, one waits only a moment.
+    // In a large fleet the links' heartbeats are spread evenly over the interval, so that some host expects a dead
+    // peer's heartbeat very soon.
     const inTurns = pauseMs > this.#deps.timing.beatMs;
     for (const [slot, link] of this.all().entries()) {
       if (link.hello === undefined && nowMs - link.openedMs > this.#deps.greetMs) {

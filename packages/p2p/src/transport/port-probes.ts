@@ -2,10 +2,13 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { MultiaddrConnection } from "@libp2p/interface";
 import { bytesRead } from "../patches/tcp.ts";
 
-/** Less than any handshake timeout. */
+/** A connection that closes within this time may be a port probe. Shorter than any handshake timeout. */
 const probeMs = 1_000;
 
-/** Members and joining hosts test this port with connections that they close at once. libp2p counts each as a failure, without saying whose it was. */
+/**
+ * Recognizes port probes: members and joining hosts test this port with connections that they close immediately. libp2p
+ * counts each as a failure, without identifying the connection.
+ */
 export class PortProbes {
   #closedMs: number[] = [];
 
@@ -13,14 +16,14 @@ export class PortProbes {
     const openedMs = performance.now();
     const onClose = ({ local, error }: { readonly local?: boolean; readonly error?: Error }) => {
       const nowMs = performance.now();
-      // A reset counts as local too; an eviction or a timeout is a real failure.
+      // libp2p reports a TCP reset as local too, so only an eviction or a late close counts as a real failure.
       const isClosedHere = error instanceof AgentError || (local === true && nowMs - openedMs > probeMs);
       if (bytesRead(connection) === 0 && !isClosedHere) this.#closedMs = [...this.#recent(), nowMs];
     };
     connection.addEventListener("close", onClose, { once: true });
   }
 
-  /** Whether a probe accounts for the failure that libp2p reports now. Each accounts for one. */
+  /** Whether a recent probe accounts for the failure that libp2p is reporting. Each probe accounts for one failure. */
   explainsFailure(): boolean {
     this.#closedMs = this.#recent();
     return this.#closedMs.shift() !== undefined;

@@ -7,20 +7,23 @@
  */
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** Majors of this release, best first. */
+/** Major protocol versions of this release, in order of preference. */
 export const protocolMajors: readonly number[] = [1];
 
 /**
- * `gap-pull`: resends lost gossip batches. `probe`: answers probes. `moves`: takes part in live migration. `holds`:
+ * The features of this release.
+ *
+ * `gap-pull`: resends lost gossip batches. `probe`: responds to probes. `moves`: takes part in live migration. `holds`:
  * grants and accepts long leases. The others name what a host accepts: `notices` (messages outside the protocol),
- * `orders` (remote commands), `troubles` (health conditions), `policy` (pushed policy), `journals` (events), `retry`
- * (that command) and `failed-promises` (that notice). `paths`: accepts standby connections and reports about them.
+ * `orders` (remote commands), `troubles` (health conditions), `policy` (pushed policy), `journals` (event logs),
+ * `retry` (that command) and `failed-promises` (that notice). `paths`: accepts standby connections and reports about
+ * them.
  */
 export const protocolFeatures: readonly string[] = [
   ...["gap-pull", "notices", "probe", "orders", "troubles", "policy", "journals", "moves", "holds", "retry"],
   "failed-promises",
   "state-records",
-  // Follows a profile change without a pause, and accepts the `watchdog` notice.
+  // Follows a change of timing profile without pausing guests, and accepts the `watchdog` notice.
   "profiles",
   "readiness",
   // Accepts the remote commands `cordon` and `uncordon`.
@@ -40,15 +43,19 @@ export const protocolFeatures: readonly string[] = [
   "guest-power",
 ];
 
-/** Added to the features of one hello, so that the peer knows before it sends anything large. See `mtu-probes.ts`. */
+/**
+ * A pseudo-feature in a hello that requests small packets before the peer sends anything large. See `mtu-probes.ts`.
+ */
 export const smallPacketsRequest = "small-packets";
 
-/** Names of one fleet. Each contains the fleet's id, so that agents of two fleets share no protocol. */
+/**
+ * The protocol names of one fleet. Each contains the fleet's id, so that agents of different fleets share no protocol.
+ */
 export class ProtocolNames {
   readonly majors: readonly number[];
   readonly #root: string;
 
-  /** @throws AgentError CONFIG_INVALID for an id that does not fit into a name. */
+  /** @throws AgentError CONFIG_INVALID for a fleet id that is not valid in a protocol name */
   constructor(fleet: string, majors: readonly number[] = protocolMajors) {
     if (!/^[A-Za-z0-9._-]{1,64}$/.test(fleet)) {
       const message = `the fleet id ${JSON.stringify(fleet)} must be 1 to 64 letters, digits, dots, dashes or underscores`;
@@ -63,7 +70,7 @@ export class ProtocolNames {
     return this.#root;
   }
 
-  /** Votes, renewals and whatever goes to one peer only. */
+  /** The protocol for votes, renewals and all other unicast messages. */
   messages(major: number): string {
     return `/${this.#root}/messages/${major}`;
   }
@@ -76,12 +83,12 @@ export class ProtocolNames {
     return `/${this.#root}/pulls/${major}`;
   }
 
-  /** On standby connections and MTU probes. */
+  /** The protocol of standby connections and MTU probes. */
   get pings(): string {
     return `/${this.#root}/pings/1`;
   }
 
-  /** Notifies a host that was removed while it was unreachable. */
+  /** The protocol that notifies a host that was removed while it was unreachable. */
   get removal(): string {
     return `/${this.#root}/farewell/1`;
   }
@@ -90,7 +97,7 @@ export class ProtocolNames {
     return `${this.#root}/gossip/${major}`;
   }
 
-  /** Protocols of gossipsub; the number is gossipsub's own. */
+  /** gossipsub's protocols. The version number is gossipsub's own. */
   get gossip(): string[] {
     return [`/${this.#root}/meshsub/1.1.0`];
   }

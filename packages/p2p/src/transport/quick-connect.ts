@@ -8,7 +8,7 @@ type Dial = ReturnType<TransportMaker>["dial"];
 
 export interface ConnectOptions {
   readonly signal: AbortSignal;
-  /** TCP has connected, and the handshake begins. */
+  /** Called when TCP has connected and the handshake begins. */
   readonly onOpen?: () => void;
 }
 
@@ -16,11 +16,11 @@ export interface ConnectOptions {
 export type Connect = (address: Multiaddr, options: ConnectOptions) => Promise<Connection>;
 
 /**
- * TCP with a short timeout for the SYN only.
+ * A TCP transport with a short timeout for the SYN only.
  *
- * The kernel repeats a lost SYN after one second, then after two more, so redialling after `connectMs` recovers from a
- * partition sooner. The remote kernel answers a SYN however busy its host is; later handshakes keep their longer
- * limit. The timeout is judged after one more turn of the event loop, in case this process was stalled.
+ * The kernel retransmits a lost SYN after one second, then after two more, so redialing after `connectMs` recovers from
+ * a partition sooner. The remote kernel responds to a SYN however busy its host is; later handshakes keep their longer
+ * limit. The timeout is checked after one more event loop iteration, in case this process was stalled.
  */
 export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number): TransportMaker {
   const make = tcp(init);
@@ -43,7 +43,8 @@ export function quickConnect(init: Parameters<typeof tcp>[0], connectMs: number)
         return upgrader.upgradeOutbound(connection, upgradeOptions);
       };
       const watched = Object.assign(Object.create(upgrader) as typeof upgrader, { upgradeOutbound });
-      // The socket keeps its signal for life, so the caller's must not reach it once the dial is over.
+      // The socket listens to its signal for its whole lifetime, so the caller's signal is forwarded only during the
+      // dial.
       const abort = () => limit.abort(options.signal.reason);
       options.signal.addEventListener("abort", abort);
       try {

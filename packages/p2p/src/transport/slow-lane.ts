@@ -1,11 +1,11 @@
 /**
- * Low-priority messages, processed in time slices after everything else in the same turn. While this host lags they
- * get only an occasional slice, and the oldest are dropped.
+ * A queue of low-priority messages, processed in time slices after the other work of an event loop iteration. While
+ * this host lags, the queue gets only an occasional slice. When it is full, the oldest messages are dropped.
  */
 
-/** Work on them in one turn of the event loop. Milliseconds. */
+/** Time spent on the queue per event loop iteration. */
 const sliceMs = 5;
-/** Between two slices while this host is late with its work. Milliseconds. */
+/** Pause between two slices while this host is lagging. */
 const pauseMs = 250;
 /** Queue limit: a fleet of ten sends this many in a few seconds when all its guests change. */
 const waitingMax = 512;

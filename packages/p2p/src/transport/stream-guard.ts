@@ -5,21 +5,21 @@ import { crowding } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 
-/** Interval between checks, in ms. */
+/** Interval between checks of the peers' streams. */
 export const guardMs = 500;
-/** A peer that once was whole may lack a stream for this long. Milliseconds. */
+/** How long a peer that had all its streams may lack one before it is disconnected. */
 const lackMs = 1_000;
-/** The longest timeout for a peer that was repeatedly disconnected and never had all its streams, in ms. */
+/** Upper bound of the growing timeout for a peer that never had all its streams. */
 const lackMaxMs = 32_000;
 
 export interface StreamGuardDependencies {
   readonly tally: PeerTally;
-  /** Time that setting up a stream may take; a fresh connection has as much more. Milliseconds. */
+  /** Time allowed for setting up a stream, added to the timeout of a new connection. */
   readonly negotiationMs: number;
   readonly connections: (member: Member) => readonly Connection[];
-  /** What the member lacks: a stream, a subscription; undefined when it is whole. */
+  /** Returns the stream or subscription that the member lacks, or undefined if nothing is missing. */
   readonly lackOf: (member: Member) => string | undefined;
-  /** Asks for what is lacking once more over the connection that stands; false where that cannot be. */
+  /** Tries to reopen the missing stream on the existing connection. Returns false if that is not possible. */
   readonly reopen: (member: Member, lack: string) => boolean;
   /** Logs the cause while the connection is still open. */
   readonly diagnose: (member: Member) => Promise<unknown>;
@@ -28,16 +28,16 @@ export interface StreamGuardDependencies {
 interface Lack {
   sinceMs: number;
   wasWhole: boolean;
-  /** Times it was cut without having become whole. */
+  /** Number of times the peer was disconnected without ever having all its streams. */
   readonly cuts: number;
-  /** What it lacks was asked for once more. */
+  /** Whether reopening the missing stream has been tried. */
   isReopened?: boolean;
 }
 
 /**
  * Finds connected peers that lack a stream: libp2p never reopens a gossip stream that died with another connection or
- * was closed over a bad message. Such a peer is disconnected and redialled. One that never had all streams may only be
- * overloaded, so its gossip stream is first requested again, and its timeout doubles with each disconnect.
+ * was closed after an invalid message. Such a peer is disconnected and redialed. A peer that never had all streams may
+ * only be overloaded, so its gossip stream is first requested again, and its timeout doubles with each disconnect.
  */
 export class StreamGuard {
   readonly #deps: StreamGuardDependencies;
@@ -47,7 +47,7 @@ export class StreamGuard {
     this.#deps = deps;
   }
 
-  /** Checks every peer. `nowMs` is of the awake clock, so a host that was suspended blames no peer. */
+  /** Checks every peer. `nowMs` is from the `AwakeClock`, so a stall of this host does not count against peers. */
   look(members: readonly Member[], nowMs: number): void {
     for (const member of members) {
       const connections = this.#deps.connections(member);

@@ -2,22 +2,25 @@
  * Rate limit per member (a token bucket).
  *
  * gossipsub keeps accepted messages for seconds and their ids for minutes, so one member could fill the memory of all
- * others. The burst lets all guests change at once; a flood is dropped before it is decoded or relayed. Direct
+ * others. The burst lets all guests change at the same time; a flood is dropped before it is decoded or relayed. Direct
  * messages are not kept, so their limit is higher.
  */
 
 export interface AllowanceRate {
   readonly burstBytes: number;
-  /** Bytes in a second after that. */
+  /** The sustained rate after the burst is used up. */
   readonly bytesPerSecond: number;
 }
 
-/** Gossip: the burst covers about six updates each for a thousand guests. */
+/** Rate limit for gossip. The burst covers about six updates each for a thousand guests. */
 export const gossipRate: AllowanceRate = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
-/** Messages over a link: 4,000 small ones in a second keep a fifth of a core busy; a claim of a thousand guests needs 40. */
+/**
+ * Rate limit for a link. It allows 4,000 small messages per second, which use a fifth of a core; claiming a thousand
+ * guests takes 40.
+ */
 export const directRate: AllowanceRate = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };
 
-/** What a frame costs however small it is, so that many tiny ones are a flood too. */
+/** Fixed cost charged per frame, so that a flood of tiny frames is limited too. */
 const frameBytes = 1024;
 
 export class TokenBucket {

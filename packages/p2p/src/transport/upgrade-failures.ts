@@ -5,8 +5,8 @@ import type { PortProbes } from "./port-probes.ts";
 const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
 
 /**
- * libp2p reports refused connections (too many, too fast, no private-network key, handshake timeout) only to its
- * metrics, so this implementation watches that one counter and ignores the rest.
+ * Counts refused connections (too many, too fast, no private-network key, handshake timeout). libp2p reports them only
+ * to its metrics, so this `Metrics` implementation watches that one counter and ignores the rest.
  */
 export function upgradeFailures(tally: Pick<PeerTally, "warn">, probes: PortProbes): Metrics {
   const silent = {

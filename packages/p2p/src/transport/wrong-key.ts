@@ -1,8 +1,8 @@
 /**
- * Whether a dial failed because another host answered: the one at the address has another key, and asking again soon is in vain.
+ * Whether a dial failed because a host with a different key responded, which makes an early retry pointless.
  *
- * With several addresses all of them must lead to another host. One alone says nothing: every host of libvirt's has a bridge
- * 192.168.122.1 of its own, so that this address of another host leads to the one that dials.
+ * With several addresses, all of them must lead to a different host. One alone proves nothing: every libvirt host has
+ * its own bridge at 192.168.122.1, so that address of a peer leads back to the dialing host.
  */
 export function isWrongKey(error: unknown): boolean {
   // Noise reports this only in its error text, and the dial queue wraps it.

@@ -20,7 +20,7 @@ const own = [
   address("br-0123456789ab", "172.18.0.1"),
 ];
 
-test("a host that listens everywhere is told where others can reach it, and not where each host would find itself", () => {
+test("expands a wildcard listen address to the external addresses, excluding host-internal bridges", () => {
   expect(reachableAddresses(["/ip4/0.0.0.0/tcp/7946"], own)).toEqual([
     "/ip4/192.0.2.7/tcp/7946",
     "/ip4/198.51.100.7/tcp/7946",
@@ -28,7 +28,7 @@ test("a host that listens everywhere is told where others can reach it, and not 
   expect(reachableAddresses(["/ip6/::/tcp/7946"], own)).toEqual([]);
 });
 
-test("other hosts are looked for on each network but those inside the machine, and on loopback where there is none", () => {
+test("selects one address per external network, and falls back to loopback", () => {
   expect(hostNetworks([...own, address("eth0", "192.0.2.8")])).toEqual(["192.0.2.7", "198.51.100.7"]);
   expect(hostNetworks(own.slice(0, 1))).toEqual(["127.0.0.1"]);
 });
@@ -38,7 +38,7 @@ test("multicast DNS neither announces nor accepts an address of a host-internal 
   expect(withoutHostInternal(addresses, own)).toEqual(["/ip4/192.0.2.7/tcp/7946", "/ip4/192.168.122.9/tcp/7946"]);
 });
 
-test("what was asked for by name is told as it is, any port is not", () => {
+test("keeps an explicit listen address and omits one with port 0", () => {
   expect(reachableAddresses(["/ip4/192.168.122.1/tcp/7946", "/ip4/192.0.2.7/tcp/0"], own)).toEqual([
     "/ip4/192.168.122.1/tcp/7946",
   ]);
@@ -49,7 +49,7 @@ test.each([
   "/ip6/2001:db8::7/tcp/7946",
   "/ip6zone/eth0/ip6/fe80::7/tcp/7946",
   "/dns/h2.example.org/tcp/7946",
-])("%s is an address", (address) => {
+])("accepts the address %s", (address) => {
   expect(faultOfAddress(address)).toBeUndefined();
 });
 
@@ -60,6 +60,6 @@ test.each([
   ["/ip4/192.0.2.7", /TCP port/],
   ["/ip4/192.0.2.7/udp/7946/tcp/7946", /not an IP address or DNS name/],
   ["/unix/%2Frun%2Flibvirt%2Flibvirt-sock", /TCP port/],
-])("%s is none, and it is said why", (address, why) => {
+])("rejects the address %s with a reason", (address, why) => {
   expect(faultOfAddress(address)).toMatch(why);
 });

@@ -1,4 +1,7 @@
-/** Members that find each other on the local network, without an address on the list; strangers do not. */
+/**
+ * Tests that members without a listed address discover each other on the local network, and that non-members are
+ * ignored.
+ */
 import { createSocket } from "node:dgram";
 import type { AddressInfo } from "node:net";
 import { describe, expect, it } from "vitest";
@@ -6,7 +9,7 @@ import { Fleet, type FleetHost, type FleetInit } from "../../../../test/support/
 
 const soon = { timeout: 15_000, interval: 20 };
 
-/** A port that no mDNS of this machine uses, so that the test hears its own hosts only. */
+/** Returns an unused UDP port, so that the test receives mDNS traffic only from its own hosts. */
 async function freeUdpPort(): Promise<number> {
   const socket = createSocket("udp4");
   await new Promise<void>((resolve) => socket.bind(0, resolve));
@@ -25,8 +28,8 @@ async function startHosts(count: number, port: number, init: FleetInit["init"] =
 
 const stateOf = ({ network }: FleetHost) => network.members().map(({ state }) => state);
 
-describe("members without an address on the list", () => {
-  it("find each other on the local network, and are joined once", async () => {
+describe("members without a working listed address", () => {
+  it("discover each other on the local network and open a single connection", async () => {
     await using fleet = await startHosts(2, await freeUdpPort());
     for (const [index, { network }] of fleet.hosts.entries()) {
       network.replaceMembers(fleet.membersFor(index).map((member) => ({ ...member, addresses: [] })));
@@ -36,7 +39,7 @@ describe("members without an address on the list", () => {
     expect(fleet.hosts.some(({ network }) => network.counters().discovered > 0)).toBe(true);
   });
 
-  it("are reached where the list's address is an old one", async () => {
+  it("connect although their listed addresses are stale", async () => {
     await using fleet = await startHosts(2, await freeUdpPort());
     for (const [index, { network }] of fleet.hosts.entries()) {
       const old = (address: string) => address.replace(/\/tcp\/\d+$/, "/tcp/1");
@@ -48,8 +51,8 @@ describe("members without an address on the list", () => {
   });
 });
 
-describe("a fleet in which every address is an old one", () => {
-  it("finds itself although nothing is set, once no host has heard another for a while", async () => {
+describe("a fleet in which every listed address is stale", () => {
+  it("reconnects by on-demand discovery once no host has reached a peer for a while", async () => {
     const port = await freeUdpPort();
     await using fleet = await startHosts(3, port, () => ({ mdns: { port, always: false } }));
     for (const [index, { network }] of fleet.hosts.entries()) {
@@ -65,8 +68,8 @@ describe("a fleet in which every address is an old one", () => {
   });
 });
 
-describe("a stranger on the local network", () => {
-  it("who answers in the same fleet's name is neither kept nor dialled", async () => {
+describe("a non-member on the local network", () => {
+  it("is neither stored nor dialed when it responds with the fleet's service name", async () => {
     await using fleet = await startHosts(3, await freeUdpPort());
     const [h0, h1] = [fleet.host(0), fleet.host(1)];
     for (const { network } of [h0, h1]) {

@@ -1,4 +1,7 @@
-/** Runs in a network namespace of its own: starts a host while its second address is missing, and prints where it listens. */
+/**
+ * Runs in its own network namespace. Starts a host while its second address is missing, and prints the listen
+ * addresses.
+ */
 import { execFileSync } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { Fleet } from "../../../../test/support/peer-fleet.ts";

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
 
-it("starts with the address that it has, and listens on the other once that is back", async () => {
+it("starts listening on the available address, and adds the missing one when it returns", async () => {
   const host = fileURLToPath(new URL("missing-address-host.ts", import.meta.url));
   const { stdout } = await promisify(execFile)("unshare", ["--net", process.execPath, host], { timeout: 30_000 });
   expect(stdout.split("\n").filter((line) => /^(\/ip4|address-missing)/.test(line))).toEqual([

@@ -1,4 +1,4 @@
-/** Where a silent member's name leads, when its addresses on the member list lead nowhere. */
+/** Tests the DNS lookup of members that are unreachable at their listed addresses. */
 import { expect, it, vi } from "vitest";
 import { NameLookup, type Resolve } from "../../src/discovery/name-lookup.ts";
 import type { Member } from "../../src/peer-network.ts";
@@ -7,7 +7,7 @@ const h2: Member = { hostId: "h2", peerId: "2", role: "voter", addresses: ["/ip4
 const addresses = (...texts: readonly string[]) =>
   vi.fn<Resolve>(async () => texts.map((address) => ({ address, family: address.includes(":") ? 6 : 4 })));
 
-it("is asked after 5 s of silence and every 30 s from then on, and is forgotten when the member is heard", async () => {
+it("looks up a member after 5 s and then every 30 s, and forgets the result when the member is reachable", async () => {
   const resolve = addresses("192.0.2.2", "192.0.2.102", "2001:db8::2", "127.0.1.1");
   const names = new NameLookup({ resolve });
   for (let ms = 0; ms < 5_000; ms += 100) names.look(ms, [h2]);
@@ -23,7 +23,7 @@ it("is asked after 5 s of silence and every 30 s from then on, and is forgotten 
   expect(names.addressesOf(h2)).toEqual([]);
 });
 
-it("is looked up for one member at a time, and a name that leads nowhere harms no other", async () => {
+it("looks up one member at a time, and continues after a name fails to resolve", async () => {
   const asked = Promise.withResolvers<never>();
   const resolve = vi.fn<Resolve>().mockReturnValueOnce(asked.promise).mockImplementation(addresses("192.0.2.103"));
   const names = new NameLookup({ resolve });

@@ -11,8 +11,8 @@ function clockAt() {
   return { clock, pass };
 }
 
-describe("a clock that stands still while its process does", () => {
-  it("goes with the time while ticks come as they are due", () => {
+describe("AwakeClock", () => {
+  it("follows real time while ticks are punctual", () => {
     const { clock, pass } = clockAt();
     const startMs = clock.nowMs;
     for (let tick = 0; tick < 50; tick += 1) {
@@ -23,7 +23,7 @@ describe("a clock that stands still while its process does", () => {
     expect(clock.lagMs).toBe(0);
   });
 
-  it("counts two ticks of a sleep of a minute", () => {
+  it("counts only two ticks of a one-minute stall", () => {
     const { clock, pass } = clockAt();
     const startMs = clock.nowMs;
     pass(60_000);
@@ -34,21 +34,21 @@ describe("a clock that stands still while its process does", () => {
   });
 });
 
-describe("times that follow from T_fence", () => {
-  it.each([2_000, 4_000, 10_000, 30_000])("give up a SYN without an answer in good time (%i ms)", (fenceMs) => {
+describe("timeouts derived from T_fence", () => {
+  it.each([2_000, 4_000, 10_000, 30_000])("time out an unanswered SYN early (T_fence %i ms)", (fenceMs) => {
     const { connectMs } = peerTiming(fenceMs);
     expect(connectMs).toBeGreaterThanOrEqual(400);
-    // The kernel repeats a lost SYN after a second: where a heal is to be noticed soon, a new one is there before.
+    // The kernel retransmits a lost SYN after a second. With a short T_fence, the redial must come sooner.
     if (fenceMs <= 4_000) expect(connectMs).toBeLessThan(1_000);
   });
 
-  it.each([2_000, 4_000, 10_000, 30_000])("notice a silent peer within half of %i ms", (fenceMs) => {
+  it.each([2_000, 4_000, 10_000, 30_000])("detect an unresponsive peer within half of T_fence (%i ms)", (fenceMs) => {
     const { suspectMs, confirmMs, tickMs } = peerTiming(fenceMs);
     expect(suspectMs + confirmMs + 2 * tickMs).toBeLessThanOrEqual(fenceMs / 2);
   });
 
   it.each([2_000, 4_000, 10_000, 30_000])(
-    "suspect no peer in vain whose heartbeat is a tick late (%i ms)",
+    "do not suspect a peer whose heartbeat is one tick late (T_fence %i ms)",
     (fenceMs) => {
       const timing = peerTiming(fenceMs);
       expect(suspicionMs(timing, timing.beatMs)).toBe(timing.suspectMs);
@@ -63,7 +63,7 @@ describe("times that follow from T_fence", () => {
     [60, 1_000],
     [61, 1_200],
     [99, 1_600],
-  ])("give each of %i links its heartbeat every %i ms, and suspicion waits for the turn", (links, pauseMs) => {
+  ])("give each of %i links a heartbeat every %i ms, and extend the suspicion timeout to match", (links, pauseMs) => {
     const timing = peerTiming(4_000);
     expect(Math.round(beatPauseMs(timing, links, 30))).toBe(pauseMs);
     expect(suspicionMs(timing, pauseMs)).toBe(Math.max(1_250, pauseMs + 2 * timing.tickMs));

@@ -1,13 +1,13 @@
-/** A machine with a copy of another one's key is noticed, and takes neither its place nor its messages. */
+/** Tests that a machine with a copy of a member's key is detected, and takes over neither its link nor its messages. */
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost } from "../../../../test/support/peer-fleet.ts";
 import { createHostKey, type HostKey } from "../../src/identity/host-key.ts";
 
 const soon = { timeout: 15_000, interval: 20 };
-/** Where the observer listens; the host is at the second one, its copy at the first. */
+/** The observer's listen addresses. The original host connects to the second, and its clone to the first. */
 const both = ["/ip4/127.0.0.1/tcp/0", "/ip6/::1/tcp/0"];
 
-/** Two keys of which the first one's host dials the other. */
+/** Returns two keys, ordered so that the host with the first dials the host with the second. */
 async function keysInOrder(): Promise<readonly [HostKey, HostKey]> {
   const [a, b] = await Promise.all([createHostKey(), createHostKey()]);
   return a.peerId < b.peerId ? [a, b] : [b, a];
@@ -33,7 +33,7 @@ async function withCopy(observerFirst: boolean, tell: (hosts: readonly FleetHost
 
   await using copies = new Fleet({ init: () => ({ self: "h1", listen: both.slice(0, 1) }) });
   const copy = await copies.add(host.key);
-  // It is not where the list has it, so it dials every member.
+  // The clone is not at its listed address, so it dials every member.
   copy.network.replaceMembers([of(observer, only(observer.network.addresses, "ip4")), of(host, [])]);
   await tell([observer, host, copy]);
 }
@@ -42,7 +42,7 @@ describe("a second machine with the key of a member", () => {
   it.each([
     ["the member dials", false],
     ["the observer dials", true],
-  ])("is named and kept out while the first is heard, and let in when that one is gone (%s)", (_, observerFirst) =>
+  ])("is reported and refused while the original is reachable, and accepted once the original is gone (%s)", (_, observerFirst) =>
     withCopy(observerFirst, async ([observer, host, copy]) => {
       const seen = () => observer?.network.members()[0];
       await expect.poll(() => seen()?.twins, soon).toEqual(["::1", "127.0.0.1"]);

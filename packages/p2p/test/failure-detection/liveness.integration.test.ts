@@ -1,4 +1,6 @@
-/** How soon a dead peer is noticed, that a live one is not taken for dead, and how soon two meet again. */
+/**
+ * Tests how quickly a dead peer is detected, that a live peer is not declared dead, and how quickly peers reconnect.
+ */
 
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost, startFleet } from "../../../../test/support/peer-fleet.ts";
@@ -17,7 +19,7 @@ function events({ network }: FleetHost): (PeerUp | PeerDown)[] {
   return told;
 }
 
-/** A host here and one in a process of its own, connected. */
+/** Starts a host in this process and one in a child process, and connects them. */
 async function startPair(fleet: Fleet) {
   const host = await fleet.add();
   const child = await startPeerChild("child", fenceMs);
@@ -28,7 +30,7 @@ async function startPair(fleet: Fleet) {
   return { host, child, told };
 }
 
-/** Milliseconds until the next event after `act`. */
+/** Runs `action` and returns the milliseconds until the next event. */
 async function untilNext(told: readonly unknown[], act: () => void): Promise<number> {
   const count = told.length;
   using stopwatch = new AwakeStopwatch();
@@ -38,7 +40,7 @@ async function untilNext(told: readonly unknown[], act: () => void): Promise<num
 }
 
 describe("a peer", () => {
-  it("that is killed is noticed at once, well below half of T_fence", async () => {
+  it("is reported down well within half of T_fence when it is killed", async () => {
     await using fleet = new Fleet({ fenceMs });
     const { child, told } = await startPair(fleet);
     await using _ = child;
@@ -46,7 +48,7 @@ describe("a peer", () => {
     expect(told[1]).toMatchObject({ kind: "down", host: "child", reason: "closed" });
   });
 
-  it("that is stopped is noticed within half of T_fence, and is there again when it goes on", async () => {
+  it("is reported down within half of T_fence when it is stopped, and up again when it continues", async () => {
     await using fleet = new Fleet({ fenceMs });
     const { host, child, told } = await startPair(fleet);
     await using _ = child;
@@ -57,7 +59,7 @@ describe("a peer", () => {
     expect(told[2]).toMatchObject({ kind: "up", host: "child", isSameLink: true });
   });
 
-  it("behind a cut wire is noticed within half of T_fence, and dialled again after the heal", async () => {
+  it("is reported down within half of T_fence when partitioned, and is redialed after the partition heals", async () => {
     await using fleet = new Fleet({ fenceMs });
     await fleet.add();
     await fleet.add();
@@ -84,7 +86,7 @@ describe("a peer", () => {
     expect(told[0]?.[1]).toMatchObject({ kind: "up", downMs: expect.any(Number) });
   });
 
-  it("is not called dead by a host that was itself busy", async () => {
+  it("is not reported down by a host that was itself stalled", async () => {
     await using fleet = await startFleet(2, { fenceMs });
     const told = fleet.hosts.flatMap((host) => [events(host)]);
     const startedMs = performance.now();
@@ -94,14 +96,14 @@ describe("a peer", () => {
     expect(told.flat()).toEqual([]);
   });
 
-  it("has a round trip below its heartbeat's pause", async () => {
+  it("has a measured round-trip time below the heartbeat interval", async () => {
     await using fleet = await startFleet(2, { fenceMs });
     await expect.poll(() => fleet.host(0).network.members()[0]?.roundTripMs, soon).toBeLessThan(100);
   });
 });
 
 describe("the member list", () => {
-  it("lets only the lower peer id dial, and joins each pair once", async () => {
+  it("lets only the lower peer id dial, and gives each pair one connection", async () => {
     await using fleet = await startFleet(4, { fenceMs });
     const ids = fleet.hosts.map(({ network }) => network.peerId).sort();
     for (const { network } of fleet.hosts) {
@@ -110,9 +112,9 @@ describe("the member list", () => {
     }
   });
 
-  it("cuts a host that is taken off it, and does not let it in again", async () => {
+  it("disconnects a removed host and refuses its reconnects", async () => {
     await using fleet = await startFleet(2, { fenceMs });
-    // The lower peer id dials: take that one off, so that it tries.
+    // Remove the host with the lower peer id, because that host dials and will try to reconnect.
     const [dialling, dialled] = [...fleet.hosts].sort((a, b) => (a.network.peerId < b.network.peerId ? -1 : 1));
     if (dialling === undefined || dialled === undefined) throw new RangeError("two hosts were started");
     const [cut, cutting] = [events(dialling), events(dialled)];

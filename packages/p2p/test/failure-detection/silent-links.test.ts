@@ -1,4 +1,7 @@
-/** What becomes of a connection whose peer says nothing: cut behind a broken path, kept where the other kernel answers. */
+/**
+ * Tests the handling of an unresponsive peer's connection: it is closed if the path is broken, and kept if the peer's
+ * kernel acknowledges data.
+ */
 import { createServer, connect as dial, type Socket } from "node:net";
 import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
@@ -20,26 +23,26 @@ const table = `
    1: B80D0120000000000000000001000000:1F0A B80D0120000000000000000002000000:C350 01 00000000:00000000 00:00000000
 `;
 
-describe("the kernel's table", () => {
+describe("the kernel's TCP table", () => {
   it.each([
     ["/ip4/10.0.0.2/tcp/50000", "arrived"],
     ["/ip4/10.0.0.3/tcp/50000", "repeated"],
     ["/ip4/10.0.0.7/tcp/50000", "repeated-large"],
-    // Two connections, and on one of them something is not acknowledged yet.
+    // Two connections, one of which has unacknowledged data.
     ["/ip4/10.0.0.6/tcp/50000", "under-way"],
-    // Not established any more.
+    // The connection is no longer established.
     ["/ip4/10.0.0.4/tcp/50000", undefined],
-    // At a socket for both families.
+    // An IPv4 peer of a dual-stack socket.
     ["/ip4/10.0.0.5/tcp/50000", "arrived"],
     ["/ip6/2001:db8::2/tcp/50000", "arrived"],
     ["/ip6/2001:0db8:0:0::2/tcp/50000", "arrived"],
     ["/ip4/10.0.0.2/tcp/50001", undefined],
     ["/dns4/host2/tcp/50000", undefined],
-  ])("says what became of what was sent to %s: %s", (remote, arrival) => {
+  ])("gives the delivery state of %s as %s", (remote, arrival) => {
     expect(arrivalAt(parseKernelAcks(table), multiaddr(remote))).toBe(arrival);
   });
 
-  it("has a connection whose other end reads nothing, and its bytes arrive all the same", async () => {
+  it("reports data as delivered even if the receiving process does not read it", async () => {
     const held: Socket[] = [];
     const server = createServer((socket) => held.push(socket.pause()));
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
@@ -54,7 +57,7 @@ describe("the kernel's table", () => {
   });
 });
 
-describe("the link of a silent peer", () => {
+describe("the link of an unresponsive peer", () => {
   const remote = "10.0.0.2 50000";
 
   function silentPeer(arrival: Arrival | undefined) {
@@ -86,15 +89,15 @@ describe("the link of a silent peer", () => {
   }
 
   it.each<[string, Arrival | undefined]>([
-    ["nothing arrives, so that it can be dialled anew", "repeated"],
-    ["the kernel does not know", undefined],
-  ])("is cut at once where %s", async (_, arrival) => {
+    ["the kernel is retransmitting", "repeated"],
+    ["the kernel's table lacks the connection", undefined],
+  ])("is closed immediately if %s", async (_, arrival) => {
     const { cutsMs, pass } = silentPeer(arrival);
     await pass(500);
     expect(cutsMs).toEqual([0]);
   });
 
-  it("is kept as long as the other kernel answers, but not for ever", async () => {
+  it("is kept while the peer's kernel acknowledges data, up to a limit", async () => {
     const { cutsMs, pass, reads } = silentPeer("arrived");
     await pass(4_000);
     expect(cutsMs).toEqual([]);
@@ -103,7 +106,7 @@ describe("the link of a silent peer", () => {
     expect(cutsMs).toEqual([4_000]);
   });
 
-  it("is looked at again at once while the kernel cannot know yet", async () => {
+  it("is checked again at the next tick while an acknowledgment is pending", async () => {
     const { acks, cutsMs, pass } = silentPeer("under-way");
     await pass(300);
     expect(cutsMs).toEqual([]);
@@ -116,13 +119,13 @@ describe("the link of a silent peer", () => {
     ["repeated-large", 1],
     ["arrived", 0],
     [undefined, 0],
-  ])("is cut before the peer is down only if the kernel retransmits: %s", async (arrival, cuts) => {
+  ])("is closed before the peer is down only if the kernel retransmits: %s", async (arrival, cuts) => {
     const { cutsMs, cutEarly } = silentPeer(arrival);
     await cutEarly();
     expect(cutsMs).toHaveLength(cuts);
   });
 
-  it("is cut when the path breaks while it is kept", async () => {
+  it("is closed if the path breaks while the link is being kept", async () => {
     const { acks, cutsMs, pass } = silentPeer("arrived");
     await pass(1_500);
     acks.arrival = "repeated";

@@ -1,6 +1,6 @@
 /**
- * The four ways in which libp2p's gossip goes silent. Each is shown twice: with its guard nothing is lost, and without it the loss
- * is real. Pulls of gaps are off where they would repair what the guard is for.
+ * The four ways in which libp2p's gossip fails silently. Each is tested twice: with its guard nothing is lost, and
+ * without it the loss occurs. Gap pulls are disabled where they would mask the guard's effect.
  */
 
 import { multiaddr } from "@multiformats/multiaddr";
@@ -12,9 +12,11 @@ import type { PeerGuards } from "../../src/peer-internals.ts";
 import { AwakeStopwatch } from "../support/awake-stopwatch.ts";
 import { push } from "../support/peer-messages.ts";
 
-/** What a loss lasts for before it is called one. */
+/** How long to wait before concluding that gossip is lost. */
 const forEverMs = 2_500;
-/** For what has to arrive, but in no particular time. The slowest guard asks once more, cuts and redials: three seconds. */
+/**
+ * Generous timeout for gossip that must arrive. The slowest guard takes three seconds to retry, disconnect and redial.
+ */
 const eventuallyMs = 20_000;
 
 async function becomesTrue(condition: () => boolean, withinMs: number): Promise<boolean> {
@@ -34,12 +36,13 @@ function arrives(host: FleetHost, seq: number, timeout: number): Promise<boolean
 
 describe("more than ten peers on one address", () => {
   async function gossipOfOneAmongMany(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
-    // A star: the hub has all others on its one address. No pulls: gossip itself is to arrive.
+    // A star topology, in which the hub sees all peers at the same IP address. Pulls are disabled, so only gossip can
+    // deliver.
     const knows = (index: number, other: number) => index === 0 || other === 0;
     await using fleet = await startFleet(16, { knows, guards: { pullGaps: false, cutSilent: false, ...guards } }, "up");
     const leaf = fleet.host(1);
     await expect.poll(() => fleet.host(0).network.node?.services.gossip.getPeers()).toHaveLength(15);
-    // The hub forms its opinion of its peers in the first second; what counts is what it hears after that.
+    // The hub scores its peers during the first second, so only gossip sent after that counts.
     const startedMs = performance.now();
     let settled = Number.POSITIVE_INFINITY;
     let seq = 0;
@@ -51,16 +54,16 @@ describe("more than ten peers on one address", () => {
     }, withinMs);
   }
 
-  it("hear each other, because many peers on one address are not held against them", async () => {
+  it("exchange gossip, because sharing an address is not penalized", async () => {
     expect(await gossipOfOneAmongMany({})).toBe(true);
   });
 
-  it("would not, with libp2p's default", async () => {
+  it("lose gossip with libp2p's default colocation penalty", async () => {
     expect(await gossipOfOneAmongMany({ colocationWeight: -5 }, forEverMs)).toBe(false);
   });
 });
 
-describe("two connections between two hosts, of which one dies", () => {
+describe("gossip after one of two connections between two hosts dies", () => {
   const silentMs = 6_000;
 
   async function gossipAfterTheDeathOfOne(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
@@ -74,10 +77,10 @@ describe("two connections between two hosts, of which one dies", () => {
     const second = await dialling.network.node?.dial(address, { force: true });
     const member = fleet.membersFor(9).find(({ hostId }) => hostId === dialled.hostId);
     if (second === undefined || member === undefined) throw new RangeError("the test has not started");
-    // Votes and heartbeats move to the second connection, as after two dials at the same moment; gossip stays where it was.
+    // Votes and heartbeats move to the second connection, as after two simultaneous dials. Gossip stays on the first.
     await dialling.network.links?.open(second, member, AbortSignal.timeout(eventuallyMs));
     await expect.poll(() => dialled.network.links?.get(dialling.hostId)?.isWhole).toBe(true);
-    // Only now does gossip know of the second connection on both sides, and has left its streams on the first.
+    // Wait until gossipsub on both sides knows of the second connection and has kept its streams on the first.
     await expect.poll(() => identified).toBe(2);
     first?.abort(new DOMException("cut by the test", "AbortError"));
     let seq = 0;
@@ -88,44 +91,44 @@ describe("two connections between two hosts, of which one dies", () => {
     }, withinMs);
   }
 
-  it("go on gossiping, because a peer without streams is cut and dialled anew", async () => {
+  it("resumes, because the stream guard disconnects and redials the peer", async () => {
     expect(await gossipAfterTheDeathOfOne({ endOlder: false, negotiationMs: 500 })).toBe(true);
   });
 
-  it("go on at once where the newer connection ends the older", async () => {
+  it("continues when the newer connection closes the older one", async () => {
     expect(await gossipAfterTheDeathOfOne({})).toBe(true);
   });
 
-  it("would be silent for ever without the two guards", async () => {
+  it("never resumes without these two guards", async () => {
     expect(await gossipAfterTheDeathOfOne({ endOlder: false, cutSilent: false, negotiationMs: 500 }, silentMs)).toBe(
       false,
     );
   });
 });
 
-describe("a message above the limit", () => {
+describe("an oversized gossip message", () => {
   async function gossipAfterOversize(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
     await using fleet = await startFleet(2, { guards });
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const huge = { ...push("h0", 1), fleet: "x".repeat(600 * 1024) };
     const outcome = a.network.broadcast(huge);
     expect(outcome.kind).toBe(guards.checkSize === false ? "queued" : "dropped");
-    // Gossip is only lost once the receiver has met the big one.
+    // Later gossip is lost only after the receiver has processed the oversized message.
     a.network.broadcast(push("h0", 2));
     await arrives(b, 2, 500);
     a.network.broadcast(push("h0", 3));
     return await arrives(b, 3, withinMs);
   }
 
-  it("is refused before it is published, and what follows arrives", async () => {
+  it("is refused before it is published, and later gossip arrives", async () => {
     expect(await gossipAfterOversize({ pullGaps: false, cutSilent: false })).toBe(true);
   });
 
-  it("would silence all that follows, without the check of its size", async () => {
+  it("blocks all later gossip if the size check is disabled", async () => {
     expect(await gossipAfterOversize({ checkSize: false, pullGaps: false, cutSilent: false }, forEverMs)).toBe(false);
   });
 
-  it("is got over by pulls and a new connection, should a peer publish one", async () => {
+  it("from a peer does not block later gossip, thanks to pulls and reconnecting", async () => {
     expect(await gossipAfterOversize({ checkSize: false })).toBe(true);
   });
 });
@@ -141,7 +144,7 @@ describe("a frozen peer that connects first", () => {
       const member = { hostId: "frozen", peerId: frozenKey.peerId, addresses: [], role: "member" as const };
       hub.network.replaceMembers([member, ...fleet.membersFor(0)]);
       const { node } = hub.network;
-      // As when its link opens: this starts gossip with it.
+      // The identify exchange starts gossip with the frozen peer, as when its link opens.
       await node?.services.identify.identify(await node.dial(frozen.getMultiaddrs()));
       healthy.network.replaceMembers(fleet.membersFor(1));
       const served = () => hasGossip(healthy.network, hub.network.peerId);
@@ -151,11 +154,11 @@ describe("a frozen peer that connects first", () => {
     }
   }
 
-  it("delays a healthy one by two seconds at most", async () => {
+  it("delays gossip with a healthy peer by at most two seconds", async () => {
     expect(await isHealthyOneServed({})).toBe(true);
   });
 
-  it("would delay it by ten and more, with libp2p's time for choosing a protocol", async () => {
+  it("delays gossip with a healthy peer for longer with libp2p's default negotiation timeout", async () => {
     expect(await isHealthyOneServed({ negotiationMs: 10_000 })).toBe(false);
   });
 });

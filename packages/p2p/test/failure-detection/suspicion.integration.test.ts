@@ -1,4 +1,4 @@
-/** Suspect, then ask, then call down: what others say of a peer that is not heard here. */
+/** Tests direct and indirect probing of an unresponsive peer before it is reported down. */
 
 import { describe, expect, it } from "vitest";
 import { Fleet, type FleetHost } from "../../../../test/support/peer-fleet.ts";
@@ -19,8 +19,8 @@ function downs({ network }: FleetHost): PeerDown[] {
 const statusOf = ({ network }: FleetHost, host: string) =>
   network.members().find(({ member }) => member.hostId === host);
 
-describe("a peer that is not heard", () => {
-  it("but that another host hears is down with that host's word, not dead", async () => {
+describe("an unresponsive peer", () => {
+  it("is reported down together with the hosts that still reach it", async () => {
     await using wired = await startWiredFleet({ fenceMs }, "up");
     const { fleet } = wired;
     const told = downs(fleet.host(0));
@@ -33,7 +33,7 @@ describe("a peer that is not heard", () => {
     expect(statusOf(fleet.host(0), "h1")?.heardBy).toEqual([]);
   });
 
-  it("by any other host is down without such a word, and no host's silence delays it", async () => {
+  it("is reported down within half of T_fence when no other host reaches it either", async () => {
     await using fleet = new Fleet({ fenceMs });
     for (let index = 0; index < 2; index += 1) await fleet.add();
     await using child = await startPeerChild("child", fenceMs);
@@ -52,8 +52,8 @@ describe("a peer that is not heard", () => {
   });
 });
 
-describe("in a fleet where heartbeats take turns", () => {
-  it("a live peer stays up, and a stopped one is noticed by all others within half of T_fence", async () => {
+describe("with staggered heartbeats", () => {
+  it("a live peer stays up, and all hosts detect a stopped peer within half of T_fence", async () => {
     const fenceMs = 4_000;
     await using fleet = new Fleet({ fenceMs, internals: () => ({ beatPeersMax: 2 }) });
     for (let index = 0; index < 5; index += 1) await fleet.add();
@@ -72,9 +72,9 @@ describe("in a fleet where heartbeats take turns", () => {
           .network.members()
           .map(({ heardAgeMs }) => heardAgeMs ?? 0),
       );
-    // Turns come: every peer is heard again and again although each heartbeat goes to two only.
+    // Every peer keeps sending heartbeats, although each round goes to only two links.
     for (let look = 0; look < 5; look += 1) await expect.poll(heardMs, soon).toBeLessThan(fenceMs / 5);
-    // The first heartbeats of all links come together; from the second on each link has its own turn.
+    // The first heartbeats of all links are simultaneous. From the second on they are staggered.
     const spreadMs = () => {
       const ages = fleet.hosts.map((host) => statusOf(host, "child")?.heardAgeMs ?? 0);
       return Math.max(...ages) - Math.min(...ages);

@@ -7,7 +7,7 @@ import type { PeerLinks } from "../../src/transport/peer-links.ts";
 
 const timing = peerTiming(4_000);
 
-/** One peer that was heard at 1,000 ms, among links of which none can be asked. */
+/** Sets up one peer, last seen at 1,000 ms, and no links to probe through. */
 function onePeer() {
   const links = { get: () => undefined, all: () => [], beatPauseMs: timing.beatMs } as unknown as PeerLinks;
   const record = new PeerRecord({ hostId: "h2", peerId: "p2", addresses: [], role: "voter" }, 0);
@@ -16,7 +16,7 @@ function onePeer() {
   return { record, suspicions: new Suspicions({ self: "h1", links, timing, tally, record: () => record }) };
 }
 
-it("say to the millisecond when a silent peer is due to be suspected, and then to be called down", () => {
+it("computes exactly when an unresponsive peer becomes suspect, and when it is down", () => {
   const { record, suspicions } = onePeer();
   const suspectAtMs = 1_000 + timing.suspectMs;
   expect(suspicions.dueMs(record, 1_500)).toBe(suspectAtMs);
@@ -30,7 +30,7 @@ it("say to the millisecond when a silent peer is due to be suspected, and then t
   expect(suspicions.isGone(record, downAtMs)).toBe(true);
 });
 
-it("are put off by a word of the peer", () => {
+it("clears the suspicion when a frame arrives from the peer", () => {
   const { record, suspicions } = onePeer();
   suspicions.isGone(record, 1_000 + timing.suspectMs + 1);
   record.heard(2_400);

@@ -3,7 +3,7 @@ import { GossipHistory } from "../../src/gossip/gossip-history.ts";
 import { historyBatches } from "../../src/peer-limits.ts";
 import { encodeFrame } from "../../src/schemas/wire-codec.ts";
 
-test("the history keeps its latest batches, and no memory of the frames that were encoded between them", () => {
+test("the history keeps its latest batches without retaining the encoder's shared buffers", () => {
   const history = new GossipHistory(1);
   const sent = Array.from({ length: 2 * historyBatches }, (_, index) => {
     encodeFrame("other traffic".repeat(1_000));

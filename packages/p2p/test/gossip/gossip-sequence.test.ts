@@ -10,27 +10,27 @@ function greeted(seq = 0): GossipSequence {
   return sequence;
 }
 
-describe("one origin's numbers", () => {
-  it("are new once, and replayed after that", () => {
+describe("GossipSequence", () => {
+  it("classifies a batch as new the first time and as replayed after that", () => {
     const sequence = greeted();
     expect(sequence.receive({ life, seq: 1 }, "gossip")).toBe("new");
     expect(sequence.receive({ life, seq: 1 }, "gossip")).toBe("replayed");
   });
 
-  it("of an earlier life are replayed, and a later life begins anew", () => {
+  it("treats batches of an earlier agent run as replayed, and starts over for a later run", () => {
     const sequence = greeted(7);
     expect(sequence.receive({ life: life - 1, seq: 99 }, "gossip")).toBe("replayed");
     expect(sequence.receive({ life: life + 1, seq: 3 }, "gossip")).toBe("new");
     expect(sequence.takeHole(1_000)).toBeUndefined();
   });
 
-  it("of a smaller life count again once the origin greets with it: its clock was set back", () => {
+  it("accepts a lower run number from a hello, as after the origin's clock was set back", () => {
     const sequence = greeted(7);
     sequence.greet({ life: 2, seq: 0 });
     expect(sequence.receive({ life: 2, seq: 1 }, "gossip")).toBe("new");
   });
 
-  it("leave a hole that is asked for when it is 200 ms old, and not before", () => {
+  it("requests a gap once it is 200 ms old", () => {
     const sequence = greeted();
     sequence.receive({ life, seq: 4 }, "gossip");
     expect(sequence.takeHole(0)).toBeUndefined();
@@ -38,7 +38,7 @@ describe("one origin's numbers", () => {
     expect(sequence.takeHole(200)).toEqual({ life, from: 1, to: 3 });
   });
 
-  it("show that the last one is missing, by what the origin announces", () => {
+  it("detects missing trailing batches from the origin's announced position", () => {
     const sequence = greeted(3);
     sequence.announce({ life, seq: 5 });
     sequence.takeHole(0);
@@ -48,14 +48,14 @@ describe("one origin's numbers", () => {
     expect(sequence.takeHole(1_000)).toBeUndefined();
   });
 
-  it("that come late after a pull are duplicates and no attack", () => {
+  it("classifies a batch that arrives after being pulled as a duplicate, not a replay", () => {
     const sequence = greeted();
     sequence.receive({ life, seq: 2 }, "gossip");
     sequence.receive({ life, seq: 1 }, "pull");
     expect(sequence.receive({ life, seq: 1 }, "gossip")).toBe("duplicate");
   });
 
-  it("are given up after three pulls, and counted as lost", () => {
+  it("gives up on a gap after three pulls and counts its batches as lost", () => {
     const sequence = greeted();
     sequence.receive({ life, seq: 3 }, "gossip");
     const holes = Array.from({ length: 40 }, (_, index) => sequence.takeHole(index * 100)).filter(Boolean);
@@ -64,14 +64,14 @@ describe("one origin's numbers", () => {
     expect(sequence.pullsWithoutGossip).toBe(3);
   });
 
-  it("that jump as far as a number can cost neither memory nor time", () => {
+  it("handles a huge jump in sequence numbers in constant time and memory", () => {
     const sequence = greeted();
     expect(sequence.receive({ life, seq: Number.MAX_SAFE_INTEGER }, "gossip")).toBe("new");
     expect(sequence.takeLost()).toBe(Number.MAX_SAFE_INTEGER - 1);
     expect(sequence.takeHole(10_000)).toBeUndefined();
   });
 
-  it("are told exactly once each, in whatever order and however often they come", () => {
+  it("delivers each batch exactly once, despite reordering and duplicates", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.integer({ min: 1, max: 30 }), fc.boolean()), { maxLength: 120 }), (arrivals) => {
         const sequence = greeted();

@@ -1,4 +1,4 @@
-/** Gossip that reaches all peers from its origin is not passed on; where a link is broken it comes through others. */
+/** Tests that gossip is relayed only while a link is broken. */
 import { expect, it } from "vitest";
 import { type FleetHost, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";
 import { push } from "../support/peer-messages.ts";
@@ -18,13 +18,13 @@ function gossipOf({ network }: FleetHost): Gossip {
   return network.node.services.gossip as unknown as Gossip;
 }
 
-/** Peers that a host passes gossip on to. */
+/** Returns the peers that a host relays gossip to. */
 function mesh(host: FleetHost): readonly string[] {
   const gossip = gossipOf(host);
   return gossip.getTopics().flatMap((topic) => gossip.getMeshPeers(topic));
 }
 
-it("in a whole fleet every host hears everything once, and none passes anything on", async () => {
+it("in a fully connected fleet, every host receives each batch once and nothing is relayed", async () => {
   await using fleet = await startFleet(5, { fenceMs });
   let copies = 0;
   for (const host of fleet.hosts) {
@@ -41,7 +41,7 @@ it("in a whole fleet every host hears everything once, and none passes anything 
   expect(fleet.hosts.flatMap(mesh)).toEqual([]);
 });
 
-it("a host hears through others what another says that it has no link to, until the link is back", async () => {
+it("gossip is relayed around a broken link until the link recovers", async () => {
   await using wired = await startWiredFleet({ fenceMs });
   const { fleet } = wired;
   const [here, there] = [fleet.host(0), fleet.host(1)];
@@ -55,7 +55,7 @@ it("a host hears through others what another says that it has no link to, until 
     return gossipHeard(here).length > 0;
   };
   await expect.poll(isHeard, soon).toBe(true);
-  // The wire's near end still acknowledges, so the silent link is kept for a while.
+  // The proxy's kernel still acknowledges data, so the unresponsive link is kept for a while.
   await expect.poll(() => mesh(here), soon).toEqual([fleet.host(2).network.peerId]);
   wired.heal();
   await fleet.connected();

@@ -1,4 +1,4 @@
-/** Two neighbouring releases in one fleet, and gossip that gets lost on the way. */
+/** Tests two adjacent releases in one fleet, and the recovery of lost gossip. */
 import { TopicValidatorResult } from "@libp2p/gossipsub";
 import { describe, expect, it } from "vitest";
 import { Fleet, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";
@@ -6,8 +6,8 @@ import { push, renewal } from "../support/peer-messages.ts";
 
 const soon = { timeout: 30_000, interval: 10 };
 
-describe("agents of two releases", () => {
-  it("that are neighbours speak the newest version that both know, gossip included", async () => {
+describe("protocol version negotiation", () => {
+  it("uses the newest version that both agents support, for gossip too", async () => {
     const internals = (index: number) => ({ majors: index === 0 ? [2, 1] : [1], features: [`r${index}`] });
     await using fleet = await startFleet(3, { internals });
     const [newer, older] = [fleet.host(0), fleet.host(1)];
@@ -20,14 +20,14 @@ describe("agents of two releases", () => {
     expect(newer.network.members()[0]?.features).toEqual(["r1"]);
   });
 
-  it("of the same newer release use the newer version", async () => {
+  it("uses the newer version between two agents of the newer release", async () => {
     await using fleet = await startFleet(2, { internals: () => ({ majors: [2, 1] }) });
     expect(fleet.host(0).network.links?.get("h1")?.major).toBe(2);
     fleet.host(0).network.broadcast(push("h0", 1));
     await expect.poll(() => gossipHeard(fleet.host(1)), soon).toEqual([1]);
   });
 
-  it("that share no version say so instead of guessing", async () => {
+  it("reports agents without a common version as incompatible", async () => {
     await using fleet = new Fleet({ internals: (index) => ({ majors: index === 0 ? [3, 2] : [1] }) });
     await fleet.add();
     await fleet.add();
@@ -38,8 +38,8 @@ describe("agents of two releases", () => {
   });
 });
 
-describe("gossip that gets lost", () => {
-  it("is pulled from its origin, be it in the middle or the last, and is told once", async () => {
+describe("lost gossip", () => {
+  it("is pulled from its origin and delivered once, even if it was the last batch", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const validators = b.network.node?.services.gossip.topicValidators;
@@ -57,7 +57,7 @@ describe("gossip that gets lost", () => {
     expect(b.network.counters()).toMatchObject({ "gap-lost": 0, replayed: 0 });
   });
 
-  it("would stay lost without pulls", async () => {
+  it("stays lost when pulls are disabled", async () => {
     await using fleet = await startFleet(2, { guards: { pullGaps: false } });
     const [a, b] = [fleet.host(0), fleet.host(1)];
     const validators = b.network.node?.services.gossip.topicValidators;

@@ -15,19 +15,19 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 const path = () => join(directory, hostKeyFile);
 
-describe("a host's key", () => {
-  it("is made once, for no other user to read, and is the same for ever", async () => {
+describe("the host key", () => {
+  it("is created once with mode 0600, and reused afterward", async () => {
     const made = await loadHostKey(directory);
     expect(statSync(path()).mode & 0o777).toBe(0o600);
     expect((await loadHostKey(directory)).peerId).toBe(made.peerId);
   });
 
-  it("is one and the same for two that ask at the same moment", async () => {
+  it("is the same for concurrent callers", async () => {
     const keys = await Promise.all([1, 2, 3, 4].map(() => loadHostKey(directory)));
     expect(new Set(keys.map(({ peerId }) => peerId)).size).toBe(1);
   });
 
-  it("is refused when a byte of it is another, and not replaced", async () => {
+  it("is rejected and not replaced when a byte is corrupt", async () => {
     await loadHostKey(directory);
     const text = readFileSync(path(), "utf8");
     const at = text.indexOf(" ") + 10;
@@ -37,19 +37,19 @@ describe("a host's key", () => {
     expect(readFileSync(path(), "utf8")).toBe(damaged);
   });
 
-  it.each(["", "berth-host-key-1", "something else entirely\n"])("is refused when the file says %j", async (text) => {
+  it.each(["", "berth-host-key-1", "something else entirely\n"])("is rejected when the file contains %j", async (text) => {
     writeFileSync(path(), text, { mode: 0o600 });
     await expect(loadHostKey(directory)).rejects.toMatchObject({ code: "STATE_FILE_CORRUPT" });
   });
 
-  it("is refused when others may read it, with the way to mend it", async () => {
+  it("is rejected with a remedy when other users can read it", async () => {
     await loadHostKey(directory);
     chmodSync(path(), 0o640);
     const refused = { code: "STATE_FILE_CORRUPT", remedy: expect.stringContaining("chmod 0600") };
     await expect(loadHostKey(directory)).rejects.toMatchObject(refused);
   });
 
-  it("signs the very bytes that libp2p would sign", async () => {
+  it("produces the same signatures as libp2p", async () => {
     const { privateKey } = await createHostKey();
     const message = Buffer.from("libp2p-pubsub:what a host says");
     const signature = await privateKey.sign(message);
@@ -59,7 +59,7 @@ describe("a host's key", () => {
 });
 
 describe("the private-network key", () => {
-  it("is read as it was made, and anything else is refused", () => {
+  it("is loaded from a generated file, while an invalid or missing file is rejected", () => {
     const file = join(directory, "network.key");
     writeFileSync(file, createNetworkKey());
     expect(loadNetworkKey(file).length).toBe(95);
@@ -69,7 +69,7 @@ describe("the private-network key", () => {
   });
 });
 
-describe("a network's settings", () => {
+describe("Libp2pNetwork", () => {
   const init = async () => ({
     fleet: "f",
     self: "h1",
@@ -79,12 +79,12 @@ describe("a network's settings", () => {
     fenceMs: 4_000,
   });
 
-  it("refuse a fleet id that does not fit into a protocol's name", async () => {
+  it("rejects a fleet id that is not valid in a protocol name", async () => {
     const settings = { ...(await init()), fleet: "a/b" };
     expect(() => new Libp2pNetwork(settings)).toThrow(expect.objectContaining({ code: "CONFIG_INVALID" }));
   });
 
-  it("refuse a member list with a wrong peer id, or a host that stands there twice", async () => {
+  it("rejects a member list with an invalid peer id or a duplicate host", async () => {
     const settings = await init();
     const member = { hostId: "h2", peerId: (await createHostKey()).peerId, addresses: [], role: "voter" as const };
     for (const members of [[{ ...member, peerId: "nobody" }], [member, member]]) {
@@ -94,7 +94,7 @@ describe("a network's settings", () => {
     }
   });
 
-  it("say what cannot be listened on", async () => {
+  it("fails to start on an address that it cannot bind", async () => {
     const network = new Libp2pNetwork({ ...(await init()), listen: ["/ip4/192.0.2.1/tcp/1"] });
     await expect(network.start()).rejects.toMatchObject({ code: "OPERATION_FAILED" });
     expect(network.send("h2", { kind: "config-notice" } as never)).toEqual({ kind: "dropped", reason: "not-started" });

@@ -12,7 +12,7 @@ const request: Extension = { kind: "extend", cfg: 2, inc: 1_000_003, life: 2 ** 
 const route = { fleet: "f", from: "h1", to: "h2" };
 const keys = { h1: generateKeyPairSync("ed25519"), h2: generateKeyPairSync("ed25519") };
 
-test("a datagram is small, and is accepted only unchanged, from its signer, by its addressee, in its fleet", () => {
+test("a datagram is small, and is accepted only if it is unaltered and its signer, recipient and fleet match", () => {
   const bytes = encodeDatagram(request, route, keys.h1.privateKey);
   expect(bytes.length).toBeLessThan(200);
   expect(decodeDatagram(bytes, route, keys.h1.publicKey)).toEqual(request);
@@ -43,7 +43,7 @@ function channelOf(self: "h1" | "h2") {
   return { channel, seen };
 }
 
-test("a request is answered over the address that works, once a port that was taken is free", async () => {
+test("exchanges a request and its reply over the working address, after retrying a port that was in use", async () => {
   const [silent, working] = [ownLoopback(), ownLoopback()].map((ip) => ({ ip, port: 7946 }));
   if (silent === undefined || working === undefined) throw new Error("no addresses");
   const [h1, h2] = [channelOf("h1"), channelOf("h2")];
@@ -70,6 +70,6 @@ test.each([
   ["/ip6zone/eth0/ip6/fe80::1/tcp/1", [{ ip: "fe80::1%eth0", port: 1 }]],
   ["/dns4/localhost/tcp/7946", [{ ip: "127.0.0.1", port: 7946 }]],
   ["/ip4/0.0.0.0/tcp/0", []],
-])("the endpoints of %s", async (address, expected) => {
+])("derives the UDP endpoints of %s", async (address, expected) => {
   expect(await endpointsOf(address)).toEqual(expected);
 });

@@ -33,7 +33,7 @@ function useFakeTimers(): void {
   onTestFinished(() => void vi.useRealTimers());
 }
 
-it("the mesh follows a degree that is set while gossipsub runs", async () => {
+it("the mesh adapts to a degree that is set while gossipsub runs", async () => {
   const empty = { D: 0, Dlo: 0, Dhi: 6, Dout: 0, heartbeatInterval: 20 };
   const [here, there] = [await startNode(empty), await startNode(empty)];
   const { gossip } = here.services;
@@ -56,7 +56,7 @@ it("a stream that gossipsub failed to open is opened on request", async () => {
     failures += 1;
     throw new Error("timed out");
   };
-  // The peer learns of a subscription only through that stream.
+  // The peer learns of a subscription only through this host's outbound gossip stream.
   const subscribers = () => there.services.gossip.getSubscribers(topic);
   await expect.poll(() => failures > 0 && here.services.gossip.getSubscribers(topic).length > 0).toBe(true);
   await expect.poll(async () => (await here.peerStore.get(there.peerId)).protocols).toContain(protocols[0]);
@@ -66,7 +66,7 @@ it("a stream that gossipsub failed to open is opened on request", async () => {
   await expect.poll(subscribers).toHaveLength(1);
 });
 
-it("aligned heartbeats come on whole seconds", async () => {
+it("aligned heartbeats fire on whole seconds", async () => {
   useFakeTimers();
   const { gossip } = (await startNode()).services;
   const beats: number[] = [];
@@ -76,7 +76,7 @@ it("aligned heartbeats come on whole seconds", async () => {
   expect(beats.slice(1)).toEqual([1_001_000, 1_002_000, 1_003_000]);
 });
 
-it("scores decay only when the caller says so, once it has taken over", async () => {
+it("after the decay timer is taken over, scores decay only when the caller calls decay", async () => {
   useFakeTimers();
   const { gossip } = (await startNode()).services;
   const refresh = vi.spyOn((gossip as unknown as { score: { refreshScores(): void } }).score, "refreshScores");

@@ -7,14 +7,17 @@ import { patchedNoise } from "../../src/patches/noise.ts";
 
 type Maker = ReturnType<typeof noise>;
 
-/** What noise asks of libp2p. */
+/** Returns the libp2p components that noise needs. */
 async function components(log: MessageStream["log"]) {
   const { privateKey } = await createHostKey();
   const logger = { forComponent: () => log };
   return { privateKey, logger, upgrader: { getStreamMuxers: () => new Map() } } as unknown as Parameters<Maker>[0];
 }
 
-/** Sends messages from one end of an encrypted connection to the other: the pieces that each was sent in, and what threw. */
+/**
+ * Sends messages over an encrypted connection. Returns the number of buffers in each write, and how many RangeErrors
+ * were created.
+ */
 async function sendOver(sending: Maker, receiving: Maker, messages: readonly Uint8Array[]) {
   const [here, there] = multiaddrConnectionPair();
   const pieces: number[] = [];
@@ -46,26 +49,26 @@ async function sendOver(sending: Maker, receiving: Maker, messages: readonly Uin
     return { pieces, errors };
   } finally {
     vi.unstubAllGlobals();
-    // An end that still waits for its buffer to drain rejects when the other one closes first.
+    // A side that is still waiting for its buffer to drain rejects if the other side closes first.
     await Promise.allSettled([here.close(), there.close()]);
   }
 }
 
 const heartbeats = Array.from({ length: 20 }, (_, index) => new Uint8Array(60).fill(index));
 
-it("a packet is sent in one piece and read without an error", async () => {
+it("patched noise sends each packet as one buffer and reads it without an internal error", async () => {
   const { pieces, errors } = await sendOver(patchedNoise(), patchedNoise(), heartbeats);
   expect(new Set(pieces)).toEqual(new Set([1]));
   expect(errors).toBe(0);
 });
 
-it("noise by itself sends its length apart and throws when it has read all, which would double the writes of an idle agent", async () => {
+it("unpatched noise sends the length separately, and throws internally after reading the last packet", async () => {
   const { pieces, errors } = await sendOver(noise(), noise(), heartbeats);
   expect(new Set(pieces)).toEqual(new Set([2]));
   expect(errors).toBeGreaterThan(0);
 });
 
-it("either understands the other, with messages of many packets too", async () => {
+it("patched and unpatched noise interoperate, even for messages of many packets", async () => {
   const messages = [...heartbeats, new Uint8Array(200_000).fill(7), new Uint8Array(65_519), new Uint8Array(1)];
   await sendOver(patchedNoise(), noise(), messages);
   await sendOver(noise(), patchedNoise(), messages);

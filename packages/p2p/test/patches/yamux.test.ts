@@ -3,7 +3,7 @@ import { yamux } from "@libp2p/yamux";
 import { expect, it, onTestFinished } from "vitest";
 import { patchedYamux } from "../../src/patches/yamux.ts";
 
-/** Opens a stream on a connection that ends in the same turn, and returns what was thrown where no caller can catch it. */
+/** Opens a stream while its connection is closing, and returns the names of the uncaught errors. */
 async function openAndEnd(make: ReturnType<typeof yamux>): Promise<string[]> {
   const uncaught: string[] = [];
   const before = process.rawListeners("uncaughtException");
@@ -18,20 +18,23 @@ async function openAndEnd(make: ReturnType<typeof yamux>): Promise<string[]> {
   const opened = Promise.resolve(muxer.createStream()).catch(() => undefined);
   const closed = outbound.close();
   await Promise.all([opened, closed]);
-  // What microtasks throw comes before the next turn of the event loop.
+  // Errors thrown in microtasks surface before the next event loop iteration.
   await new Promise((resolve) => setImmediate(resolve));
   return uncaught;
 }
 
-it("a connection that ends while a stream is opened throws nothing into the void", async () => {
+it("patched yamux throws no uncaught error when a connection closes while a stream is being opened", async () => {
   expect(await openAndEnd(patchedYamux())).toEqual([]);
 });
 
-it("yamux by itself does, which would end the agent", async () => {
+it("unpatched yamux throws an uncaught error when a connection closes while a stream is being opened", async () => {
   expect(await openAndEnd(yamux())).toEqual(["StreamStateError"]);
 });
 
-/** Sends messages of these sizes over one stream; returns the bytes that arrived and the packets that came back meanwhile. */
+/**
+ * Sends messages of these sizes over one stream. Returns the number of bytes that arrived and of packets sent in
+ * response.
+ */
 async function sendOver(make: ReturnType<typeof yamux>, sizes: readonly number[]) {
   const [here, there] = multiaddrConnectionPair();
   const sender = make().createStreamMuxer(here);
@@ -55,17 +58,17 @@ async function sendOver(make: ReturnType<typeof yamux>, sizes: readonly number[]
   return counted;
 }
 
-it("small frames are not answered by window updates", async () => {
+it("patched yamux sends no window updates for small frames", async () => {
   const heartbeats = Array.from({ length: 50 }, () => 60);
   expect((await sendOver(patchedYamux({ enableKeepAlive: false }), heartbeats)).answers).toBe(0);
 });
 
-it("yamux by itself answers them, which would double the packets between idle agents", async () => {
+it("unpatched yamux sends window updates for small frames", async () => {
   const heartbeats = Array.from({ length: 50 }, () => 60);
   expect((await sendOver(yamux({ enableKeepAlive: false }), heartbeats)).answers).toBeGreaterThan(5);
 });
 
-/** Says something on three streams in one turn; returns what arrived and in how many packets. */
+/** Writes to three streams in one event loop iteration. Returns the bytes that arrived and the number of packets. */
 async function sayOnThree(make: ReturnType<typeof yamux>) {
   const [here, there] = multiaddrConnectionPair();
   const sender = make().createStreamMuxer(here);
@@ -81,7 +84,7 @@ async function sayOnThree(make: ReturnType<typeof yamux>) {
   there.addEventListener("message", ({ data }) => packets.push(data.byteLength));
   const bytes = new Uint8Array([0]);
   for (const [index, stream] of streams.entries()) {
-    // The sender may use its bytes again.
+    // The sender may reuse its buffer.
     bytes[0] = index + 1;
     stream.send(bytes);
   }
@@ -90,17 +93,17 @@ async function sayOnThree(make: ReturnType<typeof yamux>) {
   return { said: arrived.slice(3), packets: packets.length };
 }
 
-it("what is said on several streams in one turn is one packet, in the order in which it was said", async () => {
+it("patched yamux combines simultaneous writes to several streams into one packet, in order", async () => {
   const { said, packets } = await sayOnThree(patchedYamux({ enableKeepAlive: false }));
   expect(said).toEqual([1, 2, 3]);
   expect(packets).toBe(1);
 });
 
-it("yamux by itself makes it three", async () => {
+it("unpatched yamux sends simultaneous writes to three streams as three packets", async () => {
   expect((await sayOnThree(yamux({ enableKeepAlive: false }))).packets).toBe(3);
 });
 
-it("last words are sent before the connection is closed after its muxer", async () => {
+it("flushes buffered frames when the muxer closes, before the connection does", async () => {
   const [here, there] = multiaddrConnectionPair();
   const sender = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(here);
   const receiver = patchedYamux({ enableKeepAlive: false })().createStreamMuxer(there);
@@ -119,7 +122,7 @@ it("last words are sent before the connection is closed after its muxer", async 
   await expect.poll(() => arrived).toBe(11);
 });
 
-it("many times a window goes through, as the window is given back in time", async () => {
+it("sends window updates in time to transfer many times the window size", async () => {
   const sizes = [
     ...Array.from({ length: 40 }, () => 65_000),
     131_071,

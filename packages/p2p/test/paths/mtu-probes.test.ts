@@ -5,7 +5,10 @@ import { MtuProbes } from "../../src/paths/mtu-probes.ts";
 import type { PingChannel } from "../../src/paths/ping-channel.ts";
 import { peerTiming } from "../../src/peer-timing.ts";
 
-/** A suspected path. `stalls`: the peer stops answering on its link too, after the small ping. */
+/**
+ * Simulates a suspected path, and returns a function that advances time. With `stalls`, the peer also stops responding
+ * on its link.
+ */
 function suspected(path: { passes: "all" | "small" | "nothing"; stalls?: boolean }) {
   let nowMs = 0;
   const clock = new AwakeClock(100, () => nowMs);
@@ -29,7 +32,7 @@ function suspected(path: { passes: "all" | "small" | "nothing"; stalls?: boolean
   };
 }
 
-it("reports a black hole after three failed probes, for as long as it lasts", async () => {
+it("reports a black hole after three failed probes, until large packets get through again", async () => {
   const path: Parameters<typeof suspected>[0] = { passes: "small" };
   const after = suspected(path);
   expect(await after(6_000)).toEqual({ small: true, holes: [] });
@@ -38,11 +41,11 @@ it("reports a black hole after three failed probes, for as long as it lasts", as
   expect(await after(20_000)).toEqual({ small: false, holes: [] });
 });
 
-it.each(["all", "nothing"] as const)("drops the suspicion at once where %s passes", async (passes) => {
+it.each(["all", "nothing"] as const)("drops the suspicion immediately if the path passes %s", async (passes) => {
   expect(await suspected({ passes })(300)).toEqual({ small: false, holes: [] });
 });
 
-it("does not blame the MTU for a peer that stalls", async () => {
+it("does not report a black hole for a peer that has stalled", async () => {
   const after = suspected({ passes: "small", stalls: true });
   expect((await after(55_000)).holes).toEqual([]);
   expect(await after(20_000)).toEqual({ small: false, holes: [] });

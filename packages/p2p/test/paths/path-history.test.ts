@@ -3,7 +3,7 @@ import { AddressStates, BreakHistory } from "../../src/paths/path-history.ts";
 
 const stateAt = (states: AddressStates, nowMs: number) => states.statuses("h2", nowMs).map(({ state }) => state);
 
-it("calls an address lost only if it has worked and has been down for a while", () => {
+it("reports an address as lost only if it has worked before and has been down for 5 s", () => {
   const states = new AddressStates();
   states.set("worked", true, 0);
   for (const nowMs of [1_000, 4_000]) for (const address of ["worked", "never"]) states.set(address, false, nowMs);
@@ -11,7 +11,7 @@ it("calls an address lost only if it has worked and has been down for a while", 
   expect(stateAt(states, 6_000)).toEqual(["lost", "down"]);
 });
 
-it("gives a peer that was away time to connect on every network again", () => {
+it("restarts an address's grace period after the peer reconnects", () => {
   const states = new AddressStates();
   states.set("a", true, 0);
   states.set("a", false, 0);
@@ -20,7 +20,7 @@ it("gives a peer that was away time to connect on every network again", () => {
   expect([stateAt(states, 61_000), stateAt(states, 65_000)]).toEqual([["down"], ["lost"]]);
 });
 
-it("knows that an address has worked if either of the two agents remembers", () => {
+it("counts an address as having worked if either agent recorded that", () => {
   const states = new AddressStates();
   states.adopt([{ address: "a", isUp: true, hasWorked: true }], 0);
   const down = [
@@ -31,7 +31,7 @@ it("knows that an address has worked if either of the two agents remembers", () 
   expect(stateAt(states, 5_000)).toEqual(["lost", "lost"]);
 });
 
-it("calls a link flapping after four breaks in ten minutes, unless the peer restarted", () => {
+it("reports a link as flapping after four breaks in ten minutes, unless the peer restarted", () => {
   const history = new BreakHistory();
   history.greeted(1);
   for (const minute of [0, 1, 2]) history.add("192.0.2.2", minute * 60_000);

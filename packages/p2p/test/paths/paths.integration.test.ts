@@ -7,7 +7,7 @@ import { push, renewal } from "../support/peer-messages.ts";
 
 const soon = { timeout: 20_000, interval: 20 };
 
-/** Two hosts; the one that is dialled has two addresses, each behind a wire that can be cut. */
+/** Starts two hosts. The host that is dialed has two addresses, each behind a proxy that can drop its traffic. */
 async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
   const stack = new AsyncDisposableStack();
   const fleet = stack.use(new Fleet({ fenceMs: 2_000, ...init }));
@@ -30,14 +30,14 @@ async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
     ...{ fleet, dialler, listener, link },
     inUse: wires.find(isInUse),
     idle: wires.find((each) => !isInUse(each)),
-    /** As each host reports them. */
+    /** The state of an address as each host reports it. */
     states: (address?: string) =>
       fleet.hosts.map(({ network }) => network.members()[0]?.paths?.find((path) => path.address === address)?.state),
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
 }
 
-it("moves the link to the standby connection when its network fails, with messages and gossip", async () => {
+it("switches the link to the standby connection when its network fails, and keeps delivering messages and gossip", async () => {
   await using pair = await twoNetworks();
   const { dialler, listener, link, inUse, idle, states } = pair;
   await expect.poll(() => states(idle?.address), soon).toEqual(["up", "up"]);
@@ -57,7 +57,7 @@ it("moves the link to the standby connection when its network fails, with messag
   expect(standby?.streams.filter(({ protocol }) => protocol.includes("meshsub"))).toHaveLength(2);
 });
 
-it("reports the loss of the idle network on both hosts without disturbing the link, and its return", async () => {
+it("reports the loss and recovery of the standby network on both hosts, without disturbing the link", async () => {
   await using pair = await twoNetworks();
   const { link, idle, states, dialler, listener } = pair;
   await expect.poll(() => states(idle?.address), soon).toEqual(["up", "up"]);
@@ -70,7 +70,7 @@ it("reports the loss of the idle network on both hosts without disturbing the li
   expect(hasGossip(dialler.network, listener.network.peerId)).toBe(true);
 }, 60_000);
 
-it("reports a network as lost that only the peer has dialled over so far", async () => {
+it("reports an address as lost even if only the peer has dialed over that network so far", async () => {
   await using fleet = new Fleet({ fenceMs: 2_000 });
   const [one, other] = [await fleet.add(), await fleet.add()];
   const [lower, higher] = one.network.peerId < other.network.peerId ? [one, other] : [other, one];
@@ -94,7 +94,7 @@ it("reports a network as lost that only the peer has dialled over so far", async
   await expect.poll(states, soon).toEqual(["up", "lost"]);
 }, 60_000);
 
-it("keeps a connection when the signal of its dial fires afterwards", async () => {
+it("keeps a connection when its dial's signal is aborted after connecting", async () => {
   await using pair = await twoNetworks({}, []);
   const { dialler, listener } = pair;
   const limit = new AbortController();
@@ -108,13 +108,13 @@ it("keeps a connection when the signal of its dial fires afterwards", async () =
 const released = { features: protocolFeatures.filter((feature) => feature !== "paths") };
 
 it.each<[string, FleetInit, string[]]>([
-  ["to a release that expects one", { internals: () => released }, ["h0"]],
+  ["to a release without standby connections", { internals: () => released }, ["h0"]],
   ["between two hosts that do not vote", {}, ["h7"]],
 ])("keeps a single connection %s", async (_, init, voters) => {
   await using pair = await twoNetworks(init, voters);
   const { network } = pair.dialler;
   const before = pair.link();
-  // A standby would be dialled after one heartbeat.
+  // A standby would have been dialed after one heartbeat interval.
   await expect.poll(() => network.members()[0]?.stateAgeMs, soon).toBeGreaterThan(1_500);
   expect(network.node?.getConnections().map(({ id }) => id)).toEqual([before?.id]);
 });

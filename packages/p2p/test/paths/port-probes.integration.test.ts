@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { expect, it } from "vitest";
 import { Fleet } from "../../../../test/support/peer-fleet.ts";
 
-it("counts a member's garbage as a refused connection, but not its port probe", async () => {
+it("counts invalid input as a refused connection, but not an empty port probe", async () => {
   await using fleet = new Fleet({});
   const host = await fleet.add();
   await fleet.add();

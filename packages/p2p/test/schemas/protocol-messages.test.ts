@@ -1,6 +1,6 @@
 /**
- * Everything that the protocol really says passes the schema, byte for byte: three machines live through claims, a dead host and a
- * change of voters, and each message goes through the wire's codec on its way.
+ * Tests that every message the protocol really sends survives the wire codec and its schema. Four hosts go through
+ * claims, a host failure and a change of voters.
  */
 import {
   applyRecord,
@@ -39,7 +39,7 @@ const guest = {
   memoryKib: 1_024,
 } as const;
 
-/** A fleet without time of its own: `live` lets some pass, in steps of 20 ms. */
+/** A fleet with simulated time, which `advance` moves forward in steps of 20 ms. */
 class TalkingFleet {
   readonly machines = new Map<HostId, Machine>();
   readonly said = new Map<Message["kind"], number>();
@@ -113,8 +113,8 @@ function ownerOf(fleet: TalkingFleet): string | undefined {
   return [...fleet.machines].find(([, { running, isOff }]) => !isOff && running.get("web1")?.state === "running")?.[0];
 }
 
-describe("what the protocol says", () => {
-  it("passes the schema, every kind of it", () => {
+describe("protocol messages", () => {
+  it("of every kind pass the wire codec and schema unchanged", () => {
     const fleet = new TalkingFleet();
     fleet.live(12_000);
     const owner = ownerOf(fleet);

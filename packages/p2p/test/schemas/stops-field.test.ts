@@ -2,7 +2,7 @@ import type { Message } from "@berth/claims";
 import { expect, it } from "vitest";
 import { readableBy } from "../../src/schemas/message-rules.ts";
 
-it("leaves stops out of a message for a release that would reject them", () => {
+it("omits stop orders from a message for a release that would reject them", () => {
   const older: Message = { kind: "seal-reply", fleet: "f", cfg: 1, life: 1, voter: "v", sealed: true };
   const message = { ...older, stops: [{ guest: "web1", serial: 1, by: "ann" }] };
   expect(readableBy({ can: (feature) => feature === "holds" }, message)).toStrictEqual(older);

@@ -10,8 +10,8 @@ import { renewal } from "../support/peer-messages.ts";
 const anything = z.unknown();
 const packr = new Packr({ useRecords: false, moreTypes: true, structuredClone: true });
 
-describe("bytes of another agent", () => {
-  it("that are plain come back as they were", () => {
+describe("the wire codec", () => {
+  it("round-trips plain values", () => {
     const keys = fc.string({ maxLength: 8 }).filter((key) => key !== "__proto__");
     const { tree } = fc.letrec((tie) => ({
       tree: fc.oneof(
@@ -41,24 +41,24 @@ describe("bytes of another agent", () => {
     ["an error", new TypeError("x")],
     ["undefined", [undefined]],
     ["bytes", Uint8Array.of(1, 2, 3)],
-  ])("that hold %s are refused before anything is built", (_title, value) => {
+  ])("rejects a frame that contains %s", (_title, value) => {
     expect(decodeFrame(packr.pack(value), anything).kind).toBe("malformed");
   });
 
   it.each<[string, Uint8Array]>([
     ["nothing", new Uint8Array()],
     ["two values", Uint8Array.of(1, 2)],
-    ["a text that ends early", Uint8Array.of(0xa5, 0x61)],
-    ["a list of sixty-five thousand in three bytes", Uint8Array.of(0xdc, 0xff, 0xff)],
-    ["a list of four thousand million", Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff)],
-    ["a map of sixty-five thousand", Uint8Array.of(0xde, 0xff, 0xff)],
-    ["lists in lists", new Uint8Array(60_000).fill(0x91)],
+    ["a truncated string", Uint8Array.of(0xa5, 0x61)],
+    ["an array header of 65,535 elements without the elements", Uint8Array.of(0xdc, 0xff, 0xff)],
+    ["an array header of four billion elements", Uint8Array.of(0xdd, 0xff, 0xff, 0xff, 0xff)],
+    ["a map header of 65,535 entries without the entries", Uint8Array.of(0xde, 0xff, 0xff)],
+    ["deeply nested arrays", new Uint8Array(60_000).fill(0x91)],
     ["a reference", Uint8Array.of(0xd4, 0x69, 0x01)],
-  ])("that hold %s are refused", (_title, bytes) => {
+  ])("rejects bytes that contain %s", (_title, bytes) => {
     expect(isPlainMessagePack(bytes)).toBe(false);
   });
 
-  it("never throw, whatever they are", () => {
+  it("never throws on arbitrary bytes", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(["ok", "malformed"]).toContain(decodeFrame(bytes, messageSchema).kind);
@@ -66,11 +66,11 @@ describe("bytes of another agent", () => {
     );
   });
 
-  it("above 64 KiB are not even looked at", () => {
+  it("rejects frames above 64 KiB without decoding them", () => {
     expect(decodeFrame(new Uint8Array(frameBytesMax + 1), anything)).toEqual({ kind: "oversize" });
   });
 
-  it("that hold a 64-bit whole number do not pass for a number", () => {
+  it("rejects a 64-bit integer where a number is expected", () => {
     const bytes = encodeFrame({ ...renewal(1), attempt: 2n ** 60n });
     expect(decodeFrame(bytes, messageSchema).kind).toBe("malformed");
   });

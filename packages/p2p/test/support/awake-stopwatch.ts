@@ -2,7 +2,10 @@ import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
 
 const tickMs = 10;
 
-/** Elapsed time without the stalls of this process, which the peer network does not count towards its timeouts either. */
+/**
+ * Measures elapsed time without stalls of this process, which the peer network does not count toward its timeouts
+ * either.
+ */
 export class AwakeStopwatch implements Disposable {
   readonly #clock = new AwakeClock(tickMs);
   readonly #startedMs = this.#clock.nowMs;

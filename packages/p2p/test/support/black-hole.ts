@@ -1,16 +1,16 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
-/** A wire that can be cut without either end being told, as a switch does. */
+/** A TCP proxy that can drop all traffic without notifying either end, like a failed switch. */
 export interface BlackHole extends AsyncDisposable {
-  /** Where it listens; what comes there goes to the target. */
+  /** The proxy's listen address. */
   readonly address: string;
-  /** From now on everything is swallowed, new connections included. */
+  /** Starts dropping all traffic, including new connections. */
   cut(): void;
-  /** New connections pass again; those from before the cut stay dead, as after a long partition. */
+  /** Lets new connections through again. Earlier connections stay dead, as after a long partition. */
   heal(): void;
 }
 
-/** Puts one in front of a TCP port of this machine. */
+/** Starts a {@link BlackHole} in front of a local TCP port. */
 export async function startBlackHole(target: string): Promise<BlackHole> {
   const port = Number(/tcp\/(\d+)/.exec(target)?.[1]);
   const sockets = new Set<Socket>();
@@ -24,7 +24,7 @@ export async function startBlackHole(target: string): Promise<BlackHole> {
     const outer = connect({ port, host: "127.0.0.1", noDelay: true });
     sockets.add(outer.on("error", () => outer.destroy()));
     inner.pipe(outer).pipe(inner);
-    // A whole wire carries resets too; a cut one does not.
+    // Forward a close only while the proxy is not dropping traffic.
     inner.on("close", () => isCut || outer.destroy());
     outer.on("close", () => isCut || inner.destroy());
   });

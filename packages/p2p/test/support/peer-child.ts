@@ -3,14 +3,17 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Member } from "../../src/peer-network.ts";
 
-/** A host in a process of its own. Ends with its parent: its input is a pipe. */
+/** A host in a child process. The process exits with its parent, when its stdin closes. */
 export interface PeerChild extends AsyncDisposable {
   readonly member: Member;
   introduce(members: readonly Member[]): void;
   signal(name: NodeJS.Signals): void;
 }
 
-/** Starts one; resolves when it listens. `beatPeersMax`: from how many peers on heartbeats take turns. */
+/**
+ * Starts a host in a child process, and resolves when it listens. With more than `beatPeersMax` peers, its heartbeats
+ * are staggered.
+ */
 export async function startPeerChild(self: string, fenceMs: number, beatPeersMax?: number): Promise<PeerChild> {
   const script = fileURLToPath(new URL("peer-process.ts", import.meta.url));
   const child = spawn(process.execPath, [script, JSON.stringify({ self, fenceMs, beatPeersMax })], {

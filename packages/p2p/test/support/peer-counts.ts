@@ -1,6 +1,6 @@
 import type { PeerNetwork } from "../../src/peer-network.ts";
 
-/** How many peers a host hears. */
+/** Returns the number of peers that are up. */
 export function upOf(network: PeerNetwork): number {
   return network.members().filter(({ state }) => state === "up").length;
 }

@@ -1,6 +1,6 @@
 /**
- * One host in a process of its own, to be stopped and killed: `node peer-process.ts CONFIG-JSON`. Prints one line of JSON when it
- * listens, takes one line with the member list, and counts what it hears until it is killed or its input ends.
+ * Runs one host in its own process, for tests that stop or kill it: `node peer-process.ts CONFIG-JSON`. Prints one line
+ * of JSON when it listens, reads member lists from stdin, and runs until it is killed or stdin closes.
  */
 import { createInterface } from "node:readline";
 import { createHostKey } from "../../src/identity/host-key.ts";
@@ -18,7 +18,7 @@ const network = new Libp2pNetwork(
   { fleet: "test", self, key, members: [], listen: ["/ip4/127.0.0.1/tcp/0"], fenceMs },
   { ...productionInternals, resolve: async () => [], ...(beatPeersMax !== undefined && { beatPeersMax }) },
 );
-// Answers like a voter, so that a round trip can be measured.
+// Echo renewals, so that round trips can be measured.
 network.onMessage((from, message) => {
   if (message.kind === "renew") network.send(from, message);
 });

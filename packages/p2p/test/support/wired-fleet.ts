@@ -1,15 +1,15 @@
 import { Fleet, type FleetInit } from "../../../../test/support/peer-fleet.ts";
 import { startBlackHole } from "./black-hole.ts";
 
-/** Three hosts. Between h0 and h1 there is a wire that can be cut; h2 is reached directly by both. */
+/** Three hosts. h0 and h1 are connected through proxies that can partition them; both reach h2 directly. */
 export interface WiredFleet extends AsyncDisposable {
   readonly fleet: Fleet;
-  /** From now on neither of h0 and h1 hears the other, and no connection is refused or closed. */
+  /** Partitions h0 from h1 by dropping their traffic, without refusing or closing any connection. */
   cut(): void;
   heal(): void;
 }
 
-/** Starts such hosts and waits until they are connected. */
+/** Starts a {@link ProxiedFleet} and waits until its hosts are connected. */
 export async function startWiredFleet(init: FleetInit, until: "up" | "gossip" = "gossip"): Promise<WiredFleet> {
   await using stack = new AsyncDisposableStack();
   const fleet = stack.use(new Fleet(init));

@@ -7,14 +7,14 @@ const frame = fc.oneof(
   fc.constantFrom(0, 1, 127, 128, 16_383, 16_384, 65_536).map((length) => new Uint8Array(length).fill(length % 251)),
 );
 
-/** The bytes in pieces that end at these places. */
+/** Splits the bytes into chunks at these offsets. */
 function cut(bytes: Uint8Array, places: readonly number[]): Uint8Array[] {
   const ends = [...places.map((place) => place % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
   return ends.map((end, index) => bytes.subarray(ends[index - 1] ?? 0, end));
 }
 
-describe("frames on a stream", () => {
-  it("come out as they went in, wherever the stream is cut", () => {
+describe("FrameReader", () => {
+  it("returns the original frames however the stream is split", () => {
     fc.assert(
       fc.property(fc.array(frame, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 12 }), (frames, places) => {
         const reader = new FrameReader(65_536);
@@ -24,25 +24,25 @@ describe("frames on a stream", () => {
     );
   });
 
-  it("come out byte by byte too, each as soon as its last byte is there", () => {
+  it("returns each frame as soon as its last byte arrives", () => {
     const reader = new FrameReader(1_000);
     const bytes = joinFrames([new Uint8Array(200).fill(7), Uint8Array.of(1)]);
     const counts = [...bytes].map((byte) => [...reader.frames(Uint8Array.of(byte))].length);
     expect(counts.flatMap((count, index) => (count > 0 ? [index] : []))).toEqual([201, 203]);
   });
 
-  it("have the lengths of Protocol Buffers before them, so that earlier releases read them", () => {
+  it("uses Protocol Buffers varints as length prefixes, for compatibility with earlier releases", () => {
     expect([...joinFrames([new Uint8Array(1)])]).toEqual([1, 0]);
     expect([...joinFrames([new Uint8Array(300)]).subarray(0, 2)]).toEqual([0xac, 0x02]);
   });
 
-  it("above the limit are refused as soon as they are announced", () => {
+  it("rejects an oversized frame as soon as its length is announced", () => {
     const reader = new FrameReader(65_536);
     const announced = Uint8Array.of(0x81, 0x80, 0x04);
     expect(() => [...reader.frames(announced)]).toThrow(FrameTooLongError);
   });
 
-  it("whose length has no end are refused", () => {
+  it("rejects a length prefix that never ends", () => {
     const reader = new FrameReader(65_536);
     expect(() => [...reader.frames(new Uint8Array(12).fill(0x80))]).toThrow(FrameTooLongError);
   });

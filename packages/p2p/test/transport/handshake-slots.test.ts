@@ -6,7 +6,7 @@ import { MemberList } from "../../src/identity/member-list.ts";
 import { ownPlaces, pendingConnectionsMax } from "../../src/peer-limits.ts";
 import { HandshakeSlots } from "../../src/transport/handshake-slots.ts";
 
-/** As much of a TCP connection as a place needs. */
+/** A fake TCP connection, with only what `HandshakeSlots` uses. */
 class Caller extends EventTarget {
   readonly remoteAddr: ReturnType<typeof multiaddr>;
   readonly socket: { bytesRead: number };
@@ -31,7 +31,7 @@ const list = new MemberList({ host: "h1", peerId: key.peerId }, [
   { hostId: "h2", peerId: other.peerId, addresses, role: "voter" },
 ]);
 
-/** Places that are all taken by strangers, the second of which is silent unless told otherwise. */
+/** Fills all slots with non-members. By default the second of them has sent nothing. */
 function crowded(bytesRead = 0) {
   const places = new HandshakeSlots(() => list);
   const enter = (caller: Caller) => places.enter(caller as unknown as MultiaddrConnection);
@@ -43,14 +43,14 @@ function crowded(bytesRead = 0) {
   return { places, enter, callers };
 }
 
-test("a caller that has said nothing gives way to the next one, and one that has spoken does not", () => {
+test("evicts a connection that has sent nothing, but not one that has sent data", () => {
   const { enter, callers } = crowded();
   expect(enter(new Caller(stranger))).toBe(true);
   expect(callers.flatMap(({ isCut }, at) => (isCut ? [at] : []))).toEqual([1]);
   expect(enter(new Caller(stranger))).toBe(false);
 });
 
-test("a place is free again when its handshake is over or its connection gone", () => {
+test("frees a slot when its handshake ends or its connection closes", () => {
   const { places, enter, callers } = crowded(1);
   places.leave(callers[0] as unknown as MultiaddrConnection);
   expect([enter(new Caller(stranger)), enter(new Caller(stranger))]).toEqual([true, false]);
@@ -59,7 +59,7 @@ test("a place is free again when its handshake is over or its connection gone", 
 });
 
 test.each(["/ip4/192.0.2.7", "/ip6/2001:db8::7", "/ip6/::ffff:192.0.2.7"])(
-  "at %s, where a member is listed, a caller gets in although all places are taken, and not without end",
+  "admits a limited number of connections from the member address %s while all slots are taken",
   (from) => {
     const { enter } = crowded(1);
     for (let place = 0; place < ownPlaces; place += 1) expect(enter(new Caller(from))).toBe(true);

@@ -12,7 +12,7 @@ function prepare(count: number, n = 1): Message {
   return { kind: "prepare", ...head, ballot: { n, host: "h1", life: 1 }, guests };
 }
 
-/** Its protocol takes longer for each message than a slice lasts. */
+/** Creates an inbox whose listener takes longer than a time slice for each message. */
 function slowHost(isLagging = false) {
   const heard: string[] = [];
   const inbox = new Inbox({ checked: (_from, message) => message, onDropped() {}, isLagging: () => isLagging });
@@ -26,7 +26,7 @@ function slowHost(isLagging = false) {
 test.each([
   ["gossip", push],
   ["large claims", prepare(8)],
-])("a renewal and a small claim pass %s of an earlier turn", async (_what, message) => {
+])("delivers a renewal and a small claim ahead of queued %s", async (_what, message) => {
   const { inbox, heard } = slowHost();
   for (const from of ["a", "b", "c"]) inbox.take(from, message);
   await nextTurn();
@@ -35,7 +35,7 @@ test.each([
   await expect.poll(() => heard).toEqual(["a", "renews", "claims", "b", "c"]);
 });
 
-test("a large claim that is repeated while it waits is answered once, and again when it is repeated later", async () => {
+test("drops a retransmitted large claim while the original is queued, but delivers it afterward", async () => {
   const { inbox, heard } = slowHost();
   for (const message of [prepare(8), prepare(8), prepare(8, 2)]) inbox.take("a", message);
   inbox.take("b", prepare(8));
@@ -44,7 +44,7 @@ test("a large claim that is repeated while it waits is answered once, and again 
   await expect.poll(() => heard).toEqual(["a", "a", "b", "a"]);
 });
 
-test("on a host that is late with its work, claims do not wait as long as gossip", async () => {
+test("delivers large claims before gossip on a lagging host", async () => {
   const { inbox, heard } = slowHost(true);
   inbox.take("gossips", push);
   inbox.take("claims", prepare(8));

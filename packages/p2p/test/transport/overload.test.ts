@@ -1,4 +1,4 @@
-/** What a host does with peers that take long because they, or it, are short of time: it asks for less, not for more. */
+/** Tests that a host backs off when it or its peers are overloaded. */
 import type { Connection } from "@libp2p/interface";
 import { describe, expect, it } from "vitest";
 import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
@@ -17,7 +17,10 @@ const member: Member = {
 };
 const tickMs = 100;
 
-/** A host whose dials are answered by no host, or by one `else` with another key; and its clock. */
+/**
+ * Creates a dialer with a fake clock. Its dials hang by default, meet a different key with `else`, and are refused with
+ * `refusal`.
+ */
 function diallingHost({
   answers,
   others = [],
@@ -55,7 +58,7 @@ function diallingHost({
     diagnose: async () => undefined,
   } as unknown as DiallerDependencies;
   const dialler = new Dialler(parts);
-  /** Lets time pass, in ticks of this length. */
+  /** Advances time by `ms`, in ticks of `everyMs`. */
   const pass = async (ms: number, everyMs = tickMs, listed = member) => {
     for (const endMs = readMs + ms; readMs < endMs; ) {
       readMs += everyMs;
@@ -68,8 +71,8 @@ function diallingHost({
   return { dialler, dials, pass };
 }
 
-describe("a dial that something answers and that then stands still", () => {
-  it("is given twice the time after each, to one address at a time, so that overloaded hosts meet in the end", async () => {
+describe("a dial that stalls", () => {
+  it("is retried with twice the timeout and one address at a time", async () => {
     const { dials, pass } = diallingHost();
     await pass(70_000);
     const tookMs = dials.flatMap(({ atMs, endedMs }) => (endedMs === undefined ? [] : [endedMs - atMs]));
@@ -77,17 +80,17 @@ describe("a dial that something answers and that then stands still", () => {
     expect(dials.slice(0, 4).map(({ addresses }) => addresses)).toEqual([2, 1, 1, 1]);
   });
 
-  it("is given its usual time again once the peer was there", async () => {
+  it("has its timeout reset once the peer has connected", async () => {
     const { dialler, dials, pass } = diallingHost();
     await pass(12_000);
     dialler.succeeded(member);
     const before = dials.length;
     await pass(30_000);
-    // The dial that was under way counts as the first one.
+    // The dial that was in progress counts as the first timeout.
     expect((dials[before]?.endedMs ?? 0) - (dials[before]?.atMs ?? 0)).toBe(4_100);
   });
 
-  it("is not given up for what this host itself was late by", async () => {
+  it("does not time out because of a stall of this host", async () => {
     const { dials, pass } = diallingHost();
     await pass(100);
     await pass(9_000, 3_000);
@@ -97,8 +100,8 @@ describe("a dial that something answers and that then stands still", () => {
   });
 });
 
-describe("a host at whose address a machine with another key answers", () => {
-  it("is dialled seldom, but at once when the list has another key for it", async () => {
+describe("a member whose address leads to a machine with a different key", () => {
+  it("is rarely redialed, but immediately when its key in the member list changes", async () => {
     const { dials, pass } = diallingHost({ answers: "else" });
     await pass(10_000);
     expect(dials).toHaveLength(1);
@@ -107,16 +110,16 @@ describe("a host at whose address a machine with another key answers", () => {
   });
 });
 
-describe("a host of a fleet of 37", () => {
+describe("a host in a fleet of 37", () => {
   const others = Array.from({ length: 35 }, (_, index) => ({ ...member, hostId: `o${index}` }));
 
-  it("gives each dial eight times as long, for it meets all at once", async () => {
+  it("allows eight times the usual dial timeout", async () => {
     const { dials, pass } = diallingHost({ others });
     await pass(17_000);
     expect(dials[0]).toMatchObject({ atMs: 100, endedMs: 16_200 });
   });
 
-  it("dials those that are out of reach in turns, and all of them as soon as one is back", async () => {
+  it("staggers dials to unreachable members, and dials them all as soon as one is back", async () => {
     const { dialler, dials, pass } = diallingHost({ answers: "refusal", others });
     dialler.lost(member);
     await pass(60_000);
@@ -128,7 +131,7 @@ describe("a host of a fleet of 37", () => {
 });
 
 describe("a connected peer without all its streams", () => {
-  it("is cut and gets twice as long after each time, until it was whole", async () => {
+  it("is disconnected after a timeout that doubles each time, and is reset once it has all streams", async () => {
     const cuts: number[] = [];
     let isWhole = false;
     let nowMs = 0;
@@ -159,7 +162,7 @@ describe("a connected peer without all its streams", () => {
     expect(cuts.map((atMs) => atMs - wholeMs).slice(0, 2)).toEqual([1_500, 5_000]);
   });
 
-  it("is asked for its gossip once more over the connection that stands, before it is cut", async () => {
+  it("has its gossip stream reopened on the existing connection before it is disconnected", async () => {
     const done: string[] = [];
     const guard = new StreamGuard({
       tally: new PeerTally(() => {}),

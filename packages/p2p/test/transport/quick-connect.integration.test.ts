@@ -1,4 +1,4 @@
-/** Connecting through silence: a process whose kernel answers no SYN any more, because it takes no connection. */
+/** Tests dialing a listener whose kernel ignores SYNs because its accept queue is full. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -24,7 +24,7 @@ async function startListener(): Promise<{ readonly child: ChildProcess; readonly
   return { child, port: Number(port) };
 }
 
-/** Stops the process and fills the queue of connections that it would take, until a SYN is not answered any more. */
+/** Stops the process and fills its accept queue, until a SYN gets no response. */
 async function silence(child: ChildProcess, port: number): Promise<void> {
   child.kill("SIGSTOP");
   for (;;) {
@@ -44,7 +44,7 @@ async function silence(child: ChildProcess, port: number): Promise<void> {
 
 const silentLog: object = Object.assign(() => {}, { error: () => {}, trace: () => {}, newScope: () => silentLog });
 
-/** Dials; what came of it is `connected` as soon as the handshakes would begin. */
+/** Dials the port. Resolves to `connected` when the handshake would begin, or to the error's name. */
 function dial(port: number): Promise<string> {
   const transport = quickConnect({}, connectMs)({ logger: { forComponent: () => silentLog } } as never);
   const upgrader = { upgradeOutbound: async () => "connected" };
@@ -53,7 +53,7 @@ function dial(port: number): Promise<string> {
 }
 
 describe("a dial", () => {
-  it("is given up before the kernel repeats a SYN without an answer, and connects once there is one", async () => {
+  it("times out before the kernel retransmits an unanswered SYN, and connects once the listener responds", async () => {
     const { child, port } = await startListener();
     await silence(child, port);
     const began = performance.now();
@@ -63,10 +63,10 @@ describe("a dial", () => {
     await expect.poll(() => dial(port), { timeout: 30_000 }).toBe("connected");
   });
 
-  it("is not given up because this process was held up while the answer came", async () => {
+  it("does not time out if this process was stalled when the response arrived", async () => {
     const { port } = await startListener();
     const dialling = dial(port);
-    // The dial has begun; now nothing runs here for longer than its limit.
+    // Block the event loop for longer than the dial's timeout.
     const untilMs = performance.now() + 2 * connectMs;
     while (performance.now() < untilMs);
     expect(await dialling).toBe("connected");

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
 import { SlowLane } from "../../src/transport/slow-lane.ts";
 
-/** Turns of the event loop. */
+/** Waits for this many event loop iterations. */
 async function turns(count: number): Promise<void> {
   for (let turn = 0; turn < count; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -23,7 +23,7 @@ function lane(isLagging: () => boolean, workMs = 0) {
   return { lane: made, delivered, dropped: () => dropped };
 }
 
-it("gossip is handled after what came in the same turn, in the order in which it came", async () => {
+it("delivers queued items asynchronously and in order", async () => {
   const { lane: gossip, delivered } = lane(() => false);
   for (let item = 0; item < 10; item += 1) gossip.take(item);
   expect(delivered).toEqual([]);
@@ -31,7 +31,7 @@ it("gossip is handled after what came in the same turn, in the order in which it
   expect(delivered).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
 });
 
-it("gossip that is much work leaves turns to everything else in between", async () => {
+it("yields to the event loop between time slices", async () => {
   const { lane: gossip, delivered } = lane(() => false, 3);
   for (let item = 0; item < 6; item += 1) gossip.take(item);
   await turns(1);
@@ -40,7 +40,7 @@ it("gossip that is much work leaves turns to everything else in between", async 
   await expect.poll(() => delivered.length).toBe(6);
 });
 
-it("while the host is late with its work gossip waits, and the oldest makes room", async () => {
+it("defers items while the host lags, and drops the oldest when the queue is full", async () => {
   let isLagging = true;
   const { lane: gossip, delivered, dropped } = lane(() => isLagging);
   for (let item = 0; item < 600; item += 1) gossip.take(item);
@@ -60,7 +60,7 @@ it("a stopped lane delivers nothing more", async () => {
   expect(delivered).toEqual([]);
 });
 
-it("a process counts as late from its stall until a second after it", () => {
+it("a process counts as lagging from its stall until a second afterward", () => {
   let readMs = 0;
   const clock = new AwakeClock(100, () => readMs);
   readMs = 100;

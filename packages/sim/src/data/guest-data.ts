@@ -1,21 +1,24 @@
-/** Where one guest's data really is: its images, each host's definition of it, and its firmware state. No agent's opinion is kept here. */
+/**
+ * The ground truth about one guest's data: its images, each host's definition of it, and its firmware state. It is
+ * independent of what agents believe.
+ */
 import type { GuestProcess } from "../host/guest-process.ts";
 import { entryOf } from "../time/map-entry.ts";
 
 export interface DataSpec {
   /** Where policy puts the disk. With `local`, each host has an empty image of its own at the same path. */
   readonly storage: "shared" | "local";
-  /** It has UEFI variables or a TPM, which each host keeps locally. */
+  /** Whether the guest has UEFI variables or a TPM, which each host stores locally. */
   readonly firmware: boolean;
 }
 
-/** One file. Its identity is that of the object: a copy is another image, even at the same path. */
+/** A disk image file. Images are compared by object identity: a copy is a different image, even at the same path. */
 export interface Image {
   readonly path: string;
   readonly isShared: boolean;
   readonly backing?: Image;
   overlay?: Image;
-  /** The last write that it contains. */
+  /** Number of the last write that the image contains. */
   generation: number;
 }
 
@@ -23,16 +26,16 @@ export interface Firmware {
   generation: number;
 }
 
-/** What one host has of the guest. */
+/** One host's files for the guest. */
 interface HostFiles {
-  /** The path in libvirt's persistent definition. */
+  /** The disk path in libvirt's persistent definition. */
   definition: string;
-  /** At a shared path, a local file means that the share is not mounted. */
+  /** Local files by path. A local file at a shared path means that the share is not mounted. */
   readonly images: Map<string, Image>;
   firmware: Firmware;
-  /** What the last start opened. */
+  /** The image that the last start opened. */
   opened: Image | undefined;
-  /** Counts the reasons for which the host cannot start the guest, such as a missing bridge. */
+  /** Number of missing prerequisites, such as a bridge, that keep the host from starting the guest. */
   lacks: number;
 }
 
@@ -66,7 +69,7 @@ export class GuestData {
     return this.on(node).images.get(path) ?? this.#shared.get(path);
   }
 
-  /** The image that a process writes to. */
+  /** Returns the image that a guest process writes to. */
   imageOf(node: number, process: GuestProcess): Image {
     const host = this.on(node);
     const image = this.#images.get(process) ?? host.opened ?? this.at(node, host.definition);
@@ -75,19 +78,22 @@ export class GuestData {
     return image;
   }
 
-  /** An external snapshot. */
+  /** Takes an external snapshot. */
   snapshot(node: number, process: GuestProcess): void {
     const backing = this.imageOf(node, process);
     backing.overlay = { ...copyOf(backing, this.#newPath(backing.isShared), backing.isShared), backing };
     this.#pivot(node, process, backing.overlay);
   }
 
-  /** `blockcopy --pivot`. The old image stays where it is. */
+  /** Moves the disk as `blockcopy --pivot` does. The old image stays where it is. */
   moveDisk(node: number, process: GuestProcess, isShared: boolean): void {
     this.#pivot(node, process, copyOf(this.imageOf(node, process), this.#newPath(isShared), isShared));
   }
 
-  /** Puts a copy of the image at its path on a host that has no local file there. Returns whether it did. */
+  /**
+   * Copies the image to the same path on a host, unless that host has a local file there. Returns whether it was
+   * copied.
+   */
   copyTo(node: number, image: Image): boolean {
     const { images } = this.on(node);
     if (images.has(image.path)) return false;
@@ -95,13 +101,13 @@ export class GuestData {
     return true;
   }
 
-  /** Whether a live migration finds what it needs. */
+  /** Whether the destination has the prerequisites and the disk for a live migration. */
   canReceive(from: number, source: GuestProcess, to: number): boolean {
     const image = this.imageOf(from, source);
     return this.on(to).lacks === 0 && (!image.isShared || this.at(to, image.path) === image);
   }
 
-  /** A live migration takes the definition, the firmware state and a local disk along. */
+  /** Applies a live migration, which carries along the definition, the firmware state and a local disk. */
   migrate(from: number, source: GuestProcess, to: number, copy: GuestProcess): void {
     const image = this.imageOf(from, source);
     this.on(to).firmware = { ...this.on(from).firmware };
@@ -121,7 +127,7 @@ export class GuestData {
   }
 }
 
-/** The image and all below it. */
+/** Returns the image followed by its backing images. */
 export function chainOf(image: Image | undefined): Image[] {
   return image === undefined ? [] : [image, ...chainOf(image.backing)];
 }

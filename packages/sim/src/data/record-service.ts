@@ -1,4 +1,7 @@
-/** What one life of an agent does about state records: it makes, stores, replicates and checks them, and reports readiness. */
+/**
+ * Simulates the state record service of one agent run: it creates, stores, replicates and checks records, and reports
+ * readiness.
+ */
 
 import {
   type Action,
@@ -24,20 +27,20 @@ import {
   storedKey,
 } from "./state-record.ts";
 
-/** The agent around the service. */
+/** The parts of the simulated agent that the record service uses. */
 export interface RecordingAgent {
   readonly machine: ProcessHost;
   readonly core: Host;
   handle(event: HostEvent): void;
-  /** Runs `work` unless the process has ended; a stopped process runs it when it continues. */
+  /** Runs `work` unless the process has ended. A stopped process runs it when it continues. */
   whenAwake(work: () => void): void;
 }
 
-/** As in the agent. */
+/** These timings match the real agent's. */
 const debounceMs = 20;
 const recordWaitMs = 1_000;
 const exchangeMs = 30_000;
-/** Readiness is checked and sent again this often. */
+/** Interval at which readiness is checked and sent again. */
 const readinessMs = 5_000;
 
 export class RecordService {
@@ -46,11 +49,11 @@ export class RecordService {
   readonly #machine: ProcessHost;
   readonly #ports: HostPorts;
   readonly #held = new Map<string, StoredRecord>();
-  /** Changes of the store, one at a time. */
+  /** Pending changes to the store, which run one at a time. */
   readonly #changes: ((done: () => void) => void)[] = [];
   /** Guests that the last poll found active. */
   readonly #active = new Set<string>();
-  /** By peer: when it made the newest readiness report that has arrived. */
+  /** For each peer, the creation time of the newest readiness report received from it. */
   readonly #reportedMs = new Map<string, number>();
   #obstacles: readonly StartObstacle[] = [];
 
@@ -93,7 +96,10 @@ export class RecordService {
     }
   }
 
-  /** Calls `next` when the protocol may see the poll: it releases a stopped guest at once, and resumes a paused one. */
+  /**
+   * Records state after a poll, then calls `next` to pass the poll to the protocol. The record must come first, because
+   * the protocol immediately releases a stopped guest and resumes a paused one.
+   */
   onPolled(observed: readonly GuestObservation[], next: () => void): void {
     let waiting = 1;
     const done = (): void => {
@@ -113,7 +119,10 @@ export class RecordService {
     done();
   }
 
-  /** Checks the record and restores the definition and the firmware state from it. `next` gets the reason of a refusal. */
+  /**
+   * Checks the record and restores the definition and the firmware state from it. If the start is refused, `next` gets
+   * the reason.
+   */
   prepareStart({ guest, requires }: Extract<Action, { kind: "start-paused" }>, next: (refusal?: string) => void): void {
     const data = this.#ports.data.get(guest);
     if (data === undefined) {
@@ -144,7 +153,7 @@ export class RecordService {
     return this.#held.get(guest)?.record;
   }
 
-  /** Records what `find` says about the guest's replicas, and nothing else. */
+  /** Updates only the replica state in the guest's record, with the result of `find`. */
   amend(guest: string, find: (found: (replicas: readonly RecordedReplicas[]) => void) => void, next: () => void): void {
     this.#serially((done) =>
       find((found) => {
@@ -255,7 +264,10 @@ export class RecordService {
     });
   }
 
-  /** Undefined while what this host's hypervisor has may be older than the record. */
+  /**
+   * Returns the content of a new record, or undefined while this host's hypervisor may have older state than the
+   * existing record.
+   */
   #describe(data: GuestData, isStart: boolean): Content | undefined {
     const { node, identity, hypervisor } = this.#machine;
     const guest = data.name;
@@ -276,7 +288,10 @@ export class RecordService {
     return image && { guest, definition, image, firmwareFile: firmware, firmware: firmware.generation, ...replicas };
   }
 
-  /** A fenced owner may have heard of its successor's claim. */
+  /**
+   * Returns the epoch of this host's own claim, or 0. A fenced owner may already know its successor's claim, whose
+   * epoch it must not use.
+   */
   #ownEpoch(guest: string): number {
     const claim = this.#agent.core.guest(guest)?.claim;
     return claim?.owner === this.#machine.identity ? claim.epoch : 0;
@@ -312,7 +327,7 @@ export class RecordService {
     this.#ports.notify(this.#machine.node, peer, { kind: "state-want", guest, held });
   }
 
-  /** Asks each guest's owner, or any peer if the owner is unreachable. */
+  /** Requests newer records from each guest's owner, or from any peer if the owner is unreachable. */
   #exchange(): void {
     const peers = this.#peers();
     if (peers.length === 0) return;

@@ -1,29 +1,35 @@
-/** The simulated state record, the notices that carry it, and the start check. The agent's own are in `packages/agent/src/storage/records`. */
+/**
+ * The simulated state record, the notices that carry it, and the start check. The real ones are in
+ * `packages/agent/src/storage/records`.
+ */
 import type { RecordedReplicas, StartObstacle, StateVersion, StoreReport } from "@berth/claims";
 import { chainOf, type Firmware, type GuestData, type Image } from "./guest-data.ts";
 
 export interface StateRecord extends StateVersion {
   readonly guest: string;
-  /** The path in the persistent definition. */
+  /** The disk path in the persistent definition. */
   readonly definition: string;
-  /** Stands for the fingerprint of the disk that the guest wrote to. Agents compare it, and never read its generation. */
+  /**
+   * Represents the fingerprint of the disk that the guest wrote to. Agents compare its identity and never read its
+   * generation.
+   */
   readonly image: Image;
-  /** Stands for the fingerprint of the owner's firmware files. */
+  /** Represents the fingerprint of the owner's firmware files. */
   readonly firmwareFile: Firmware;
-  /** Their content. A witness does not get it. */
+  /** The content of the firmware files. It is not sent to witnesses. */
   readonly firmware: number | undefined;
   readonly replicas?: readonly RecordedReplicas[];
 }
 
-/** On a host's disk. */
+/** A state record as stored on a host's disk. */
 export interface StoredRecord {
   readonly kind: "state-record";
   readonly record: StateRecord;
-  /** This host's definition is that of the record, or newer. */
+  /** Whether this host's definition is that of the record, or newer. */
   readonly applied: boolean;
 }
 
-/** What agents send each other beside the protocol. */
+/** Messages between simulated agents outside the ownership protocol. */
 export type Notice =
   | { readonly kind: "state-record"; readonly record: StateRecord }
   | { readonly kind: "state-want"; readonly guest: string; readonly held: StateVersion | undefined }
@@ -51,7 +57,7 @@ export function storedKey(guest: string): string {
   return `state-record/${guest}`;
 }
 
-/** Why the host cannot start the guest from `path`, as far as readiness can tell. */
+/** Returns why the host cannot start the guest from `path`, as far as the readiness check can determine. */
 export function obstacleOf(
   data: GuestData,
   node: number,
@@ -75,7 +81,7 @@ function missingData(data: GuestData, node: number, record: StateRecord, path: s
   return hasFirmware ? undefined : `its firmware state is only on ${host}`;
 }
 
-/** Only a start looks for a snapshot that was never recorded. */
+/** Detects a snapshot that was never recorded. This is checked only at a start, not for readiness. */
 export function newerOverlay(data: GuestData, node: number, path: string): string | undefined {
   const overlay = data.at(node, path)?.overlay;
   return overlay && `${overlay.path} is a newer overlay on its disk`;

@@ -8,15 +8,19 @@ interface DataWindow {
   readonly fromMs: number;
 }
 
-/** A host that failed to start a guest avoids it for a minute, and a missed record is asked for every 30 s. */
+/**
+ * Extra time for recovery: a host that failed to start a guest avoids it for a minute, and a missed record is requested
+ * every 30 s.
+ */
 export const catchUpMs = 90_000;
 
 /**
- * Gives guests data, and draws snapshots, disk moves, firmware writes, stale copies and unlike hosts from a stream of their own. Most come
- * shortly before one of the other faults, so that it meets the record on its way.
+ * Gives guests data, and generates snapshots, disk moves, firmware writes, stale copies and missing prerequisites from
+ * a separate random stream. Most are scheduled shortly before another fault, so that the fault hits while the record is
+ * being replicated.
  */
 export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
-  // Two machines of one name make records that no version tells apart.
+  // Skip fleets with a cloned host, because two machines with one name create records with identical versions.
   if (spec.faults.some(({ kind }) => kind === "clone")) return spec;
   const random = Prng.stream(spec.seed, "data");
   const guests = spec.guests.map((guest, index): GuestSpec => {
@@ -38,12 +42,18 @@ export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
   return { ...spec, guests, faults: faults.sort((a, b) => a.atMs - b.atMs), tailMs: spec.tailMs + catchUpMs };
 }
 
-/** libvirt's hook checks a start by hand, and the simulator has no hook; a resume by hand passes no check at all. */
+/**
+ * Whether a fault manually starts or resumes one of these guests. Data tests exclude such faults: the simulator lacks
+ * the libvirt hook that checks a manual start, and a manual resume is not checked at all.
+ */
 export function isByHand(fault: Fault, guests: readonly number[]): boolean {
   return (fault.kind === "hand-start" || fault.kind === "hand-resume") && guests.includes(fault.guest);
 }
 
-/** Gossip mode, duplicates and renames give up "the state it last wrote" along with "one copy". */
+/**
+ * Whether a guest is guaranteed a single writer. Gossip mode, duplicates and renames give up that guarantee, and with
+ * it the guarantee of starting from the last written state.
+ */
 export function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: number): boolean {
   const hasTwin = guest.twinOf !== undefined || guests.some(({ twinOf }) => twinOf === index);
   return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasTwin;
@@ -63,7 +73,10 @@ function drawChange(random: Prng, { hosts }: FleetSpec, guest: number, times: Fa
   ]);
 }
 
-/** The first start is the one on other data than any record describes, and no other fault comes that early. */
+/**
+ * Generates faults around the first start. That start uses data that no record describes yet, and no other fault comes
+ * so early.
+ */
 function drawEarly(random: Prng, { hosts, faults }: FleetSpec, { times }: DataWindow): Fault[] {
   if (!random.chance(0.4) || faults.some(({ kind }) => kind === "deadman-stop")) return [];
   const host = random.below(hosts);

@@ -1,9 +1,9 @@
 import type { HoldSubject, profiles } from "@berth/claims";
 
 /**
- * What goes wrong, as data. A plan is a list of these; taking one out leaves a plan, which is how a failing run is
- * shrunk to the few faults that matter. Hosts are numbers here (0 is `h1`), guests too (0 is `web1`); times are ms of
- * true time from the beginning. A fault with `forMs` ends by itself.
+ * Faults as data. A fault plan is a list of them, and stays valid when one is removed, which is how a failing run is
+ * shrunk to the faults that matter. Hosts and guests are indexes (0 is `h1` or `web1`), and times are milliseconds of
+ * true time from the start. A fault with `forMs` ends after that duration.
  */
 interface Lasting {
   readonly forMs: number;
@@ -19,18 +19,18 @@ interface GuestOnHost extends OnHost {
   readonly guest: number;
 }
 
-/** What each kind of fault carries. */
+/** The parameters of each kind of fault. */
 export interface FaultShapes {
-  /** The hosts of `side` hear only each other. */
+  /** The hosts in `side` reach only each other. */
   readonly partition: Lasting & { readonly side: readonly number[] };
-  /** One direction between two hosts. */
+  /** Drops traffic in one direction between two hosts. */
   readonly "one-way": Lasting & { readonly from: number; readonly to: number };
-  /** A host that can send and not hear. */
+  /** The host can send but not receive. */
   readonly deaf: OnHostLasting;
-  /** A host that can hear and not send. */
+  /** The host can receive but not send. */
   readonly mute: OnHostLasting;
   readonly outage: Lasting;
-  /** These hosts and the guests' storage no longer reach each other. */
+  /** These hosts lose access to the guests' storage. */
   readonly "storage-cut": Lasting & { readonly hosts: readonly number[] };
   readonly weather: Lasting & {
     readonly loss: number;
@@ -38,48 +38,51 @@ export interface FaultShapes {
     readonly late: number;
     readonly lateMs: number;
   };
-  /** Everything a host sends or hears takes this much longer: answers are held until they hurt. */
+  /** Delays everything that a host sends by `outMs` and everything that it receives by `inMs`. */
   readonly delay: OnHostLasting & { readonly outMs: number; readonly inMs: number };
   readonly "agent-crash": OnHostLasting;
-  /** SIGSTOP and, later, SIGCONT. */
+  /** The agent gets SIGSTOP and, later, SIGCONT. */
   readonly "agent-stop": OnHostLasting;
-  /** The agent's main thread is blocked; its lease thread runs on. */
+  /** The agent's main thread is blocked, while its lease thread keeps running. */
   readonly "agent-stall": OnHostLasting;
-  /** The host's TCP connections deliver nothing, as in an MTU black hole; datagrams pass. */
+  /** The host's TCP connections deliver nothing, as in an MTU black hole. Datagrams get through. */
   readonly "streams-lost": OnHostLasting;
   readonly "deadman-stop": OnHostLasting;
-  /** The agent and its voter restart at once; a voter answers again after its quarantine. */
+  /** The agent restarts immediately. If it is a voter, it responds again after its quarantine. */
   readonly "agent-restart": OnHost;
   /** The host's disk is replaced by an empty one while the agent is down. */
   readonly "wipe-disk": OnHostLasting;
   readonly "slow-disk": OnHostLasting & { readonly slowMs: number };
-  /** Power off; back and booted after `forMs` (a slow boot is a long one). */
+  /** The host loses power and has booted again after `forMs`. */
   readonly "power-loss": OnHostLasting;
-  /** All hosts at once; host n is back after `forMs` + n x `staggerMs`. */
+  /** All hosts lose power together. Host n is back after `forMs` + n x `staggerMs`. */
   readonly "fleet-power-cut": Lasting & { readonly staggerMs: number };
-  /** The host sleeps: boot time goes on, monotonic time stands still. */
+  /** The host is suspended: its boot-time clock advances, and its monotonic clock does not. */
   readonly freeze: OnHostLasting;
   readonly "libvirtd-restart": OnHostLasting;
   readonly "slow-hypervisor": OnHostLasting & { readonly factor: number };
   readonly hang: OnHostLasting & { readonly operation: "start" | "suspend" | "resume" | "destroy" };
-  /** The guest's process there, if any, cannot be killed any more. Needs a watchdog device to be within the assumptions. */
+  /**
+   * The guest's process on this host, if any, can no longer be killed. This is within the protocol's assumptions only
+   * with a watchdog device.
+   */
   readonly unkillable: GuestOnHost;
-  /** An operator with virsh. */
+  /** An operator runs `virsh start`. The next two kinds are `virsh resume` and `virsh suspend`. */
   readonly "hand-start": GuestOnHost;
   readonly "hand-resume": GuestOnHost;
   readonly "hand-suspend": GuestOnHost;
-  /** `virsh managedsave`: its memory goes to a file on this host, and the guest is off. */
+  /** `virsh managedsave`: the guest's memory is saved to a file on this host, and the guest is off. */
   readonly "hand-save": GuestOnHost;
   /** This host's copy of the policy cannot be read. An agent that starts meanwhile knows of no guest. */
   readonly "broken-policy": OnHostLasting;
-  /** Policy names the guest no more, or again. */
+  /** The guest is removed from policy, or added again. */
   readonly promise: { readonly guest: number; readonly promised: boolean };
-  /** Policy has another name for a guest: `to` has its UUID and its disk. */
+  /** The guest is renamed in policy: the guest `to` has the same UUID and disk. */
   readonly rename: { readonly guest: number; readonly to: number };
-  /** Policy changes how the guest is protected. */
+  /** Policy changes the guest's protection mode. */
   readonly mode: { readonly guest: number; readonly mode: "quorum" | "gossip" };
   readonly policy: { readonly guest: number; readonly wanted: "running" | "down" };
-  /** The hosts whose class matches the guest from now on. */
+  /** Changes the set of hosts that match the guest's class. */
   readonly class: { readonly guest: number; readonly hosts: readonly number[] };
   readonly "add-host": OnHost;
   readonly "replace-voter": { readonly out: number; readonly by: number };
@@ -87,52 +90,57 @@ export interface FaultShapes {
   readonly drain: OnHost;
   readonly undrain: OnHost;
   readonly release: { readonly guest: number; readonly to: number };
-  /** An operator moves a guest live, or calls that off. */
+  /** An operator requests a live migration. `stay` cancels it. */
   readonly move: { readonly guest: number; readonly to: number };
   readonly stay: { readonly guest: number };
-  /** An operator on this host orders a hold; one for no time ends it. */
+  /** An operator on this host orders a hold. A duration of 0 ends the hold. */
   readonly hold: OnHostLasting & { readonly subject: HoldSubject };
-  /** An operator on this host stops a guest, without an end unless `endsMs` is given; 0 starts it. */
+  /**
+   * An operator on this host stops a guest, indefinitely unless `endsMs` is given. An `endsMs` of 0 starts the guest.
+   */
   readonly stop: { readonly host: number; readonly guest: number; readonly endsMs?: number };
-  /** The host is shut down in order, as one that is held, and is back after `forMs`. */
+  /** The host shuts down cleanly, as under a hold, and is back after `forMs`. */
   readonly reboot: OnHostLasting;
-  /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next one starts `forMs` later. */
+  /** SIGTERM: the agent takes a long lease of `graceMs` and exits, and the next agent starts `forMs` later. */
   readonly "planned-restart": OnHostLasting & { readonly graceMs: number };
-  /** Wherever it runs, the guest ends by itself, again and again for this long. */
+  /** The guest crashes repeatedly for this long, on whichever host it runs. */
   readonly "guest-crash": Lasting & { readonly guest: number };
-  /** An operator takes an external snapshot where the guest runs. */
+  /** An operator takes an external snapshot on the host that runs the guest. */
   readonly snapshot: { readonly guest: number };
   /** An operator moves the disk of the running guest with `blockcopy`. */
   readonly "disk-move": { readonly guest: number; readonly to: "shared" | "local" };
   /** The running guest writes a UEFI variable or to its TPM. */
   readonly "firmware-write": { readonly guest: number };
-  /** This host has a copy of the guest's disk at the same path. At a shared path, it hides the share. */
+  /** This host has a copy of the guest's disk at the same path. At a shared path, the copy hides the share. */
   readonly "stale-copy": GuestOnHost & Lasting;
   /** This host lacks something that the guest needs, such as a bridge. */
   readonly lacks: GuestOnHost & Lasting;
   /** The link between the guest's two replicas is down. */
   readonly "link-cut": Lasting & { readonly guest: number };
-  /** The disk below this host's replica fails. With `keepsMetadata` it returns with old data that looks good. */
+  /** The disk below this host's replica fails. With `keepsMetadata` it returns with stale data that appears current. */
   readonly "replica-fails": GuestOnHost & Lasting & { readonly keepsMetadata?: boolean };
   /** An operator lets the guest start on this host's replica, current or not. */
   readonly "accept-data": GuestOnHost;
-  /** An operator says that a host is off. */
+  /** An operator confirms that a host is powered off. */
   readonly "confirm-dead": OnHost;
-  /** An operator founds a new voter set from this host when no majority is left. */
+  /** An operator on this host creates a new voter set after quorum is permanently lost. */
   readonly "reset-quorum": OnHost & { readonly voters: readonly number[]; readonly dead: readonly number[] };
-  /** A host burns down: its power goes and never comes back. */
+  /** A host loses power permanently. */
   readonly "host-lost": OnHost;
   /**
-   * This machine comes up with a copy of the other one's disk and name: a second machine with one identity. It is switched off for
-   * good after `forMs`, when that is given.
+   * This machine boots with a copy of the disk and name of the host `of`, so that two machines have one identity. If
+   * `forMs` is given, the clone is then powered off permanently.
    */
   readonly clone: OnHost & {
     readonly of: number;
-    /** Its disk is empty: only the name is the same. */
+    /** The clone has an empty disk and shares only the name. */
     readonly blank?: boolean;
     readonly forMs?: number;
   };
-  /** From here on outside the assumptions: run apart, and measured. A disk that says synced and is not. */
+  /**
+   * The disk acknowledges syncs without persisting them. This and all following faults violate the protocol's
+   * assumptions, so they are run and measured separately.
+   */
   readonly "lost-fsync": OnHost;
   readonly drift: OnHost & { readonly rate: number };
   readonly "both-stopped": OnHostLasting;
@@ -140,19 +148,17 @@ export interface FaultShapes {
   readonly "blind-freeze": OnHostLasting;
 }
 
-/** Names of the kinds of faults. */
 export type FaultKind = keyof FaultShapes;
 
-/** A fault without its time. */
 export type FaultBody = { readonly [K in FaultKind]: { readonly kind: K } & FaultShapes[K] }[FaultKind];
 
-/** A fault and the true time at which it happens, in ms. */
+/** A fault and the true time at which it happens. */
 export type Fault = { readonly atMs: number } & FaultBody;
 
-/** A fault that lasts so long, in ms, is not over when the fleet is asked whether it is whole. */
+/** Duration of a permanent fault, which is still in effect when liveness is checked. */
 export const forEverMs = 1e9;
 
-/** When the last fault of a plan is over, in ms. */
+/** Returns the time at which the last fault of a plan is over. */
 export function endOf(plan: readonly Fault[], hosts: number): number {
   let end = 0;
   for (const fault of plan) {
@@ -161,11 +167,11 @@ export function endOf(plan: readonly Fault[], hosts: number): number {
     const stagger = fault.kind === "fleet-power-cut" ? fault.staggerMs * hosts : 0;
     end = Math.max(end, fault.atMs + lasts + stagger);
   }
-  // A voter that restarts counts a hold on from where it last wrote it down, which for a short one is its beginning.
+  // A restarted voter counts a hold from the point that it last persisted, which for a short hold is its beginning.
   return end + Math.max(0, ...plan.map(longLeaseMs));
 }
 
-/** The longest that an agent waits for its long lease before a planned restart. */
+/** Maximum time that an agent waits for its long lease before a planned restart. */
 export const stopWaitMs = 8_000;
 
 function longLeaseMs(fault: Fault): number {

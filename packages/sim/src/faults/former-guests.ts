@@ -2,7 +2,10 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 
-/** Guests that are shut down, leave policy and mostly return, with retention so short that their registers are deleted among the faults. */
+/**
+ * Adds guests that are shut down, leave policy and usually return. Retention is so short that their registers are
+ * deleted while other faults are active.
+ */
 export function withFormerGuests(
   spec: FleetSpec,
   window: { readonly fromMs: number; readonly forMs: number },
@@ -24,11 +27,11 @@ export function withFormerGuests(
     };
     for (let lives = 1 + random.below(2); lives > 0; lives -= 1) {
       faults.push({ atMs: after(window.forMs / 3), kind: "policy", guest, wanted: "down" });
-      // A guest that leaves policy before it is down runs on, and keeps its registers.
+      // Wait for the shutdown: a guest that leaves policy while running keeps running, and keeps its registers.
       atMs += 3_000;
       faults.push({ atMs: after(10_000), kind: "promise", guest, promised: false });
       if (random.chance(0.15)) break;
-      // Hosts take about this long to forget it.
+      // Hosts take about this long to forget the guest.
       atMs += 15_000;
       faults.push({ atMs: after(40_000), kind: "promise", guest, promised: true });
       faults.push({ atMs, kind: "policy", guest, wanted: "running" });

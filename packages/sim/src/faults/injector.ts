@@ -9,7 +9,6 @@ import type { Operator } from "../world/operator.ts";
 import { type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
 import { faultText } from "./text.ts";
 
-/** What a fault can reach. */
 interface Reach {
   readonly fleet: Fleet;
   readonly operator: Operator;
@@ -151,7 +150,7 @@ const changes = {
     fleet.spreadPolicy();
   },
   mode: ({ guest, mode }, { fleet }) => {
-    // No host can know how a guest would be protected that policy does not promise.
+    // Hosts cannot learn the mode of a guest that is not in policy.
     if (fleet.wishes[guest]?.promised !== true) return;
     change(fleet, guest, { mode, modeChangedAtMs: fleet.queue.nowMs });
     fleet.spreadPolicy();
@@ -182,7 +181,7 @@ const changes = {
   },
 } satisfies Partial<Injectors>;
 
-/** From the word that a host goes down to its end. */
+/** Time from announcing a host's shutdown until it powers off. */
 const shutdownMs = 6_000;
 
 const maintenance = {
@@ -277,7 +276,7 @@ const injectors: Injectors = {
   ...changes,
 };
 
-/** Makes one fault happen, and schedules its end. */
+/** Injects a fault and schedules its end. */
 export function injectFault(fleet: Fleet, operator: Operator, fault: Fault): void {
   if (fleet.verbose) {
     const where = "host" in fault ? fleet.machineAt(fault.host).name : "fleet";
@@ -286,7 +285,7 @@ export function injectFault(fleet: Fleet, operator: Operator, fault: Fault): voi
   (injectors[fault.kind] as (fault: Fault, reach: Reach) => void)(fault, { fleet, operator });
 }
 
-/** Does it with 1 now and undoes it with -1 later. */
+/** Calls `change(1)` now and `change(-1)` after `forMs`. `endText` is logged at the end unless it is empty. */
 function during(fleet: Fleet, forMs: number, over: string, change: (by: 1 | -1) => void): void {
   change(1);
   const end = (): void => {
@@ -296,7 +295,7 @@ function during(fleet: Fleet, forMs: number, over: string, change: (by: 1 | -1) 
   fleet.queue.after(forMs, end, undefined);
 }
 
-/** SIGSTOP now and SIGCONT later, to these very processes: a restart ends it too. */
+/** Sends SIGSTOP now and SIGCONT later. Only the current processes are affected, so a restart also ends the fault. */
 function stopFor(fleet: Fleet, machine: Machine, forMs: number, agent: boolean, deadMan: boolean): void {
   const stoppedAgent = agent ? machine.agent : undefined;
   const stoppedDeadMan = deadMan ? machine.deadMan : undefined;
@@ -309,7 +308,7 @@ function stopFor(fleet: Fleet, machine: Machine, forMs: number, agent: boolean, 
   fleet.queue.after(forMs, end, undefined);
 }
 
-/** A boot in between ends the sleep too. */
+/** Suspends a host for `forMs`. A reboot in between also ends the suspension. */
 function freeze(fleet: Fleet, machine: Machine, forMs: number, blind: boolean): void {
   if (!machine.powered) return;
   const { bootId } = machine;
@@ -340,15 +339,15 @@ function change(fleet: Fleet, guest: number, wanted: Partial<Wish>): void {
   if (wish !== undefined) Object.assign(wish, wanted);
 }
 
-/** What a person with virsh asks of one host. */
+/** Performs an operator's virsh command on one host. */
 function byHand(operation: Operation, { host, guest }: { host: number; guest: number }, { fleet }: Reach): void {
   const { hypervisor, isPolicyBroken } = fleet.machineAt(host);
-  // An agent without a policy could not tell whose the copy is, so libvirt's hook refuses the start.
+  // An agent without a policy cannot determine who owns the guest, so libvirt's hook refuses the start.
   if (operation === "start" && isPolicyBroken) return;
   hypervisor.call(operation, guestName(fleet, guest), true, () => {});
 }
 
-/** The owner's copy of a guest with data, while it executes. */
+/** Returns the owner's process of a guest with data, if it is executing. */
 function writerOf(fleet: Fleet, guest: number) {
   const name = guestName(fleet, guest);
   const oracle = fleet.oracle.data.get(name);

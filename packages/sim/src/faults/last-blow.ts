@@ -2,7 +2,10 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
 
-/** In half of all fleets one host is lost or cut off for good when all other faults are over, and its guests have to go on elsewhere soon. */
+/**
+ * In half of all fleets, one host fails or is partitioned permanently after all other faults are over. Its guests must
+ * then fail over promptly.
+ */
 export function withLastBlow(spec: FleetSpec): FleetSpec {
   const random = Prng.stream(spec.seed, "last blow");
   if (spec.hosts < 2 || !random.chance(0.5)) return spec;

@@ -3,10 +3,11 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import { type Fault, forEverMs } from "./faults.ts";
 
 /**
- * A host that loses its power and does not come back. All other faults end before the fleet is asked whether it is whole; this one
- * shows what the others do without it, and without anything that only it can tell them.
+ * Adds a host that loses power permanently. Other faults end before liveness is checked; this one tests that the fleet
+ * recovers without the host, and without any information that only that host has.
  *
- * It draws from a stream of its own and comes on top of what was drawn before. Fleets of fewer than three members are left as they are.
+ * Uses a separate random stream, so the other faults are unchanged. Fleets of fewer than three members are returned as
+ * they are.
  */
 export function withLostHost(spec: FleetSpec, fromMs: number, forMs: number): FleetSpec {
   const members = spec.hosts + spec.witnesses;

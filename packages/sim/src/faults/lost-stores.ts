@@ -4,12 +4,15 @@ import type { Fault } from "./faults.ts";
 
 export const storeFailoverMs = 15_000;
 
-/** Agents probe the storage, and hosts lose it for about as long as it takes to give their guests up: one, one after the other, or all. */
+/**
+ * Enables storage probes, and cuts hosts off from storage for about as long as a storage failover takes: one host, two
+ * in sequence, or all.
+ */
 export function withLostStores(spec: FleetSpec, window: { readonly fromMs: number }): FleetSpec {
-  // A copy of a host is not fenced from the disks by its original's name.
+  // Skip fleets with a cloned host, because disk fencing under the original's name does not fence the clone.
   if (spec.faults.some(({ kind }) => kind === "clone")) return spec;
   const random = Prng.stream(spec.seed, "lost stores");
-  // The freeze then often meets one of the other faults.
+  // Start the cut ahead of another fault, so that the guests' freeze often coincides with it.
   const moment = random.pick([window.fromMs, ...spec.faults.map(({ atMs }) => atMs)]);
   const atMs = Math.round(Math.max(window.fromMs, moment - storeFailoverMs * random.between(1, 2)));
   const cut = (host: number, fromMs: number, least: number, most: number): Fault => {

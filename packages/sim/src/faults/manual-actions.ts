@@ -4,10 +4,11 @@ import { type Fault, forEverMs } from "./faults.ts";
 import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
- * What people do besides `berth`: promises under class guards, guests that policy drops, takes back or calls by another name, virsh on
- * any host, and a power cut after which one host's policy cannot be read or its disk is empty.
+ * Operator actions outside `berth`: promises under class guards, guests that are removed from policy, added again or
+ * renamed, virsh commands on any host, and a power cut after which one host's policy is unreadable or its disk is
+ * empty.
  *
- * It draws from a stream of its own and comes on top of what was drawn before.
+ * Uses a separate random stream, so the other faults are unchanged.
  */
 interface Window {
   readonly times: FaultTimes;
@@ -15,7 +16,7 @@ interface Window {
   readonly forMs: number;
 }
 
-/** The fleet with some of it, or as it was. */
+/** Randomly adds class guards and manual actions to a fleet. */
 export function withManualActions(spec: FleetSpec, window: Window): FleetSpec {
   const random = Prng.stream(spec.seed, "people");
   const guarded = spec.guests.map((guest) => (random.chance(0.3) ? { ...guest, guarded: true } : guest));
@@ -51,7 +52,7 @@ function byHand({ random, at, guest, spec }: Draw): Deed {
   return { faults: Array.from({ length: count }, act) };
 }
 
-/** Taken back in two of three fleets. */
+/** Removes a guest from policy. In two of three fleets it is added again. */
 function dropped({ random, at, guest, window }: Draw): Deed {
   const atMs = at();
   const drop: Fault = { atMs, kind: "promise", guest, promised: false };
@@ -60,7 +61,7 @@ function dropped({ random, at, guest, window }: Draw): Deed {
   return { faults: [drop, { atMs: atMs + laterMs, kind: "promise", guest, promised: true }] };
 }
 
-/** The name changes, or a second promise with the same UUID and disk comes beside the first. */
+/** Renames a guest, or adds a second promise with the same UUID and disk. */
 function renamed({ random, at, guest, spec }: Draw): Deed {
   const old = spec.guests[guest];
   if (old === undefined || old.mode === "gossip" || old.runsAlreadyOn.length > 0) return {};
@@ -72,7 +73,10 @@ function renamed({ random, at, guest, spec }: Draw): Deed {
   return { guests: [...spec.guests, twin], faults: [change] };
 }
 
-/** A guest in gossip mode waits for a former owner whose policy is broken: that fault is not drawn with one. */
+/**
+ * Generates a fleet-wide power cut with a broken policy or wiped disk on one host. Policy is not broken in fleets with
+ * a gossip-mode guest, because that guest would wait for its former owner.
+ */
 function powerCutAndTrouble({ random, at, host, window, spec }: Draw): Deed {
   const atMs = at();
   const forMs = drawDuration(random, window.times) + 2_000;

@@ -4,8 +4,8 @@ import type { Fault } from "./faults.ts";
 import { drawDuration, type FaultTimes } from "./plan.ts";
 
 /**
- * In one fleet of six policy changes how a guest is protected, from gossip to quorum or the other way round, while something else is going wrong, and in half of
- * those back again. It draws from a stream of its own, so every other fleet is as it was without it.
+ * In one fleet of six, policy switches a guest between gossip and quorum mode during another fault, and in half of
+ * those it switches back. Uses a separate random stream, so all other fleets are unchanged.
  */
 export function withModeChange(spec: FleetSpec, times: FaultTimes): FleetSpec {
   const random = Prng.stream(spec.seed, "mode");

@@ -3,17 +3,17 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault, FaultBody, FaultKind } from "./faults.ts";
 
 /**
- * Draws what goes wrong, when and for how long.
+ * Generates fault plans: which faults happen, when and for how long.
  *
- * Times are drawn around the numbers at which the protocol changes its mind (T_fence, T_fence + K, D_A), because that is
- * where it can be wrong: a third of all durations lie within a few percent of one of them. Faults overlap; a quarter of
- * them hit the same host as the one before, so that one host is hit twice in a row more often than chance would have it.
+ * Bugs are most likely near the protocol's thresholds (T_fence, T_fence + K, D_A), so a third of all durations lie
+ * within a few percent of one. Faults overlap, and a quarter of them deliberately hit the same host as the previous
+ * fault.
  */
 export interface FaultTimes {
   readonly fenceMs: number;
   readonly killMs: number;
   readonly leaseMs: number;
-  /** Processes that cannot be killed are part of the plan: there is a watchdog device, or a mutant wants them. */
+  /** Whether the plan may include unkillable processes, because there is a watchdog device or a mutant needs them. */
   readonly unkillable: boolean;
 }
 
@@ -22,11 +22,11 @@ interface Draw {
   readonly spec: Omit<FleetSpec, "faults" | "tailMs">;
   readonly times: FaultTimes;
   readonly lastHost: number;
-  /** Only these kinds are drawn; undefined for all. */
+  /** The kinds of faults to generate, or undefined for all. */
   readonly kinds: readonly FaultKind[] | undefined;
 }
 
-/** How often each kind is drawn, relative to the others. */
+/** Relative frequency of each kind of fault. */
 const weights: readonly (readonly [FaultKind, number])[] = [
   ["partition", 10],
   ["one-way", 6],
@@ -60,7 +60,7 @@ const weights: readonly (readonly [FaultKind, number])[] = [
 
 const weightSum = weights.reduce((sum, [, weight]) => sum + weight, 0);
 
-/** A plan of one to `most` faults within `windowMs`, sorted by time. */
+/** Generates a plan of up to `max` faults within `windowMs`, sorted by time. */
 export function drawFaults(draw: Omit<Draw, "lastHost">, most: number, fromMs: number, windowMs: number): Fault[] {
   const { random, spec } = draw;
   const faults: Fault[] = [];
@@ -74,7 +74,10 @@ export function drawFaults(draw: Omit<Draw, "lastHost">, most: number, fromMs: n
   return withoutCollisions(faults.sort((a, b) => a.atMs - b.atMs));
 }
 
-/** A duration: near one of the protocol's own times, or anything from a blink to several leases. */
+/**
+ * Generates a duration: either near one of the protocol's thresholds, or anything from a fraction of T_fence to several
+ * times T_fence.
+ */
 export function drawDuration(random: Prng, times: FaultTimes): number {
   const { fenceMs, killMs, leaseMs } = times;
   if (random.chance(0.35)) {
@@ -178,7 +181,7 @@ function drawReplacement(draw: Draw, members: number): FaultBody | undefined {
   return { kind: "replace-voter", out: random.pick(spec.voters), by: random.pick(others) };
 }
 
-/** A side of a partition: neither no host nor all of them. */
+/** Generates one side of a partition, which avoids having no host or all hosts. */
 function drawSide(random: Prng, members: number): number[] {
   const side: number[] = [];
   for (let node = 0; node < members; node++) if (random.chance(0.5)) side.push(node);
@@ -187,9 +190,12 @@ function drawSide(random: Prng, members: number): number[] {
 }
 
 /**
- * Takes out what is outside the assumptions when it comes together: agent and dead-man of one host stopped at the same
- * time without a watchdog (run apart), or the dead-man stopped while the agent alone cannot stop a guest in time because libvirt,
- * the disk or the guests' storage fails it; a host that wakes from sleep with a process that cannot be killed; more disks wiped than one, voters replaced more than twice.
+ * Removes faults that in combination violate the protocol's assumptions:
+ * - The agent and the dead-man of one host are both stopped. Without a watchdog that case is run separately.
+ * - The dead-man is stopped while libvirt, the disk or the guests' storage keeps the agent from stopping a guest in
+ *   time.
+ * - A host wakes from suspension with an unkillable process.
+ * - More than one disk is wiped, or voters are replaced more than twice.
  */
 export function withoutCollisions(faults: readonly Fault[]): Fault[] {
   const kept: Fault[] = [];
@@ -205,12 +211,12 @@ export function withoutCollisions(faults: readonly Fault[]): Fault[] {
   return kept;
 }
 
-/** The host wakes after the process got stuck. */
+/** Whether `other` is a suspension from which the host wakes after its process became unkillable. */
 function wakes(other: Fault, stuck: Fault & { host: number }): boolean {
   return other.kind === "freeze" && other.host === stuck.host && other.atMs + other.forMs > stuck.atMs;
 }
 
-/** Faults with which an agent does not suspend its guests in time: then the dead-man has to. */
+/** Faults that keep an agent from pausing its guests in time, so that the dead-man must do it. */
 const hindersAgent: ReadonlySet<FaultKind> = new Set([
   ...(["agent-crash", "agent-stop", "agent-stall", "wipe-disk", "slow-disk"] as const),
   ...(["libvirtd-restart", "slow-hypervisor", "hang", "storage-cut"] as const),

@@ -4,10 +4,10 @@ import type { Fault } from "./faults.ts";
 import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
- * What happens to few fleets and is not like the rest: an operator copies a host's disk, a person says that a host is dead, a
- * majority of the voters burns down and a person founds a new set. Each is within the assumptions because the person tells the truth.
+ * Rare faults: an operator clones a host's disk, confirms a host as dead, or resets the quorum after a majority of the
+ * voters is permanently lost. Each is within the protocol's assumptions, because what the operator confirms is true.
  *
- * They draw from a stream of their own and come on top of what was drawn before: every other fleet is as it was without them.
+ * They use a separate random stream, so all other fleets are unchanged.
  */
 export type RareFault = "clone" | "confirm-dead" | "reset-quorum";
 
@@ -17,16 +17,16 @@ const shares: readonly (readonly [RareFault, number])[] = [
   ["reset-quorum", 0.06],
 ];
 
-/** When rare things may happen, and how long the protocol's own times are. */
+/** The time window for rare faults, and the protocol's thresholds. */
 export interface RareWindow {
   readonly times: FaultTimes;
   readonly fromMs: number;
   readonly forMs: number;
-  /** Every fleet gets one of them. */
+  /** Whether every fleet gets a rare fault. */
   readonly always: boolean;
 }
 
-/** The fleet with one of them, or as it was. */
+/** Adds at most one rare fault to a fleet. */
 export function withRareFault(spec: FleetSpec, window: RareWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "rare");
   const kind = window.always ? random.pick(shares)[0] : drawShare(random);
@@ -55,7 +55,10 @@ function drawTime(random: Prng, { fromMs, forMs }: RareWindow): number {
   return Math.round(fromMs + random.unit() * forMs);
 }
 
-/** A machine more, with a copy of a host's disk; in half of the fleets the original is in trouble while it is there. */
+/**
+ * Adds a machine with a copy of a host's disk. In half of the fleets, the original has a fault while the clone is
+ * running.
+ */
 function withClone(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   const host = spec.hosts + spec.witnesses + spec.spares;
   const of = random.below(spec.hosts);
@@ -77,7 +80,7 @@ function withClone(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec
   return { ...added(spec, faults), spares: spec.spares + 1 };
 }
 
-/** A person sees that a host is off, and says so before it is back. */
+/** Adds an operator's confirmation that a powered-off host is dead, given before the host is back. */
 function withConfirmDead(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   if (spec.hosts < 2) return spec;
   const losses = spec.faults.filter((fault) => fault.kind === "power-loss");
@@ -92,8 +95,9 @@ function withConfirmDead(spec: FleetSpec, window: RareWindow, random: Prng): Fle
 }
 
 /**
- * A majority of the voters is lost for good, not all at once, and a person founds a new set from one that is left. Not in fleets whose
- * voters change for another reason: there the person would have to find out first who the voters are.
+ * Permanently loses a majority of the voters, one after another, and has an operator reset the quorum from a surviving
+ * voter. Skips fleets whose voters also change for another reason, where the operator would first have to find out who
+ * the voters are.
  */
 function withReset(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   const changes = spec.faults.some(({ kind }) => kind === "replace-voter" || kind === "wipe-disk");

@@ -11,8 +11,9 @@ interface ReplicaWindow {
 }
 
 /**
- * Gives guests a replicated disk, and draws cut links, failed disks and `accept-data` from a stream of their own. Each comes near one of the
- * other faults, and half of the cuts are followed by trouble on one of the two hosts, so that it meets the mark or the resync.
+ * Gives guests a replicated disk, and generates link failures, disk failures and `accept-data` from a separate random
+ * stream. Each is close to another fault. Half of the link failures are followed by a fault on one of the two hosts,
+ * which hits while a replica is being marked stale or resynced.
  */
 export function withReplicas(spec: FleetSpec, { times, fromMs }: ReplicaWindow): FleetSpec {
   if (spec.hosts < 2 || spec.faults.some(({ kind }) => kind === "clone")) return spec;

@@ -3,13 +3,16 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
 import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
-/** Blocks UDP in a quarter of all fleets, and gives half of all fleets faults that only the lease threads can bridge. */
+/**
+ * Blocks UDP in a quarter of all fleets, and gives half of all fleets faults that only the lease threads can survive.
+ */
 export function withStalls(spec: FleetSpec, window: { times: FaultTimes; fromMs: number; forMs: number }): FleetSpec {
   const random = Prng.stream(spec.seed, "stalls");
   const blocked = random.chance(0.25) ? { ...spec, blocksDatagrams: true } : spec;
   if (random.chance(0.5)) return blocked;
   const stalls = Array.from({ length: 1 + random.below(3) }, (): Fault => {
-    // Half of them shortly before another fault: a fence or a seal must meet a lease that is being extended.
+    // Start half of the stalls shortly before another fault, so that a fence or a seal hits a lease that is being
+    // extended.
     const other = spec.faults.length > 0 && random.chance(0.5) ? random.pick(spec.faults).atMs : undefined;
     const anyMs = window.fromMs + random.unit() * window.forMs;
     const atMs = other === undefined ? anyMs : Math.max(window.fromMs, other - random.unit() * window.times.fenceMs);

@@ -5,10 +5,12 @@ import type { Fault } from "./faults.ts";
 import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
- * Gives each guest the storage that its disk lies on, and cuts hosts off from it: alone, beside their peers, or all of them at once.
+ * Assigns each guest a kind of storage, and cuts hosts off from it: one host alone, one host together with a partition,
+ * or all hosts.
  *
- * A host that loses peers and storage together is where an old write can land on newer data. Where the kernel is the storage's client and
- * nothing shuts an old one out, only a reset of the host helps, or a fence of the operator's: without a watchdog device such a guest has one.
+ * When a host loses its peers and its storage together, a delayed write can later overwrite newer data. If the kernel
+ * is the storage client and the storage does not fence old clients, only a host reset or an operator's disk fence
+ * prevents that. Such a guest therefore gets a disk fence unless there is a watchdog device.
  */
 export interface StorageWindow {
   readonly times: FaultTimes;
@@ -17,17 +19,18 @@ export interface StorageWindow {
   readonly hasWatchdog: boolean;
 }
 
-/** The fleet with disks drawn for its guests, and in half of all fleets with the storage cut off for a while. */
+/** Generates a disk for each guest, and in half of all fleets a temporary storage outage. */
 export function withStorage(spec: FleetSpec, window: StorageWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "storage");
   const hasClone = spec.faults.some(({ kind }) => kind === "clone");
   const disks = spec.guests.map(() => drawDisk(random));
   const guests = spec.guests.map((guest, index) => {
-    // One disk under two names lies on one storage, and needs a fence under both.
+    // Two guest names for the same disk share its storage, and both need a fence.
     const drawn = disks[guest.twinOf ?? index] ?? plainDisk;
-    // A copy of a host takes the guests as that host, which has no old self to be kept from their disks.
+    // A clone claims guests under the original's identity, so there is no previous owner to fence from their disks.
     const disk: DiskSpec = hasClone ? { ...drawn, client: "process" } : drawn;
-    // Such guests may run twice, by their mode or from before the fleet: locks would not let them.
+    // These guests may run twice, because of their mode or from before the fleet existed. Disk locks would prevent
+    // that.
     if (guest.mode === "gossip" || guest.changesMode === true || guest.runsAlreadyOn.length > 1) return guest;
     const fencesDisk = disk.client === "kernel" && disk.kind === "no locks" && !window.hasWatchdog;
     return { ...guest, disk, ...(fencesDisk && { fencesDisk }) };

@@ -92,7 +92,7 @@ export class ActPerformer {
     });
   }
 
-  /** The operator's command reaches the storage, and fails where this host does not. */
+  /** Simulates the operator's disk fence command, which fails if this host cannot reach the storage. */
   #fenceDisk(act: Extract<Action, { kind: "fence-disk" }>, answered: (answer: ActionOutcome) => void): void {
     const { queue, random } = this.#ports;
     queue.after(

@@ -23,28 +23,28 @@ import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import { KeeperThread } from "./keeper-thread.ts";
 
 /**
- * One life of an agent: the protocol's machine and the loop around it, as the agent's own loop does it.
+ * Simulates one agent run: the protocol's state machine and the loop that drives it, as in the real agent.
  *
- * An event goes in with one reading of the clocks; a batch comes out and is carried out strictly in order: persist and
- * wait for the disk, replace the dead-man's file, send, act. Batches wait for each other. A stopped process (SIGSTOP, or
- * the whole host frozen) handles nothing: messages wait in its sockets, answers of the disk wait in the kernel. A
- * crashed one is gone, with everything it had not handed to the kernel.
+ * Each event is handled with one reading of the clocks. The resulting batch is executed strictly in order: persist and
+ * wait for the disk, replace the dead-man's file, send, act. Batches run one after another. A stopped process (SIGSTOP,
+ * or a frozen host) handles nothing: messages wait in its sockets, and disk completions in the kernel. A crashed
+ * process loses everything that it had not handed to the kernel.
  */
 const housekeepingMs = 500;
-/** How late the dead-man's file is with the flaw `actsBeforeFeed`. */
+/** Delay of the dead-man's file with the flaw `actsBeforeFeed`. */
 const feedLateMs = 1000;
-/** What a stopped process's sockets hold before the peers' connections break. */
+/** Number of events that a stopped process's sockets buffer. Further events are lost. */
 const backlogMax = 5000;
 
-/** One life of an agent on one machine. */
+/** One agent run on one machine. */
 export class AgentProcess {
   readonly machine: ProcessHost;
-  /** Guests of which this life has said that their process does not answer. */
+  /** Guests whose process this agent run has reported as unresponsive. */
   readonly stuck = new Set<string>();
-  /** Only in fleets whose guests have data. */
+  /** Set only in fleets whose guests have data. */
   readonly records: RecordService | undefined;
   readonly keeper: KeeperThread;
-  /** Its run number is durable, so it may speak. */
+  /** Whether the agent's run number is durable, so that it may send messages. */
   hasStarted = false;
   readonly #ports: HostPorts;
   readonly #core: Host;
@@ -106,12 +106,12 @@ export class AgentProcess {
     return this.#alive;
   }
 
-  /** SIGSTOP, or the host is frozen. */
+  /** Whether the process got SIGSTOP or its host is frozen. */
   get stopped(): boolean {
     return this.#stopped || this.machine.frozen;
   }
 
-  /** The main thread handles nothing now. */
+  /** Whether the main thread is stalled or stopped. */
   get halted(): boolean {
     return this.#stalls > 0 || this.stopped;
   }
@@ -133,7 +133,7 @@ export class AgentProcess {
     this.#ports.agentStarted(machine.node);
   }
 
-  /** The process is gone. What it had given to the kernel still happens. */
+  /** Kills the process. Operations that it has handed to the kernel still complete. */
   crash(): void {
     this.#alive = false;
     this.#ports.queue.cancel(this.#wake);
@@ -151,13 +151,13 @@ export class AgentProcess {
     this.unhalt();
   }
 
-  /** Blocks the main thread alone, or (with -1) lets it continue. */
+  /** Blocks only the main thread (1), or unblocks it (-1). */
   stall(by: 1 | -1): void {
     this.#stalls += by;
     this.unhalt();
   }
 
-  /** After SIGCONT or a thaw: what waited is handled, in the order in which it came. */
+  /** After SIGCONT or a thaw, handles the queued work in its order of arrival. */
   unhalt(): void {
     if (this.#alive) this.keeper.resume();
     if (!this.#alive || this.halted) return;
@@ -188,7 +188,7 @@ export class AgentProcess {
     else this.whenAwake(() => this.records?.onNotice(from, notice));
   }
 
-  /** Something changed at the hypervisor, or time has passed: look at the whole list. */
+  /** Polls the hypervisor for all guests, after a change or periodically. */
   observe(): void {
     if (!this.#alive || !this.machine.isHypervisor) return;
     if (!this.#looks.request()) return;
@@ -196,13 +196,13 @@ export class AgentProcess {
     this.#tellCapacity();
     if (!this.machine.hypervisor.libvirtdUp) return;
     this.#looks.begin();
-    // The list is as it was somewhere between question and answer: events in between make it stale.
+    // The result reflects a time between request and response, so events in between make it stale.
     const { random, adversarial, steady, queue } = this.#ports;
     const delay = steady ? 2 : adversarial && random.chance(0.1) ? random.between(20, 200) : random.between(1, 5);
     queue.after(delay * this.machine.hypervisor.slowness, this.#onObserved, this.machine.observation());
   }
 
-  /** What the loop works with; each flaw is a port that is weaker than it says. */
+  /** Builds the loop's ports. Each flaw makes a port violate its contract. */
   #loopPorts(): LoopPorts {
     const { machine } = this;
     const { queue, flaws } = this.#ports;
@@ -236,7 +236,10 @@ export class AgentProcess {
     };
   }
 
-  /** Virtual time. What a crashed process had not sent is never sent; a stopped one sends it when it goes on. */
+  /**
+   * Returns a timer in virtual time. Its work is dropped if the process has crashed, and deferred while the process is
+   * stopped.
+   */
   #timer(): HoldTimer {
     const { queue } = this.#ports;
     return {
@@ -248,7 +251,9 @@ export class AgentProcess {
     };
   }
 
-  /** The kernel keeps what a stopped process does not fetch. */
+  /**
+   * Runs `work` now, or when a halted process continues, as the kernel buffers results for it. Dropped after a crash.
+   */
   whenAwake(work: () => void): void {
     if (!this.#alive) return;
     if (this.halted) this.#held.push(work);
@@ -270,7 +275,7 @@ export class AgentProcess {
   }
 
   #scheduleWake(nextWakeMs: number): void {
-    // A timer takes a millisecond at least, also when it is overdue.
+    // A timer takes at least a millisecond, even when it is overdue.
     const at = Math.max(this.machine.trueMsAtBoot(nextWakeMs), this.#ports.queue.nowMs + 1);
     if (this.#wake?.live === true) {
       if (this.#wake.at <= at) return;
@@ -279,7 +284,7 @@ export class AgentProcess {
     this.#wake = this.#ports.queue.at(at, this.#onWake, undefined);
   }
 
-  /** The fleet's common moment: renewals that may come early leave together. */
+  /** Schedules the fleet-wide aligned wakeup, at which renewals that may be sent early go out together. */
   #common(): void {
     if (!this.#alive) return;
     const { renewMs } = this.machine.configFile.profile;
@@ -316,7 +321,10 @@ export class AgentProcess {
     this.handle({ kind: "peers-heard", peers: this.#ports.heardPeers(machine.node) });
   }
 
-  /** Only where retention is short enough to matter. */
+  /**
+   * Reports the guests that have left state on this host. Needed only if retention is short enough for registers to be
+   * deleted.
+   */
   #reportRemains(): void {
     if (this.#ports.settings.retentionMs === undefined) return;
     const { hypervisor, disk } = this.machine;

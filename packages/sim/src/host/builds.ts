@@ -2,56 +2,58 @@ import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } fro
 import { type KeeperPorts, LeaseExtender } from "@berth/claims/lease-keeper";
 import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
-/** What the simulator needs of a dead-man: a mutant may be something else altogether. */
+/** The part of the dead-man that the simulator uses, so that a mutant can supply a different implementation. */
 export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
 
-/** The machines under test. A mutant builds others. */
+/** Factories for the state machines under test. A mutant substitutes weakened versions. */
 export interface Builds {
   readonly host: (init: HostInit) => Host;
   readonly deadMan: () => DeadManCore;
   readonly keeper: (ports: KeeperPorts) => LeaseExtender;
-  /** @default the product's */
+  /** @default the production rules */
   readonly replicas?: Rules["replicas"];
 }
 
-/** What a careless driver does wrong; all off in the product's loop, each one a mutant. */
+/**
+ * Deliberate bugs in the code that drives the state machines. Each is enabled by one mutant, and all are off otherwise.
+ */
 export interface LoopFlaws {
   /** Sends and acts before the disk has synced. */
   readonly sendsBeforePersist?: boolean;
-  /** Begins a resume whose time has passed. */
+  /** Starts a resume after its deadline has passed. */
   readonly ignoresNotAfter?: boolean;
-  /** Says of a resume that it was too late to begin, and it is under way: asked of the hypervisor a moment before. */
+  /** Reports a resume as too late to start, although it was just sent to the hypervisor. */
   readonly deniesResume?: boolean;
-  /** Begins the acts of a batch before the dead-man's file says what they do; the file follows when it can. */
+  /** Starts a batch's actions before the dead-man's file reflects them. The file is written later. */
   readonly actsBeforeFeed?: boolean;
-  /** Tells that a guest is destroyed while its kernel still has writes of it to send. */
+  /** Reports a guest as destroyed while the kernel still has its writes in flight. */
   readonly leavesWrites?: boolean;
-  /** Takes a killed process for gone while a thread of it waits in the kernel for the storage. */
+  /** Treats a killed process as gone while one of its threads is still blocked on storage in the kernel. */
   readonly zombieIsGone?: boolean;
-  /** Tells a start that met another host's lock as one that failed. */
+  /** Reports a start that hit another host's disk lock as an ordinary failure. */
   readonly heldIsFailed?: boolean;
-  /** The voter does not learn what the lease keeper has granted. */
+  /** Does not report the lease extender's grants to the voter. */
   readonly dropsGrantReports?: boolean;
-  /** Does not tell the lease keeper that the voter is sealed. */
+  /** Does not notify the lease extender that the voter is sealed. */
   readonly keepsGrants?: boolean;
-  /** Reads the state of a replica before its turn in the queue of the records. */
+  /** Reads a replica's state before its turn in the queue of record changes. */
   readonly observesOutsideQueue?: boolean;
-  /** Takes the peer of a running guest's replica for in sync before its resync has ended. */
+  /** Treats the peer of a running guest's replica as in sync before its resync has finished. */
   readonly clearsEarly?: boolean;
-  /** Starts on a secondary that looks in sync, without the proof of a promotion. */
+  /** Starts on a secondary that appears to be in sync, without proving that by a promotion. */
   readonly trustsSecondary?: boolean;
-  /** Passes a handler's question on although the guest is not this host's. */
+  /** Acts on a fence handler's request although this host does not own the guest. */
   readonly marksUnclaimed?: boolean;
 }
 
-/** The protocol as the product runs it. */
+/** The unmodified protocol. */
 export const productionBuilds: Builds = {
   host: createHost,
   deadMan: createDeadMan,
   keeper: (ports) => new LeaseExtender(ports),
 };
 
-/** Releases up to 0.2.0 know no state version. */
+/** Creates a host that behaves like releases up to 0.2.0, which have no state version. */
 export function createOldHost(init: HostInit): Host {
   return createHostWith(init, { ...productionRules, inheritedVersion: () => undefined });
 }

@@ -15,16 +15,17 @@ import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import type { Operation } from "./hypervisor.ts";
 
 /**
- * The dead-man's process: it polls one tmpfs file and, at the deadline, suspends and kills.
+ * Simulates the dead-man's process, which polls one tmpfs file, and suspends and kills guests at the deadline.
  *
- * It lives on when the agent is stopped or gone. A poll that comes long before the deadline does nothing but beat the
- * heart, so the simulator leaves most of those out (`idlePollMs`) and asks at the machine's own times near the deadline.
+ * The dead-man keeps running when the agent is stopped or gone. A poll long before the deadline only updates the
+ * heartbeat, so the simulator skips most of those (`idlePollMs`) and follows the state machine's own schedule near the
+ * deadline.
  */
 const idlePollMs = 500;
-/** How long the dead-man waits for libvirt to say in which state a guest is. */
+/** How long the dead-man waits for libvirt to report a guest's state. */
 const stateDeadlineMs = 100;
 
-/** The dead-man of one machine, from one boot to the next. */
+/** The dead-man of one machine, for one boot. */
 export class DeadManProcess {
   readonly #machine: ProcessHost;
   readonly #ports: HostPorts;
@@ -66,7 +67,7 @@ export class DeadManProcess {
     this.unhalt();
   }
 
-  /** After SIGCONT or a thaw: its timer is overdue, within one poll it looks. */
+  /** After SIGCONT or a thaw, runs the deferred work and polls within one poll interval. */
   unhalt(): void {
     if (!this.#alive || this.halted) return;
     for (const work of this.#held.splice(0)) this.#whenAwake(work);
@@ -144,13 +145,13 @@ export class DeadManProcess {
     );
   }
 
-  /** The kernel keeps an answer that a stopped process does not fetch. */
+  /** Defers a result while the process is stopped, as the kernel would buffer it. */
   #hold(work: () => void): void {
     if (this.halted) this.#held.push(work);
     else this.#whenAwake(work);
   }
 
-  /** A stopped process does nothing; what it misses it does at its next poll. */
+  /** Runs `work` unless the process is stopped or dead. Skipped work is made up at the next poll. */
   #whenAwake(work: () => void): void {
     if (!this.#alive || this.halted) return;
     try {

@@ -2,15 +2,15 @@ import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
 
 /**
- * One host's disk: a table of records, written in batches that are durable as a whole or not at all.
+ * Simulates one host's disk: a table of records, written in atomic batches.
  *
- * A batch that was being synced when the power went is there or is not: a coin. An agent that crashes changes nothing
- * about a batch handed to the kernel. The fault `lying` is a disk that says "synced" and forgets on power loss; it is
- * outside the assumptions and only runs apart.
+ * A batch that is being synced at a power loss survives or is lost at random. An agent crash does not affect a batch
+ * that was handed to the kernel. With the fault `lying`, the disk acknowledges syncs but loses the data at a power
+ * loss. That fault is outside the protocol's assumptions and is run separately.
  */
 export interface DiskWrite {
   readonly key: string;
-  /** Undefined deletes the record. */
+  /** The new value, or undefined to delete the record. */
   readonly value: unknown;
 }
 
@@ -20,31 +20,30 @@ interface Batch {
   settled: boolean;
 }
 
-/** A record that a lying disk still only holds in its cache: what stood there before, and since when. */
+/** A write that a lying disk has only cached. `value` is the previous value, and `atMs` the time of the write. */
 interface Cached extends DiskWrite {
   readonly atMs: number;
 }
 
-/** A lying disk writes its cache back within this time all the same. */
+/** Even a lying disk writes back its cache within this time. */
 const writeBackMs = 10_000;
 
-/** The world's ear on a disk: the checker reads registers and fences from what is durable here. */
+/** Observes a disk's durable writes, from which the oracle reads registers and fences. */
 export interface DiskListener {
-  /** @param batch everything that became durable together with it */
+  /** @param batch all writes that became durable together with this one */
   written(key: string, value: unknown, batch: readonly DiskWrite[]): void;
 }
 
-/** The disk of one machine. */
 export class Disk {
   readonly records = new Map<string, unknown>();
-  /** Answers "synced" without syncing. Outside the assumptions. */
+  /** Whether the disk acknowledges syncs without syncing. This is outside the protocol's assumptions. */
   lying = false;
-  /** Added to every sync, in ms. */
+  /** Extra latency of every sync. */
   slowMs = 0;
   steady = false;
   #unsynced: Cached[] = [];
   #busyUntilMs = 0;
-  /** When the last sync that was scheduled begins. */
+  /** Start time of the most recently scheduled sync. */
   #lastSyncMs = 0;
   #inFlight = new Set<Batch>();
   #queue: EventQueue;
@@ -64,7 +63,7 @@ export class Disk {
     this.#listener = listener;
   }
 
-  /** When everything under way will be durable; now, when nothing is. */
+  /** Returns when all pending batches will be durable, or `nowMs` if none is pending. */
   settledAtMs(nowMs: number): number {
     return this.#inFlight.size === 0 ? nowMs : this.#busyUntilMs;
   }
@@ -75,7 +74,7 @@ export class Disk {
     this.#inFlight.add(batch);
     const typical = this.steady ? 0.5 : this.#random.longTail(0.5, 17);
     const { nowMs } = this.#queue;
-    // A later batch never overtakes an earlier one. Those that wait for a slow disk share one sync, as in the agent's store.
+    // Batches complete in order. Those that wait for a slow disk share one sync, as in the agent's store.
     if (this.slowMs === 0 || this.#lastSyncMs <= nowMs) {
       this.#lastSyncMs = Math.max(this.#busyUntilMs, nowMs);
       this.#busyUntilMs = this.#lastSyncMs + typical + this.slowMs;
@@ -83,7 +82,7 @@ export class Disk {
     this.#queue.at(this.#busyUntilMs, this.#settle, batch);
   }
 
-  /** The host lost power: batches under way are there or not, and a lying disk forgets what it had not synced. */
+  /** Simulates a power loss: a random prefix of the pending batches survives, and a lying disk loses its cache. */
   powerLoss(): void {
     let reached = true;
     for (const batch of this.#inFlight) {
@@ -100,7 +99,7 @@ export class Disk {
     this.#unsynced = [];
   }
 
-  /** A new, empty disk. Batches under way are lost. */
+  /** Replaces the disk with an empty one. Pending batches are lost. */
   wipe(): void {
     for (const batch of this.#inFlight) batch.settled = true;
     this.#inFlight.clear();

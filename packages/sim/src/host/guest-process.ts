@@ -1,39 +1,51 @@
-/** One hypervisor process. It executes when it is not paused and its host runs. */
+/** A guest's hypervisor process. It executes while it is not paused and its host is running. */
 export interface GuestProcess {
   readonly guest: string;
-  /** Small numbers that begin again at every boot: a pid is reused, a pid with its start time is not. */
+  /** Pids restart at every boot and are reused, so only the pid together with `startTicks` identifies a process. */
   readonly pid: number;
   readonly startTicks: number;
-  /** True time; the simulated hosts' wall clocks are right. */
+  /** Start time in true time. The simulated hosts' wall clocks are accurate. */
   readonly startedAtMs: number;
   paused: boolean;
-  /** Its main loop is stuck in the kernel: no suspend, no resume, no SIGKILL. Only a host reset ends it. */
+  /**
+   * Whether the main loop is stuck in the kernel, so that suspend, resume and SIGKILL fail. Only a host reset ends the
+   * process.
+   */
   unkillable: boolean;
-  /** SIGSTOP has taken effect: it executes nothing, answers no call and keeps its locks. */
+  /** Whether SIGSTOP has taken effect. A frozen process does not execute or respond to calls, and keeps its locks. */
   isFrozen?: boolean;
-  /** The last SIGSTOP took no effect. */
+  /** Whether the last SIGSTOP had no effect. */
   missedFreeze?: boolean;
-  /** An operator with virsh started or resumed it; cleared when the agent next starts, resumes or suspends it. */
+  /**
+   * Whether an operator started or resumed the process with virsh. Cleared when the agent next starts, resumes or
+   * suspends it.
+   */
   byHand: boolean;
-  /** The resume under which it executes was ordered before its host slept, and landed when the host woke. */
+  /** Whether the last resume was requested before the host was suspended, and took effect when the host woke. */
   resumedAtWake: boolean;
-  /** An operator with virsh started this very process; never cleared. */
+  /** Whether an operator started this process with virsh. Never cleared. */
   readonly handMade: boolean;
-  /** It was killed, and a thread of it waits in the kernel for the storage: it executes no more and is not gone. */
+  /**
+   * Whether the process was killed while a thread is blocked on storage in the kernel. It no longer executes, but still
+   * exists.
+   */
   isDying: boolean;
-  /** An operator with virsh suspended it while it ran, and it was not resumed since. */
+  /** Whether an operator suspended the running process with virsh, and it has not been resumed since. */
   pausedByHand: boolean;
-  /** It went on from the memory that this one had left in a file, or sent. */
+  /** The process whose saved or migrated memory this process continues from. */
   readonly restoredFrom: GuestProcess | undefined;
-  /** A live move of it is under way, from here or to here. */
+  /** Whether the process is the source or destination of a live migration in progress. */
   isMoving: boolean;
-  /** How often it began to execute. */
+  /** Number of times the process began to execute. */
   executions: number;
-  /** Of a copy that came by a move: that count of its source when the last of its memory was sent. */
+  /** For the destination of a migration: the source's `executions` when the last of its memory was sent. */
   copiedAfter?: number;
-  /** True time since which it could not have its disk again, however often it was to go on; undefined while it can. */
+  /** True time since which every resume has failed to reacquire the disk. Undefined after a successful resume. */
   refusedSinceMs?: number | undefined;
 }
 
-/** What ended a process: libvirt, a SIGKILL, the power, the guest itself, asked or not, a move, or a person who saved its memory to a file. */
+/**
+ * What ended a process: libvirt, SIGKILL, power loss, a guest shutdown, a managed save, a live migration or a guest
+ * crash.
+ */
 export type EndedBy = "destroy" | "kill" | "power" | "shutdown" | "save" | "move" | "crash";

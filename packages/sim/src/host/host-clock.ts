@@ -1,14 +1,13 @@
 /**
- * The two clocks a host can read, and how they lie.
+ * Simulates a host's two clocks and their errors.
  *
- * *Boot time* counts everything since the host booted, sleep included. *Monotonic* stands still while the host is
- * frozen. Both run at a rate that differs from true time by at most rho (a fault may set more), and both begin again at
- * a small number at each boot, so an absolute time of an earlier boot means nothing in this one.
+ * The *boot-time* clock counts all time since boot, including suspension. The *monotonic* clock stops while the host is
+ * frozen. Both run at a rate that differs from true time by at most rho, unless a fault exceeds that. Both restart at a
+ * small number at each boot, so an absolute time from an earlier boot is meaningless.
  */
 export interface Reading {
-  /** Boot-time clock in ms. */
   readonly bootMs: number;
-  /** Monotonic clock in ms; behind {@link bootMs} by the time the host was frozen. */
+  /** The monotonic clock, which lags {@link bootMs} by the time that the host was frozen. */
   readonly monotonicMs: number;
 }
 
@@ -39,12 +38,12 @@ export class HostClock {
     return this.bootMs(until) - this.#sleptMs;
   }
 
-  /** The true time at which the boot-time clock shows `bootMs`. */
+  /** Returns the true time at which the boot-time clock shows `bootMs`. */
   trueMsAtBoot(bootMs: number): number {
     return this.#anchorTrueMs + (bootMs - this.#anchorBootMs) / this.#rate;
   }
 
-  /** A new boot: both clocks begin again. */
+  /** Restarts both clocks for a new boot. */
   reboot(trueMs: number, offsetMs: number): void {
     this.#anchorTrueMs = trueMs;
     this.#anchorBootMs = offsetMs;
@@ -64,8 +63,9 @@ export class HostClock {
   }
 
   /**
-   * Ends a freeze. The boot-time clock has gone on; the monotonic clock has not.
-   * @param blind true for a host that an outer hypervisor paused with all its clocks: neither has gone on
+   * Ends a freeze, during which the boot-time clock has advanced and the monotonic clock has not.
+   *
+   * @param blind true if an outer hypervisor paused the host with all its clocks, so that neither has advanced
    */
   thaw(trueMs: number, blind: boolean): void {
     const since = this.#frozenSinceMs;

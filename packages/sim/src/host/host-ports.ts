@@ -23,11 +23,11 @@ import type { Builds, LoopFlaws } from "./builds.ts";
 import type { Disk } from "./disk.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 
-/** What a process sees of the machine that it runs on. */
+/** The simulated machine as seen by the processes that run on it. */
 export interface ProcessHost {
   readonly node: number;
   readonly name: string;
-  /** The name that the agent goes by: the machine's own, unless its disk is a copy of another's. */
+  /** The host name that the agent uses: the machine's own, unless the machine is a clone of another. */
   readonly identity: string;
   readonly isHypervisor: boolean;
   readonly frozen: boolean;
@@ -41,18 +41,18 @@ export interface ProcessHost {
   readonly memoryKib: number;
   /** The dead-man's file in tmpfs. */
   feed: DeadManFeed | undefined;
-  /** The lease thread's file beside it. */
+  /** The content of the lease thread's file in tmpfs. */
   extendedLease: ExtendedLease | undefined;
   /** Counts the dead-man's heartbeats. */
   readonly heartbeat: number;
-  /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
+  /** Boot time at which the dead-man last had to stop guests, or 0 if it never did. */
   stoppedMs: number;
   /** The guests that the dead-man's heartbeat lists as frozen. */
   frozenGuests: readonly string[];
   surrenderedGuests: readonly string[];
-  /** The host's copy of the policy cannot be read: a new agent knows of no guest. */
+  /** Whether the host's copy of the policy is unreadable, so that a newly started agent knows of no guest. */
   readonly isPolicyBroken: boolean;
-  /** True time at which an agent here took in the policy as it is now; infinity while none has. */
+  /** True time at which an agent on this host received the current policy, or infinity if none has. */
   policyHeardMs: number;
   /** Guests that libvirt itself starts at boot. */
   readonly autostart: Set<string>;
@@ -63,51 +63,51 @@ export interface ProcessHost {
   feedWatchdog(): void;
 }
 
-/** How a move ended. */
+/** The outcome of a live migration. */
 export type MoveEnd = Pick<Extract<HostEvent, { kind: "act-done" }>, "outcome" | "reason" | "ticket">;
 
-/** What a machine and its processes need of the world around them, and what they tell it. */
+/** The interface through which a machine and its processes use the simulated world and report to it. */
 export interface HostPorts {
   readonly queue: EventQueue;
-  /** The stream for everything that varies on hosts: polls, answers, observation delays. */
+  /** The random stream for all variation on hosts: polls, response times and observation delays. */
   readonly random: Prng;
   readonly builds: Builds;
   readonly flaws: LoopFlaws;
   readonly fleet: string;
   readonly adversarial: boolean;
   readonly steady: boolean;
-  /** Sends to one machine by name, or to every other one by `*`. */
+  /** Sends to one machine by name, or to all others with `*`. */
   send(from: number, to: string, message: Message): void;
   sendDatagram(from: number, to: string, message: Extension): void;
   notify(from: number, to: string, notice: Notice): void;
-  /** The guests whose data is modelled. */
+  /** The guests whose data is modeled. */
   readonly data: ReadonlyMap<string, GuestData>;
-  /** By guest, for those with a replicated disk. */
+  /** The replicated disks, by guest. */
   readonly mirrors: ReadonlyMap<string, Mirror>;
-  /** An owner has made a record, which is not on its disk yet. */
+  /** Reports that an owner has created a state record, before the record is durable. */
   recorded(record: StateRecord): void;
-  /** One line for the journal. Costs nothing when there is none. */
+  /** Writes a line to the simulation log, if there is one. */
   say(where: string, text: string): void;
-  /** Whether {@link say} goes anywhere: callers skip the making of text. */
+  /** Whether {@link log} has any effect. If not, callers skip formatting the text. */
   readonly verbose: boolean;
-  /** The list of members, as every host has it. */
+  /** Returns the member list, which is the same on every host. */
   members(): readonly FleetHost[];
-  /** Peers whose agents answer and can be talked to, both ways. */
+  /** Returns the peers whose agents are responsive and reachable in both directions. */
   heardPeers(node: number): readonly ReachablePeer[];
-  /** A machine is a member from now on. */
+  /** Reports that a machine has joined the fleet. */
   joined(node: number): void;
-  /** An agent receives this event. */
+  /** Reports that an agent is receiving this event. */
   delivered(node: number, event: HostEvent): void;
-  /** An agent has started: its peers will hear of it. */
+  /** Reports that an agent has started, so that its peers connect to it. */
   agentStarted(node: number): void;
-  /** A watchdog device fired: power off now, and boot. */
+  /** Resets a host whose watchdog device has fired. */
   resetHost(node: number): void;
-  /** The storage shuts a host out of a guest's disk. */
+  /** Fences a host off from a guest's disk at the storage. */
   fenceDisk(host: string, guest: string): void;
-  /** Begins a live move from this machine. */
+  /** Starts a live migration from this machine. */
   move(from: number, act: Extract<Action, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
-  /** What all hosts have in their configuration. */
+  /** Settings that all hosts share. */
   readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
-  /** The core threw. */
+  /** Reports an exception thrown by a protocol state machine. */
   coreThrew(host: string, error: unknown): void;
 }

@@ -1,4 +1,4 @@
-/** One host's libvirtd and the guest processes that outlive it. SIGKILL goes past libvirtd. */
+/** Simulates one host's libvirtd and the guest processes, which outlive it. Signals bypass libvirtd. */
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
@@ -7,16 +7,16 @@ import { type Answer, type Call, LibvirtCalls, type Operation } from "./libvirt-
 
 export type { Answer, Operation } from "./libvirt-calls.ts";
 
-/** What Berth can ask for: a libvirt call, a shutdown, or a signal. */
+/** A request from Berth to the hypervisor: a libvirt call, a shutdown or a signal. */
 export type Order = Operation | "shutdown" | "kill";
 
-/** The world's ear on a hypervisor: the checker and the log. */
+/** Observes a hypervisor, for the oracle and the log. */
 export interface HypervisorListener {
-  /** Berth has asked for this; it may take effect much later, or never. */
+  /** Called when Berth makes a request, which may take effect much later or never. */
   ordered?(order: Order, guest: string): void;
-  /** A copy began to execute, or stopped executing. */
+  /** Called when a process starts or stops executing. */
   executionChanged(process: GuestProcess, executing: boolean): void;
-  /** A process ended; `by` says who did it. */
+  /** Called when a process has ended, with the cause. */
   ended(process: GuestProcess, by: EndedBy): void;
 }
 
@@ -29,18 +29,20 @@ export const measuredTimes: HypervisorTimes = {
   ...{ "let-go": 12, save: 300, restore: 400 },
 };
 
-/** Each call at its measured time, give or take half, with a rare slow one. */
+/** A rare slow call takes up to this multiple of its measured time. */
 const worstFactor = 4;
-/** How often a SIGSTOP goes to a thread that waits in the kernel, so that the others run on. */
+/**
+ * Probability that a SIGSTOP goes to a thread that is blocked in the kernel, so that the other threads keep running.
+ */
 const missedStopChance = 0.1;
 /** libvirtd and the guest processes of one machine. */
 export class Hypervisor {
   readonly processes = new Map<string, GuestProcess>();
-  /** Guests whose memory is in a file here (managed save), and the process that had it. */
+  /** Guests with a managed save image on this host, and the process that was saved. */
   readonly saved = new Map<string, GuestProcess>();
-  /** Multiplies the time of every call. @default 1 */
+  /** Multiplies the duration of every call. */
   slowness = 1;
-  /** Whether starts vary; measurements of failover fix them at 0.4 s. */
+  /** Disables random variation in timing. Failover measurements use it to fix starts at 0.4 s. */
   steady = false;
   readonly #calls: LibvirtCalls;
   #up = true;
@@ -54,7 +56,7 @@ export class Hypervisor {
   #times: HypervisorTimes;
   #listener: HypervisorListener;
   #shutDown = (process: GuestProcess): void => {
-    // An operating system that cannot write does not come to its end.
+    // A guest that cannot write to its disk does not finish shutting down.
     if (this.isExecuting(process) && this.#storage.lostMs === undefined) this.end(process, "shutdown");
   };
 
@@ -94,7 +96,7 @@ export class Hypervisor {
     );
   }
 
-  /** Asks libvirtd. The answer may never come: the host may lose power, or the call may hang. */
+  /** Makes a libvirt call. The result may never arrive, because the host may lose power or the call may hang. */
   call(operation: Operation, guest: string, byHand: boolean, answered: (answer: Answer) => void): void {
     if (!this.libvirtdUp) {
       this.#queue.after(1, answered, "failed" as const);
@@ -108,7 +110,7 @@ export class Hypervisor {
     return this.#calls.has(guest);
   }
 
-  /** Asks the guest's operating system to stop; it takes its time, and a paused guest does not hear. */
+  /** Requests a clean shutdown, which takes a while. A paused guest ignores the request. */
   shutdown(guest: string): void {
     const process = this.processes.get(guest);
     if (process === undefined || process.paused) return;
@@ -117,7 +119,7 @@ export class Hypervisor {
     if (!deaf) this.#queue.after(this.steady ? 1000 : this.#random.between(200, 4000), this.#shutDown, process);
   }
 
-  /** SIGKILL, not through libvirtd. */
+  /** Sends SIGKILL, bypassing libvirtd. */
   kill(process: GuestProcess): void {
     this.#listener.ordered?.("kill", process.guest);
     this.#queue.after(
@@ -129,7 +131,7 @@ export class Hypervisor {
     );
   }
 
-  /** SIGSTOP, not through libvirtd. */
+  /** Sends SIGSTOP, bypassing libvirtd. */
   freeze(process: GuestProcess): void {
     this.#listener.ordered?.("suspend", process.guest);
     process.missedFreeze = process.unkillable || (!this.steady && this.#random.chance(missedStopChance));
@@ -141,7 +143,7 @@ export class Hypervisor {
     this.#storage.thawed(process);
   }
 
-  /** From now on calls of this kind begin but do not end, until {@link unhang}. */
+  /** Makes calls of this kind hang until {@link unhang}. */
   hang(operation: Operation): void {
     this.#calls.hang(operation);
   }
@@ -150,7 +152,7 @@ export class Hypervisor {
     this.#calls.unhang(operation);
   }
 
-  /** libvirtd stops. Guests live on; calls fail, with or without their effect. */
+  /** Stops libvirtd. Guests keep running, and pending calls fail whether or not they took effect. */
   stopLibvirtd(): void {
     if (!this.#up) return;
     this.#up = false;
@@ -161,7 +163,7 @@ export class Hypervisor {
     this.#up = true;
   }
 
-  /** Everything on the host ends at once; no call gets an answer. */
+  /** Ends all processes immediately. Pending calls never complete. */
   powerOff(): void {
     this.#calls.dropAll();
     this.#storage.setPowered(false);
@@ -189,7 +191,7 @@ export class Hypervisor {
     this.#storage.setAsleep(frozen);
   }
 
-  /** Puts a process there that was running before the fleet was (adoption, duplicates). */
+  /** Creates a process that was already running before the fleet started, for adoption and duplicate tests. */
   plant(guest: string, startedAtMs: number): GuestProcess {
     const process = this.#create(guest, startedAtMs, false);
     if (process === undefined) throw new TypeError(`${guest} runs elsewhere, on a disk that only one can open`);
@@ -197,7 +199,7 @@ export class Hypervisor {
     return process;
   }
 
-  /** A process that waits for the memory of another. It takes the disk only when it is resumed. */
+  /** Creates the destination process of a migration. It locks the disk only when it is resumed. */
   receive(source: GuestProcess): GuestProcess | undefined {
     return this.processes.has(source.guest) ? undefined : this.#create(source.guest, source.startedAtMs, false, source);
   }
@@ -212,7 +214,7 @@ export class Hypervisor {
     const process = this.processes.get(call.guest);
     if (call.operation === "start" || call.operation === "restore") {
       if (process !== undefined) return "failed";
-      // A plain start drops saved memory.
+      // A plain start discards the managed save image.
       if (call.operation === "start") this.saved.delete(call.guest);
       const made = this.#create(call.guest, this.#queue.nowMs, call.byHand);
       if (made === undefined) return this.#storage.lostMs === undefined ? "held" : "failed";
@@ -241,7 +243,9 @@ export class Hypervisor {
     return "done";
   }
 
-  /** QEMU writes its memory to a file when nothing is under way any more, and ends. */
+  /**
+   * Managed save: QEMU writes its memory to a file and exits. Fails without storage, because pending I/O cannot drain.
+   */
   #save(process: GuestProcess): Answer {
     if (this.#storage.lostMs !== undefined) return "failed";
     this.saved.set(process.guest, process);
@@ -249,7 +253,7 @@ export class Hypervisor {
     return "done";
   }
 
-  /** QEMU opens the disk before anything else; undefined when it cannot have it. */
+  /** Creates a process. Returns undefined if the disk, which QEMU opens first, is unavailable. */
   #create(guest: string, startedAtMs: number, byHand: boolean, source?: GuestProcess): GuestProcess | undefined {
     const pid = this.#nextPid++;
     const startTicks = Math.floor((this.#queue.nowMs - this.#bootedAtMs) / 10);

@@ -1,6 +1,6 @@
 import type { DeadManCore } from "./builds.ts";
 
-/** A dead-man that beats its heart and does nothing else; for the mutant that shows why there is one. */
+/** A dead-man that sends heartbeats and does nothing else, for the mutant that shows why the dead-man is needed. */
 export function inertDeadMan(): DeadManCore {
   let nextWakeMs = 0;
   return {

@@ -6,17 +6,17 @@ import type { HostPorts, ProcessHost } from "./host-ports.ts";
 interface Agent {
   readonly machine: ProcessHost;
   readonly alive: boolean;
-  /** The whole process stands still, not just its main thread. */
+  /** Whether the whole process is stopped, not just its main thread. */
   readonly stopped: boolean;
   handle(event: { readonly kind: "wake" }): void;
 }
 
-/** How long one thread may take to notice the other's message. */
+/** Latency of a message between the two threads. */
 const handOverMs = 0.3;
-/** What a stopped process's UDP socket holds. */
+/** Number of datagrams that a stopped process's UDP socket buffers. */
 const datagramsMax = 250;
 
-/** An agent's lease thread: it runs on while the main thread is stalled. */
+/** An agent's lease thread, which keeps running while the main thread is stalled. */
 export class KeeperThread {
   readonly #agent: Agent;
   readonly #ports: HostPorts;
@@ -52,7 +52,7 @@ export class KeeperThread {
   order(order: ExtenderCommand): void {
     if (order.kind === "revoke" && this.#ports.flaws.keepsGrants === true) return;
     this.#orders.push(order);
-    // A pending timer takes the order, and so does the next request.
+    // No wakeup is needed if a timer is pending. Both the timer and the next request pick up the command.
     if (order.kind === "own" && this.#timer?.live !== true) this.#wakeAt(this.#ports.queue.nowMs + handOverMs);
   }
 
@@ -69,7 +69,7 @@ export class KeeperThread {
     if (reply !== undefined) this.#ports.sendDatagram(this.#agent.machine.node, from, reply);
   }
 
-  /** After SIGCONT or a thaw. */
+  /** Handles the buffered datagrams after SIGCONT or a thaw. */
   resume(): void {
     if (this.#agent.stopped) return;
     for (const [from, message] of this.#datagrams.splice(0)) this.receive(from, message);

@@ -1,9 +1,9 @@
 /**
- * The calls that one libvirtd has under way.
+ * The calls in progress in one libvirtd.
  *
- * Calls about one guest wait for each other, as libvirt's per-domain job lock makes them: a suspend queues behind a
- * resume that hangs. What a call does happens somewhere between its beginning and its answer; a libvirtd that restarts
- * fails every call it had, and whether the effect came about is a coin.
+ * Calls for the same guest are serialized, as by libvirt's per-domain job lock, so a suspend queues behind a resume
+ * that hangs. A call takes effect between its start and its response. When libvirtd restarts, every pending call fails,
+ * and whether it took effect is random.
  */
 import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue, Scheduled } from "../time/event-queue.ts";
@@ -12,7 +12,10 @@ import type { GuestProcess } from "./guest-process.ts";
 
 export type Operation = "start" | "suspend" | "resume" | "destroy" | "let-go" | "save" | "restore";
 
-/** What a libvirt call answers. `failed`: no such domain, already there, or libvirtd went away. `held`: another host has its disk. */
+/**
+ * The result of a libvirt call. `failed`: the domain is missing or already exists, or libvirtd stopped. `held`: another
+ * host has locked the disk.
+ */
 export type Answer = "done" | "failed" | "held";
 
 export interface Call {
@@ -22,9 +25,9 @@ export interface Call {
   readonly answered: (answer: Answer) => void;
   timer: Scheduled | undefined;
   dropped: boolean;
-  /** It was due while the host slept, and is carried out when the host wakes. */
+  /** Whether the call was due while the host was suspended, and takes effect when the host wakes. */
   overslept: boolean;
-  /** The guest is paused, and what it has under way is waited for. */
+  /** Whether the guest is paused and the call is waiting for its pending I/O. */
   drains: boolean;
 }
 
@@ -36,7 +39,7 @@ interface CallHost {
   effect(call: Call): Answer;
 }
 
-/** How often a call to a frozen process is looked at. */
+/** Interval at which a call to a frozen process is retried. */
 const frozenPollMs = 50;
 
 export class LibvirtCalls {
@@ -80,7 +83,7 @@ export class LibvirtCalls {
     return this.#calls.has(guest);
   }
 
-  /** Each call fails, with or without its effect. */
+  /** Fails every pending call. A call in progress may still take effect. */
   failAll(): void {
     for (const calls of [...this.#calls.values()]) {
       for (const [index, call] of calls.entries()) {
@@ -93,7 +96,7 @@ export class LibvirtCalls {
     this.#calls.clear();
   }
 
-  /** No call gets an answer. */
+  /** Discards every pending call without a response. */
   dropAll(): void {
     for (const calls of this.#calls.values()) {
       for (const call of calls) {
@@ -121,7 +124,7 @@ export class LibvirtCalls {
     }
   }
 
-  /** The calls of one kind that are under way and have not had their effect. */
+  /** Returns the calls of one kind that are in progress and have not taken effect yet. */
   #heads(operation: Operation): Call[] {
     return [...this.#calls.values()].flatMap(([head]) => (head?.operation === operation && !head.drains ? [head] : []));
   }

@@ -10,10 +10,10 @@ import type { HostPorts, ProcessHost } from "./host-ports.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 
 /**
- * One physical machine: power, clocks, disk, tmpfs, hypervisor, and the two processes of Berth.
+ * Simulates one physical machine: power, clocks, disk, tmpfs, hypervisor, agent and dead-man.
  *
- * Reasons why something is off are counted, and the machine is brought to what the counts say: two faults that overlap
- * end independently of each other.
+ * The reasons for which a component is down are counted, and the machine's state follows the counts. Overlapping faults
+ * therefore end independently of each other.
  */
 export interface MachineDependencies {
   readonly node: number;
@@ -31,47 +31,44 @@ export interface MachineDependencies {
 
 /** Resolution of the boot-time clock (`os.uptime()`), in ms. */
 const bootResolutionMs = 10;
-/** What the boot-time clock shows when the first process of a boot can run. */
+/** The boot-time clock's reading when the first process of a boot can run. */
 const bootedMs = 8000;
 
-/** One physical machine. */
 export class Machine implements ProcessHost {
   readonly node: number;
   readonly name: string;
   readonly isHypervisor: boolean;
   readonly clock: HostClock;
   readonly disk: Disk;
-  /** Its side of the storage on which the guests' disks are. */
+  /** This host's client of the storage that holds the guests' disks. */
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
   readonly watchdogMs: number;
   readonly memoryKib: number;
-  /** Guests that libvirt itself starts at boot. */
   readonly autostart = new Set<string>();
   readonly onPowerOff: (() => void)[] = [];
   policy: readonly PromisedGuest[] = [];
   policyHeardMs = Number.POSITIVE_INFINITY;
   configFile: Configuration;
-  /** The dead-man's file in tmpfs. */
   feed: DeadManFeed | undefined;
   extendedLease: ExtendedLease | undefined;
-  /** Counts the dead-man's heartbeats. */
   heartbeat = 0;
-  /** When the dead-man last had to stop guests, by the boot-time clock; 0 for never. */
   stoppedMs = 0;
   frozenGuests: readonly string[] = [];
   surrenderedGuests: readonly string[] = [];
-  /** The host's copy of the policy cannot be read: a running agent keeps what it has, a new one knows of no guest. */
+  /**
+   * Whether the host's copy of the policy is unreadable. A running agent keeps its policy; a newly started one knows of
+   * no guest.
+   */
   isPolicyBroken = false;
   agent: AgentProcess | undefined;
   deadMan: DeadManProcess | undefined;
-  /** The name that the agent goes by: the machine's own, unless its disk is a copy of another's. */
   identity: string;
-  /** True time of the last {@link wipeDisk}; minus infinity when there was none. */
+  /** True time of the last {@link wipeDisk}, or minus infinity if there was none. */
   wipedAtMs = Number.NEGATIVE_INFINITY;
-  /** Guests begin to execute again because their host has just thawed. */
+  /** True while guests resume executing because the host is being thawed. */
   waking = false;
-  /** Part of the fleet from the beginning, or since it was added. */
+  /** Whether the machine has joined the fleet. */
   member = false;
   #offReasons = 0;
   #powered = true;
@@ -116,19 +113,19 @@ export class Machine implements ProcessHost {
     return `${this.name}-boot-${this.#bootCount}`;
   }
 
-  /** Whether an agent runs here and handles what comes. */
+  /** Whether an agent is running here and handling events. */
   get answering(): boolean {
     return this.agent?.alive === true && !this.agent.halted;
   }
 
-  /** One reading of both clocks; boot time with the resolution that a program gets. */
+  /** Reads both clocks. Boot time has the limited resolution that a real program gets. */
   now(): Now {
     const trueMs = this.#ports.queue.nowMs;
     const boot = this.clock.bootMs(trueMs);
     return { bootMs: Math.floor(boot / bootResolutionMs) * bootResolutionMs, monoMs: this.clock.monotonicMs(trueMs) };
   }
 
-  /** The first true time at which {@link now} shows at least this boot time. */
+  /** Returns the first true time at which {@link now} shows at least this boot time. */
   trueMsAtBoot(bootMs: number): number {
     const visible = Math.ceil(bootMs / bootResolutionMs) * bootResolutionMs;
     return this.clock.trueMsAtBoot(visible) + 0.001;
@@ -171,7 +168,7 @@ export class Machine implements ProcessHost {
     if (!this.isPolicyBroken) this.agent?.handle({ kind: "policy", guests: policy });
   }
 
-  /** First boot, or the moment the machine joins. */
+  /** Makes the machine a member and starts its processes, at the first boot or when it is added. */
   join(): void {
     this.member = true;
     this.#ports.joined(this.node);
@@ -179,7 +176,7 @@ export class Machine implements ProcessHost {
     this.#reconcileAgent();
   }
 
-  /** An empty disk in place of the old one. */
+  /** Replaces the disk with an empty one. */
   wipeDisk(): void {
     this.disk.wipe();
     this.wipedAtMs = this.#ports.queue.nowMs;
@@ -228,14 +225,14 @@ export class Machine implements ProcessHost {
   }
 
   #reconcileAgent(): void {
-    // A frozen host starts nothing; it looks again when it thaws.
+    // A frozen host starts nothing. This method is called again at the thaw.
     if (this.frozen) return;
     const wanted = this.member && this.#powered && this.#agentDownReasons === 0;
     if (wanted && this.agent === undefined) {
       const { queue } = this.#ports;
       const settledMs = this.disk.settledAtMs(queue.nowMs);
       if (settledMs > queue.nowMs) {
-        // A killed process is not gone, and its store is not free, before the write that it is in has ended.
+        // A killed process does not exit, or release its store, until its pending write has completed.
         queue.at(settledMs + 0.001, this.#onDiskSettled, undefined);
         return;
       }

@@ -5,7 +5,10 @@ import { World } from "../world/world.ts";
 import { measuredFleet, measuredHosts, sixGuests } from "./measured-fleet.ts";
 import { inSeconds, type Summary, summarise, table } from "./statistics.ts";
 
-/** From power cut to executing elsewhere, per guest, with guest starts of 0.4 s: five hosts, three voters, six guests. */
+/**
+ * Targets for the time from a power cut until a guest executes elsewhere, with five hosts, three voters, six guests and
+ * starts of 0.4 s.
+ */
 export const failoverTargets: Readonly<
   Partial<Record<ProfileName, { readonly p50Ms: number; readonly p95Ms: number }>>
 > = {
@@ -13,7 +16,9 @@ export const failoverTargets: Readonly<
   fast: { p50Ms: 4000, p95Ms: 5500 },
 };
 
-/** Cuts the power of each host in turn, once per seed, at a moment that falls anywhere between two renewals. */
+/**
+ * Measures failover times. Each seed cuts the power of one host, in rotation, at a random point between two renewals.
+ */
 export function measureFailover(profile: ProfileName, seeds: number): Summary {
   const times: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) times.push(...failoverTimes(profile, seed));
@@ -43,7 +48,7 @@ function failoverTimes(profile: ProfileName, seed: number): number[] {
   return times;
 }
 
-/** The table of all profiles; false when a target is missed. */
+/** Prints the failover times of all profiles. Returns false if a target is missed. */
 export function reportFailover(say: (line: string) => void, seeds = 60): boolean {
   let met = true;
   const rows = (Object.keys(profiles) as ProfileName[]).map((profile) => {

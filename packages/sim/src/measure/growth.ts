@@ -6,16 +6,16 @@ import type { WorldOptions } from "../world/world-options.ts";
 import { measuredFleet } from "./measured-fleet.ts";
 import { inSeconds, table } from "./statistics.ts";
 
-/** What it took until every guest ran. */
+/** The cost of getting every guest running. */
 export interface Settling {
   readonly guests: number;
-  /** Infinity when some did not within two minutes. */
+  /** Time until all guests ran, or infinity if that took more than two minutes. */
   readonly ms: number;
-  /** How often a voter was asked for each of them. */
+  /** Average number of prepare requests per guest and voter. */
   readonly asked: number;
-  /** Promised memory of the fullest host beside the mean. */
+  /** Promised memory of the fullest host, divided by the mean. */
   readonly fullest: number;
-  /** Guests that stopped on hosts that live. */
+  /** Number of times a guest stopped executing on a healthy host. */
   readonly paused: number;
 }
 
@@ -23,7 +23,7 @@ const limitMs = 120_000;
 const promisedAtMs = 10_000;
 const voters = [0, 1, 2, 3, 4];
 
-/** Guests of 1 to 16 GiB that fill 70 % of the hosts' memory. */
+/** Builds a fleet with guests of 1 to 16 GiB that fill 70 % of the hosts' memory. */
 function largeFleet(hosts: number, count: number): FleetSpec {
   const random = Prng.stream(1, "sizes");
   const spec = measuredFleet("lan", 1, { count, prefix: "vm", memoryMib: 0 });
@@ -36,7 +36,10 @@ function largeFleet(hosts: number, count: number): FleetSpec {
   return { ...spec, hosts, voters, guests, memoryGib };
 }
 
-/** All guests are promised in one step, which reaches the hosts within 3 s. Then a tenth of the hosts lose their power together. */
+/**
+ * Adds all guests in one policy change, which reaches the hosts within 3 s. Then a tenth of the hosts lose power
+ * together.
+ */
 export function grow(hosts: number, count: number, options: WorldOptions = {}) {
   const counts = { running: 0, asked: 0, paused: 0 };
   const counted = (message: Message): boolean => {
@@ -74,7 +77,7 @@ function fullest({ spec, oracle, machines }: World): number {
   return Math.max(...promised.values()) / mean;
 }
 
-/** The table for one size; false when a guest did not run in time, paused or ran twice. */
+/** Prints the results for one fleet size. Returns false if a guest started too late, was paused or ran twice. */
 export function reportGrowth(say: (line: string) => void, hosts: number, count: number): boolean {
   const { promised, rackLost, violations } = grow(hosts, count);
   const row = (what: string, { guests, ms, asked, fullest, paused }: Settling) => [

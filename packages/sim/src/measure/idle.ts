@@ -5,10 +5,10 @@ import { World } from "../world/world.ts";
 import { table } from "./statistics.ts";
 
 /**
- * What one host's protocol does per second while nothing happens: eleven hosts, five voters, a thousand guests.
+ * Measures the protocol's work per host and second in an idle fleet of eleven hosts, five voters and a thousand guests.
  *
- * Counted at a voter and at a host that is none, as averages. A moment is a slot of 10 ms in which the protocol had anything to
- * do: what falls due together costs a processor one wake-up.
+ * The counts are averaged separately for voters and non-voters. `moments` counts the 10 ms slots in which the protocol
+ * had any work, because work that falls due together costs one CPU wakeup.
  */
 const hosts = 11;
 const voters = 5;
@@ -17,7 +17,7 @@ const settledMs = 130_000;
 const measuredMs = 120_000;
 const slotMs = 10;
 
-/** Events, messages and writes of one host, by what they were. */
+/** Counts one host's events, messages and writes by kind. */
 export class IdleCount {
   readonly #counts = new Map<string, number>();
   #lastSlot = -1;
@@ -47,7 +47,7 @@ export class IdleCount {
     return [...this.#counts.keys()];
   }
 
-  /** Counted since `before`, per second. */
+  /** Returns the rate per second since the snapshot `before`. */
   rate(name: string, before: IdleCount, ms: number): number {
     return ((this.#counts.get(name) ?? 0) - (before.#counts.get(name) ?? 0)) / (ms / 1000);
   }
@@ -59,14 +59,14 @@ export class IdleCount {
   }
 }
 
-/** The counts of each host over the measured time, and how long that was. */
+/** The rates measured in an idle fleet. */
 export interface IdleRates {
   readonly names: readonly string[];
-  /** Average per second of the hosts that vote, or of those that do not. */
+  /** Returns the average rate per second among voters, or among non-voters. */
   rate(name: string, voting: boolean): number;
 }
 
-/** Runs the quiet fleet. */
+/** Runs the idle fleet and returns its rates. */
 export function measureIdle(profile: ProfileName): IdleRates {
   const counts = new Map<string, IdleCount>();
   const builds = {
@@ -131,7 +131,7 @@ function idleFleet(profile: ProfileName): FleetSpec {
   };
 }
 
-/** The table of one profile each. Always true: there is no target to miss. */
+/** Prints one table per profile. Always returns true, because there is no target. */
 export function reportIdle(say: (line: string) => void): boolean {
   for (const profile of ["lan", "fast"] as const) {
     const rates = measureIdle(profile);

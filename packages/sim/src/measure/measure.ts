@@ -18,13 +18,19 @@ const measurements: Readonly<Record<string, (say: (line: string) => void) => boo
   speed: (say) => reportSpeed(say),
 };
 
-/** No part of `all`: every host knows every guest, which takes gigabytes (`NODE_OPTIONS=--max-old-space-size=16000`). */
+/**
+ * Measurements excluded from `all`. Every host tracks every guest, which takes gigabytes
+ * (`NODE_OPTIONS=--max-old-space-size=16000`).
+ */
 const large: typeof measurements = { "growth-300": (say) => reportGrowth(say, 300, 10_000) };
 
-/** What can be measured, by name. */
 export const measurementNames = Object.keys({ ...measurements, ...large });
 
-/** Runs one measurement or all. @returns the exit code: 1 when a target is missed, 64 for an unknown name */
+/**
+ * Runs one measurement, or `all`.
+ *
+ * @returns the exit code: 1 when a target is missed, 64 for an unknown name
+ */
 export function measure(name: string, say: (line: string) => void): number {
   const chosen = name === "all" ? Object.keys(measurements) : [name];
   let code = 0;

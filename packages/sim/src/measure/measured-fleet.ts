@@ -1,21 +1,21 @@
 import { profiles } from "@berth/claims";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 
-/** Equal guests of a fleet that is measured. */
+/** The identical guests of a measured fleet. */
 export interface MeasuredGuests {
   readonly count: number;
-  /** Before the number. Placement follows from names, so another one gives other figures. */
+  /** Prefix of the guests' names. Placement depends on names, so a different prefix gives different figures. */
   readonly prefix: string;
   readonly memoryMib: number;
 }
 
-/** The few guests of most measurements. */
+/** The guests that most measurements use. */
 export const sixGuests: MeasuredGuests = { count: 6, prefix: "web", memoryMib: 1024 };
 
-/** Hosts of every measured fleet; the first three vote. */
+/** Number of hosts in a measured fleet. The first three are voters. */
 export const measuredHosts = 5;
 
-/** Five equal hosts that may all run all the guests, and no faults: a measurement adds its own. */
+/** Builds a fleet of five identical hosts, each eligible for all guests, without faults. */
 export function measuredFleet(profile: ProfileName, seed: number, guests: MeasuredGuests): FleetSpec {
   return {
     seed,

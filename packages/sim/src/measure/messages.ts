@@ -4,11 +4,11 @@ import { World } from "../world/world.ts";
 import { table } from "./statistics.ts";
 
 /**
- * What it costs to stay alive: messages that one voter gets per second in a quiet fleet of 10, 100 and 1,000 hosts that
- * run 10,000 guests between them.
+ * Measures the messages that one voter receives per second in an idle fleet of 10, 100 and 1,000 hosts with 10,000
+ * guests in total.
  *
- * Gossip is counted and not delivered here: it grants nothing, and 1,000 full copies of it would not fit in one process.
- * Each host is told only of the guests whose class matches it.
+ * Gossip is counted but not delivered: it grants nothing, and 1,000 full copies of it would not fit in one process.
+ * Each host's policy has only the guests whose class matches it.
  */
 const guestsInAll = 10_000;
 const measuredMs = 60_000;
@@ -19,7 +19,7 @@ interface MessageRate {
   readonly others: number;
 }
 
-/** Requests per second at one voter of a quiet fleet. */
+/** Measures the requests per second at one voter of an idle fleet. */
 export function measureMessages(hosts: number, guests: number): MessageRate {
   const voters = hosts < 10 ? 3 : 5;
   const spec: FleetSpec = {
@@ -48,7 +48,7 @@ export function measureMessages(hosts: number, guests: number): MessageRate {
     ownGuestsOnly: true,
     dropped: ({ kind }) => kind.startsWith("gossip"),
   });
-  // By then every voter has acknowledged every claim, and they are repeated every ten minutes only.
+  // By then every voter has acknowledged every claim, and claims are repeated only every ten minutes.
   const settledMs = 75_000;
   world.runUntil(settledMs);
   const before = new Map(world.sentByKind);
@@ -62,7 +62,7 @@ export function measureMessages(hosts: number, guests: number): MessageRate {
   };
 }
 
-/** The table of fleet sizes. Always true: there is no target to miss. */
+/** Prints the rates for each fleet size. Always returns true, because there is no target. */
 export function reportMessages(say: (line: string) => void): boolean {
   const rows: string[][] = [];
   for (const [hosts, guests] of [

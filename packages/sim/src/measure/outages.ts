@@ -6,7 +6,10 @@ import { World } from "../world/world.ts";
 import { measuredFleet, sixGuests } from "./measured-fleet.ts";
 import { inSeconds, summarise, table } from "./statistics.ts";
 
-/** What an outage of the network costs: how long guests stand still, and how many move although their host was well. */
+/**
+ * Measures the cost of a network outage: how long guests are down, and how many fail over although their host was
+ * healthy.
+ */
 const outagesMs = [1000, 5000, 30_000, 120_000];
 const shapes: readonly { readonly name: string; readonly fault: (forMs: number) => FaultBody }[] = [
   { name: "whole network", fault: (forMs) => ({ kind: "outage", forMs }) },
@@ -18,7 +21,7 @@ interface OutageCost {
   readonly takeovers: number;
 }
 
-/** Runs one shape of outage once per seed. */
+/** Runs one kind of outage once per seed. */
 export function measureOutage(profile: ProfileName, fault: FaultBody, seeds: number): OutageCost {
   const pausedMs: number[] = [];
   let takeovers = 0;
@@ -30,7 +33,7 @@ export function measureOutage(profile: ProfileName, fault: FaultBody, seeds: num
   return { pausedMs, takeovers };
 }
 
-/** How long each guest executed nowhere, from the outage to the end of the run. */
+/** Measures how long each guest executed nowhere, from the outage to the end of the run. */
 function outageCost(profile: ProfileName, fault: FaultBody, seed: number): OutageCost {
   const leaseMs = grantMs(profiles[profile]);
   const startMs = leaseMs + 20_000 + Prng.stream(seed, "outage").between(0, 5000);
@@ -54,7 +57,7 @@ function outageCost(profile: ProfileName, fault: FaultBody, seed: number): Outag
   return { pausedMs: [...paused.values()], takeovers: world.oracle.takeovers.length - before };
 }
 
-/** The table of outages. Always true: there is no target to miss. */
+/** Prints the cost of each outage. Always returns true, because there is no target. */
 export function reportOutages(say: (line: string) => void, seeds = 20): boolean {
   say(`Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`);
   const rows: string[][] = [];

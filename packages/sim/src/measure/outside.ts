@@ -7,9 +7,8 @@ import { World } from "../world/world.ts";
 import { inSeconds, summarise, table } from "./statistics.ts";
 
 /**
- * What breaks when an assumption does. Each of these faults is outside what the protocol promises to survive; here they
- * are put into otherwise ordinary fleets, and what they cost is counted: in how many fleets two copies executed, and for
- * how long.
+ * A fault that violates one of the protocol's assumptions. It is injected into otherwise ordinary fleets, to measure in
+ * how many of them two copies of a guest execute, and for how long. `name` also seeds the random stream.
  */
 interface Outside {
   readonly name: string;
@@ -93,7 +92,7 @@ const outsideFaults: readonly Outside[] = [
 interface OutsideCost {
   readonly fleets: number;
   readonly doubled: number;
-  /** Fleets in which the oracle saw any invariant broken. */
+  /** Number of fleets in which the oracle found any violation. */
   readonly broken: number;
   readonly overlapMs: readonly number[];
 }
@@ -117,7 +116,7 @@ function measureOutside(outside: Outside, seeds: number): OutsideCost {
     const spec = { ...drawn, guests, faults, rho: profiles[profile].rho };
     const world = new World(spec);
     while (world.queue.runNext(endOfRun(spec))) {
-      // To the end, whatever the oracle says: the length of the overlap is what is measured.
+      // Run to the end despite violations, in order to measure the length of the overlap.
     }
     world.oracle.executions.close();
     if (world.oracle.violations.length > 0) broken += 1;
@@ -130,7 +129,7 @@ function measureOutside(outside: Outside, seeds: number): OutsideCost {
   return { fleets: seeds, doubled, broken, overlapMs };
 }
 
-/** The table of broken assumptions. Always true: there is no target to miss. */
+/** Prints the cost of each violated assumption. Always returns true, because there is no target. */
 export function reportOutside(say: (line: string) => void, seeds = 100): boolean {
   const rows = outsideFaults.map((outside) => {
     const { fleets, doubled, broken, overlapMs } = measureOutside(outside, seeds);

@@ -1,10 +1,10 @@
 import { World } from "../world/world.ts";
 import { measuredFleet, sixGuests } from "./measured-fleet.ts";
 
-/** Virtual seconds of a quiet five-host, six-guest fleet per real second on one core; at least 300 are wanted. */
+/** Target speed for an idle fleet of five hosts and six guests, in virtual seconds per real second on one core. */
 const wantedSpeed = 300;
 
-/** Runs a quiet fleet for so many virtual ms; the speed is counted in the processor's own time. */
+/** Runs an idle fleet for `virtualMs`, and measures the speed against CPU time. */
 export function measureSpeed(virtualMs: number): { readonly speed: number; readonly events: number } {
   const world = new World(measuredFleet("lan", 1, sixGuests));
   const before = process.cpuUsage();
@@ -13,7 +13,7 @@ export function measureSpeed(virtualMs: number): { readonly speed: number; reado
   return { speed: virtualMs / ((user + system) / 1000), events: world.queue.scheduled };
 }
 
-/** False when the simulator is slower than wanted. */
+/** Prints the speed. Returns false if it is below the target. */
 export function reportSpeed(say: (line: string) => void): boolean {
   measureSpeed(60_000);
   const { speed, events } = measureSpeed(600_000);

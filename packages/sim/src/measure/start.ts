@@ -3,20 +3,20 @@ import { World } from "../world/world.ts";
 import { measuredFleet, measuredHosts } from "./measured-fleet.ts";
 import { inSeconds, summarise, table } from "./statistics.ts";
 
-/** How a fleet comes up: for the first time, or after a power cut that hit all of it. */
+/** How a fleet starts: for the first time, or after a fleet-wide power cut. */
 export type StartKind = "first start" | "power back";
 
-/** What one start gave. */
+/** The placement and timing that resulted from one fleet start. */
 export interface Spread {
   /** Guests per host, in the order of the hosts. */
   readonly guests: readonly number[];
-  /** From the first host's start until each guest executed. */
+  /** For each guest, the time from the first host's start until the guest executed. */
   readonly startedMs: readonly number[];
-  /** Guests that are elsewhere than before the cut. */
+  /** Number of guests that run on a different host than before the power cut. */
   readonly moved: number;
 }
 
-/** Of so many guests on five hosts each should have between these. */
+/** Target range for the number of guests per host, with 100 guests on five hosts. */
 export const spreadTargets = { least: 10, most: 30 } as const;
 
 const guestCount = 100;
@@ -24,7 +24,7 @@ const watchedMs = 40_000;
 const cutAtMs = 40_000;
 const darkMs = 20_000;
 
-/** Starts five equal hosts and a hundred guests, the hosts in a drawn order within `withinMs`. */
+/** Starts five identical hosts with a hundred guests. The hosts start at random times within `withinMs`. */
 export function startFleet(kind: StartKind, seed: number, withinMs: number): Spread {
   const random = Prng.stream(seed, "start");
   const startsMs = Array.from({ length: measuredHosts }, () => random.between(0, withinMs));
@@ -59,7 +59,7 @@ function owners(world: World): Map<string, number> {
   return found;
 }
 
-/** The table of starts; false when a host gets fewer or more guests than it should. */
+/** Prints the results of fleet starts. Returns false if a host's number of guests is outside the target range. */
 export function reportStart(say: (line: string) => void, seeds = 20): boolean {
   let met = true;
   const rows: string[][] = [];

@@ -21,11 +21,11 @@ import { storyMutants } from "./story.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
 /**
- * Every weakening of the protocol that the suite must catch.
+ * All mutants: deliberate weakenings of the protocol that the suite must catch.
  *
- * Three rules are masked by others in every simulated fleet and have unit tests instead: the voter's choice of clock, refusing a
- * fenced owner's claim, and ignoring a dead-man file from another boot. Two weakenings are equivalent to the original: counting a
- * late reply (`ackInTime`), and replacing one's own older claim without a fence.
+ * Three rules are masked by others in every simulated fleet and have unit tests instead: the voter's choice of clock,
+ * refusing a fenced owner's claim, and ignoring a dead-man file from another boot. Two weakenings are equivalent to the
+ * original: counting a late reply (`ackInTime`), and replacing a host's own older claim without a fence.
  */
 export const mutants: readonly Mutant[] = [
   ...clockMutants,
@@ -46,20 +46,21 @@ export const mutants: readonly Mutant[] = [
   ...outageMutants,
 ];
 
-/** @throws RangeError when there is none of that name */
+/** @throws RangeError if no mutant has this name */
 export function mutantNamed(name: string): Mutant {
   const found = mutants.find((mutant) => mutant.name === name);
   if (found === undefined) throw new RangeError(`there is no mutant "${name}"`);
   return found;
 }
 
-/** How a mutant fared. */
 export interface MutantOutcome {
   readonly caught: boolean;
   readonly text: string;
 }
 
-/** Runs a mutant's own directed fleets, then seeds, until the oracle speaks or the stated number is used up. */
+/**
+ * Runs a mutant's directed fleets and then its seeds, until the oracle reports a violation or the seeds are used up.
+ */
 export function runMutant(mutant: Mutant): MutantOutcome {
   if (mutant.scenarios !== undefined) {
     const ends = mutant.scenarios.map((name) => [name, runScenario(scenarioDirectory(name), mutant.world).failures[0]]);

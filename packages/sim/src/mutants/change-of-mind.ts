@@ -1,14 +1,18 @@
 import { anyHost, directedFleet, kernelsDisk } from "./directed-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
-/** Weakenings that show where policy, or a person, changes his mind in the middle of a fault. Each has schedules made for it. */
+/**
+ * Mutants that are exposed when policy or an operator changes the desired state during a fault. Each has directed
+ * schedules.
+ */
 export const changeOfMindMutants: readonly Mutant[] = [
   withRules(
     {
       name: "mode-change-unprotects",
       weakens: "a guest that was in gossip mode is on no dead-man's list until it is claimed",
       seeds: 0,
-      // The agent is stopped between hearing of the change, within three seconds, and the claim three seconds later.
+      // The agent is stopped after it receives the change, which takes up to three seconds, and before the claim three
+      // seconds later.
       directed: [21_500, 22_000, 22_500, 23_000, 23_500, 24_000, 24_500, 25_000].map((atMs) => {
         const fleet = directedFleet([
           { atMs: 20_000, kind: "mode", guest: 0, mode: "quorum" },

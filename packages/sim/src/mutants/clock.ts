@@ -1,6 +1,6 @@
 import { type Mutant, withRules } from "./mutant.ts";
 
-/** Weakenings of times and clocks: how long a lease is, from when it counts, and by which clock. */
+/** Mutants that weaken timing: how long a lease lasts, when it starts, and which clock measures it. */
 export const clockMutants: readonly Mutant[] = [
   withRules(
     {

@@ -4,7 +4,10 @@ import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { directedFleet } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
-/** The guest is shut down at 15 s and leaves policy at 25 s. Its registers can be deleted about ten seconds later. */
+/**
+ * Builds a fleet whose guest is shut down at 15 s and leaves policy at 25 s. Its registers can be deleted about ten
+ * seconds later.
+ */
 function retired(faults: readonly Fault[], change: Partial<GuestSpec> = {}): FleetSpec {
   const down: Fault = { atMs: 15_000, kind: "policy", guest: 0, wanted: "down" };
   return dropped([down, ...faults], change);
@@ -22,7 +25,7 @@ function returns(atMs: number): readonly Fault[] {
   ];
 }
 
-/** Weakenings of the deletion of registers. */
+/** Mutants that weaken the garbage collection of registers. */
 export const collectionMutants: readonly Mutant[] = [
   withRules(
     {
@@ -74,7 +77,7 @@ export const collectionMutants: readonly Mutant[] = [
       name: "returning-voter-keeps-registers",
       weakens: "a voter that rejoins the set keeps the registers that were deleted without it",
       seeds: 0,
-      // The state of h4 is from before the deletion, and it answers a PREPARE before it could delete anything itself.
+      // h4 has state from before the deletion, and responds to a PREPARE before it can delete anything itself.
       directed: [
         retired([
           { atMs: 10_000, kind: "replace-voter", out: 3, by: 0 },

@@ -12,7 +12,9 @@ function withData(storage: DataSpec["storage"], faults: readonly Fault[], tailMs
   return { ...fleet, guests: fleet.guests.map((guest) => ({ ...guest, data: { storage, firmware: false } })), tailMs };
 }
 
-/** The disk moves, and a majority has the version, but h1's record reaches no host that may run the guest. */
+/**
+ * The disk is moved and a majority has the new version, but h1's state record reaches no host that may run the guest.
+ */
 const recordIsMissed = withData("shared", [
   { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
   { atMs: 19_900, kind: "one-way", from: 0, to: 1, forMs: forEverMs },
@@ -20,7 +22,7 @@ const recordIsMissed = withData("shared", [
   { atMs: 21_000, kind: "power-loss", host: 0, forMs: forEverMs },
 ]);
 
-/** h1's first start is on a local disk, and nothing that it sends from then on arrives. */
+/** h1 first starts the guest on a local disk, and everything that h1 sends from then on is lost. */
 function firstStartUnheard(more: readonly Fault[]): FleetSpec {
   return withData("local", [
     { atMs: 0, kind: "hang", host: 0, operation: "start", forMs: 20_000 },
@@ -30,7 +32,7 @@ function firstStartUnheard(more: readonly Fault[]): FleetSpec {
   ]);
 }
 
-/** Weakenings of "a guest starts from the state it last wrote", and of readiness. */
+/** Mutants that weaken readiness, or the guarantee that a guest starts from the state it last wrote. */
 export const dataMutants: readonly Mutant[] = [
   withRules(
     {
@@ -55,7 +57,8 @@ export const dataMutants: readonly Mutant[] = [
       name: "release-drops-version",
       weakens: "a release keeps the register's state version, although its owner has a newer one",
       seeds: 0,
-      // h1 is not heard from the disk move until it has given the guest up, and h2 never gets the record from it.
+      // h1's messages are lost from the disk move until it has released the guest, and h2 never gets the record from
+      // h1.
       directed: [
         withData("shared", [
           { atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] },
@@ -86,7 +89,7 @@ export const dataMutants: readonly Mutant[] = [
       name: "claims-despite-obstacle",
       weakens: "a host claims a guest that it cannot start",
       seeds: 0,
-      // h1 is back from a reboot, and nobody else may run its guest.
+      // h1 is back from a reboot, and no other host may run its guest.
       directed: [
         withData("shared", [
           { atMs: 15_000, kind: "lacks", host: 0, guest: 0, forMs: forEverMs },
@@ -109,7 +112,7 @@ export const dataMutants: readonly Mutant[] = [
       name: "plan-without-ready",
       weakens: 'the plan lacks its rule "ready"',
       seeds: 0,
-      // One of three hosts can start the guest, and must not wait for the others' turns.
+      // Only one of three hosts can start the guest, and it must not wait for the other two to try first.
       directed: [
         [1, 2],
         [1, 3],

@@ -4,7 +4,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 
 const ownerStalls: Fault = { atMs: 20_000, kind: "agent-stall", host: 0, forMs: 45_000 };
 
-/** Weakenings of step 17: the voter and its lease keeper disagree about a lease. */
+/** Mutants that weaken protocol step 17, so that a voter and its lease extender disagree about a lease. */
 export const leaseKeeperMutants: readonly Mutant[] = [
   mutant(
     {

@@ -22,7 +22,7 @@ function planWithout(rule: string, scenario: string): Mutant {
 const inEachPhase = (story: string) =>
   ["prepare", "copy", "last-round", "answer"].map((phase) => `${story}-in-${phase}`);
 
-/** Weakenings of moves, holds, the plan and the order of starts, each with the stories that it spoils. */
+/** Mutants that weaken live migration, holds, placement and start order, each with the scenarios that it must fail. */
 export const maintenanceMutants: readonly Mutant[] = [
   inStories(
     "drain-exceeds-its-terms",

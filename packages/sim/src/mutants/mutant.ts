@@ -6,21 +6,24 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 
 /**
- * One weakening of the protocol, to show that the rule it takes away is needed and that the suite would notice.
+ * A deliberate weakening of the protocol. It shows that the removed rule is needed, and that the suite would notice its
+ * absence.
  *
- * The product is never built with other rules: mutants exist in the simulator only.
+ * The product is never built with other rules: mutants exist only in the simulator.
  */
 export interface Mutant {
   readonly name: string;
-  /** What is weaker, in words. */
+  /** A description of the weakening. */
   readonly weakens: string;
-  /** The oracle must speak within this many seeds from 1 on; 0 when only the directed fleets are meant. */
+  /**
+   * The oracle must report a violation within seeds 1 to this number. 0 means that only the directed fleets are run.
+   */
   readonly seeds: number;
   readonly draw: GeneratorOptions;
-  /** Fleets made for this mutant, run first. */
+  /** Fleets with schedules designed for this mutant. They are run before the seeds. */
   readonly directed: readonly FleetSpec[];
   readonly world: WorldOptions;
-  /** Stories that end as expected with the protocol as it is, and each of which must not with this one. */
+  /** Scenarios that pass with the real protocol, and must each fail with this mutant. */
   readonly scenarios?: readonly string[];
 }
 
@@ -32,18 +35,18 @@ interface MutantInit {
   readonly directed?: readonly FleetSpec[];
 }
 
-/** The protocol with some rules replaced. */
+/** Creates a mutant by replacing some of the protocol's rules. */
 export function withRules(init: MutantInit, rules: Partial<Rules>): Mutant {
   return mutant(init, { builds: buildsWith(rules) });
 }
 
-/** The protocol as it is in a world that is weaker. */
+/** Creates a mutant from world options, such as a flawed driver or a substituted state machine. */
 export function mutant(init: MutantInit, world: WorldOptions): Mutant {
   const { name, weakens, seeds, draw = {}, directed = [] } = init;
   return { name, weakens, seeds, draw, directed, world };
 }
 
-/** The machines under test with some rules replaced. */
+/** Returns factories for the state machines, with some rules replaced. */
 export function buildsWith(changed: Partial<Rules>): Builds {
   const rules: Rules = { ...productionRules, ...changed };
   return {

@@ -6,7 +6,10 @@ import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
 const outage = (forMs: number): Fault => ({ atMs: 20_000, kind: "outage", forMs });
 
-/** These keep the first two guarantees and leave the fleet whole in the end, so only the oracle of the third catches them. */
+/**
+ * Mutants that keep the first two guarantees and let the fleet recover, so that only the oracle for the third guarantee
+ * (no self-inflicted outage) catches them.
+ */
 export const outageMutants: readonly Mutant[] = [
   withRules(
     {
@@ -98,7 +101,7 @@ function hesitant(count: number): typeof productionRules.mayResume {
   return (view) => productionRules.mayResume(view) && asked++ % count === 0;
 }
 
-/** Stops feeding for 100 polls whenever a guest has had to be stopped. */
+/** Stops feeding the watchdog for 100 polls whenever a guest had to be stopped. */
 function starving(): typeof productionRules.feedsWatchdog {
   let polls = 0;
   return (unstopped) => {

@@ -1,7 +1,7 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
-/** Weakenings that only people find: guests under two names, and pauses by hand. */
+/** Mutants that only operator actions expose, such as renamed guests and manual pauses. */
 export const peopleMutants: readonly Mutant[] = [
   mutant(
     {

@@ -4,7 +4,7 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import { anyHost, directedFleet, inTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
-/** The owner is cut off with a lease of 30 s just before the fleet changes to leases of 1.6 s. */
+/** The owner is partitioned with a lease of 30 s, just before the fleet changes to leases of 1.6 s. */
 function shortenedWithoutOwner(then: readonly Fault[]): readonly FleetSpec[] {
   const faults: Fault[] = [
     anyHost,

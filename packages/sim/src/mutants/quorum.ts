@@ -1,6 +1,6 @@
 import { type Mutant, withRules } from "./mutant.ts";
 
-/** Weakenings of voters and claimants: what is counted, remembered, refused. */
+/** Mutants that weaken what voters and claimants count, persist and refuse. */
 export const quorumMutants: readonly Mutant[] = [
   withRules(
     { name: "acks-counted", weakens: "answers are counted, not voters", seeds: 200 },

@@ -6,7 +6,10 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import { directedFleet } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant } from "./mutant.ts";
 
-/** The guest starts on h1, and its other replica is on h2. Both notice a dead link at once, unless `mirror` says otherwise. */
+/**
+ * Builds a fleet whose guest starts on h1 and has its other replica on h2. Both hosts detect a link failure within 100
+ * ms, unless `mirror` overrides that.
+ */
 function mirrored(faults: readonly Fault[], mirror: Partial<MirrorSpec> = {}): FleetSpec {
   const fleet = directedFleet([{ atMs: 10_000, kind: "class", guest: 0, hosts: [0, 1] }, ...faults]);
   const more = {
@@ -21,7 +24,7 @@ const cut = (atMs: number, forMs = forEverMs): Fault => ({ atMs, kind: "link-cut
 const lost = (atMs: number, host = 0): Fault => ({ atMs, kind: "power-loss", host, forMs: forEverMs });
 const policy = (atMs: number, wanted: "running" | "down"): Fault => ({ atMs, kind: "policy", guest: 0, wanted });
 const allowed = (atMs: number, ...hosts: number[]): Fault => ({ atMs, kind: "class", guest: 0, hosts });
-/** What h1 sends does not reach h2, its records included. */
+/** Drops everything that h1 sends to h2, including its state records. */
 const unheardByPeer = (atMs: number): Fault => ({ atMs, kind: "one-way", from: 0, to: 1, forMs: forEverMs });
 const moveToPeer: Fault = { atMs: 20_000, kind: "move", guest: 0, to: 1 };
 const peerIsSlow: Partial<MirrorSpec> = { noticeMs: [100, 60_000] };
@@ -37,7 +40,10 @@ function weakened(
   return mutant({ name, weakens, seeds: 0, directed }, { builds, loop });
 }
 
-/** Weakenings of "no write is acknowledged without the peer before a majority has recorded its replica as stale". */
+/**
+ * Mutants that weaken this rule: no write is acknowledged without the peer until a majority has recorded the peer's
+ * replica as stale.
+ */
 export const replicaMutants: readonly Mutant[] = [
   weakened(
     "handler-answers-early",
@@ -70,7 +76,7 @@ export const replicaMutants: readonly Mutant[] = [
   weakened(
     "marks-without-claim",
     "a host that does not own the guest marks its own replica as the current one",
-    // Both handlers run, in a migration.
+    // The link fails during a migration, so the fence-peer handlers of both hosts run.
     [
       mirrored(
         [moveToPeer, { atMs: 21_400, kind: "one-way", from: 1, to: 0, forMs: forEverMs }, cut(21_500), lost(24_000)],
@@ -95,7 +101,8 @@ export const replicaMutants: readonly Mutant[] = [
   weakened(
     "earlier-mark-counts",
     "a mark from an earlier claim lets the guest write",
-    // h1 releases the guest while marked. h2 clears the mark in a record that nobody gets, and h1 is not heard again once it has started the guest.
+    // h1 releases the guest while h2's replica is marked stale. h2 clears the mark in a record that no host receives,
+    // and h1's messages are lost once it has started the guest again.
     [
       mirrored([
         ...[cut(15_000, 12_000), policy(16_000, "down"), allowed(30_000, 1), policy(40_000, "running")],
@@ -135,7 +142,7 @@ export const replicaMutants: readonly Mutant[] = [
   weakened(
     "replicas-without-version",
     "what a record says about replicas counts although an earlier release has dropped its version",
-    // h3 claims the guest and cannot start it. h2 asks for the records that it has missed only every 30 s.
+    // h3 claims the guest and cannot start it. h2 requests the records that it has missed only every 30 s.
     [
       mirrored([allowed(31_000, 0, 2), unheardByPeer(34_900), cut(35_000), lost(37_000), allowed(46_000, 1)], {
         oldReleaseOn: 2,

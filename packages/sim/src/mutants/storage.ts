@@ -11,7 +11,7 @@ const onDisk = (spec: FleetSpec, disk: DiskSpec): FleetSpec => ({
   guests: spec.guests.map((guest) => ({ ...guest, disk })),
 });
 
-/** h1 loses its storage and its peers together, each for so long. */
+/** h1 loses its storage for `storageMs` and, at the same time, its peers for `peersMs`. */
 function isolated(disk: DiskSpec, storageMs: number, peersMs: number): readonly FleetSpec[] {
   const storage = { atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: storageMs } as const;
   const peers = { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs } as const;
@@ -23,7 +23,7 @@ function switchOutage(disk: DiskSpec): FleetSpec {
   return onDisk(directedFleet([anyHost, storage, { atMs: 20_000, kind: "outage", forMs: 12_000 }]), disk);
 }
 
-/** No suspend returns on h1, which then loses its peers. Its storage responds. */
+/** Every suspend hangs on h1, which then loses its peers. Its storage keeps responding. */
 function suspendHangs(peersMs: number): FleetSpec {
   const hang = { atMs: 19_000, kind: "hang", operation: "suspend", host: 0, forMs: peersMs } as const;
   return directedFleet([anyHost, hang, { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs }]);
@@ -80,7 +80,7 @@ const freezeMutants: readonly Mutant[] = [
   ),
 ];
 
-/** Weakenings of what happens to a guest's disk when its host has to let it go. */
+/** Mutants that weaken how a host releases a guest's disk. */
 export const storageMutants: readonly Mutant[] = [
   ...freezeMutants,
   withRules(
@@ -124,7 +124,7 @@ export const storageMutants: readonly Mutant[] = [
       name: "held-is-failed",
       weakens: "a start that meets another host's lock counts as failed, and the guest is given up",
       seeds: 0,
-      // The storage takes the lock away from a lost host after 14 s. Soon after that the guest has to run.
+      // The storage revokes a failed host's lock after 14 s. The guest must run soon after that.
       directed: [20_000, 20_500].map((atMs) => {
         const fleet = directedFleet([anyHost, { atMs, kind: "power-loss", host: 0, forMs: forEverMs }]);
         const disk = { kind: "locks", client: "process", leaseMs: 14_000 } as const;

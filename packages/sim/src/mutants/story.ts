@@ -2,24 +2,27 @@ import { generateFleet } from "../seeds/generate-fleet.ts";
 import { anyHost, directedFleet, fencedDisk, inTimings } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
-/** A resume is under way while the guest is given up, and the agent can see nothing of how it ends. */
+/** A resume hangs while the guest is being reassigned, and the agent is stopped before it can see the outcome. */
 const resumeHangs = directedFleet([
   { atMs: 1000, kind: "hang", host: 0, operation: "resume", forMs: 30_000 },
   { ...anyHost, atMs: 7000 },
   { atMs: 8000, kind: "agent-stop", host: 0, forMs: 60_000 },
 ]);
 
-/** A suspend waits behind a resume that hangs, so where its return counts, that alone stops the guest. */
+/**
+ * Makes the listed guest state sufficient proof of a stop. Otherwise the dead-man would wait for its suspend, which
+ * queues behind the hanging resume, and that would mask the mutant.
+ */
 const listIsProof = { isDrained: () => true, letsGoOfDisks: () => false };
 
-/** Weakenings that chance hardly ever meets: each comes with a schedule made for it. */
+/** Mutants that random fleets almost never expose. Each has a schedule designed for it. */
 export const storyMutants: readonly Mutant[] = [
   withRules(
     {
       name: "fence-is-forgotten",
       weakens: "a second takeover before the first start forgets the host that is still to be kept from the disk",
       seeds: 0,
-      // h2 takes over without reaching the storage, so it can neither fence nor start; then h3 does.
+      // h2 claims the guest but cannot reach the storage, so it can neither fence nor start. Then h3 claims the guest.
       directed: [20_000, 20_030, 20_060, 20_090].map((atMs) =>
         fencedDisk(
           directedFleet([
@@ -100,7 +103,8 @@ export const storyMutants: readonly Mutant[] = [
       name: "older-is-granted",
       weakens: "an incarnation older than the known one is granted a lease where it was not fenced by name",
       seeds: 0,
-      // A copied disk is cut off from one voter after the other: that voter has let in incarnation 3 and never heard of 2.
+      // A clone is partitioned from one voter after another, so that one voter has admitted incarnation 3 and never saw
+      // 2.
       directed: inTimings(generateFleet(561, { rare: true })),
     },
     { refusesRenewal: (known, inc) => inc <= known.fenced },
@@ -110,7 +114,7 @@ export const storyMutants: readonly Mutant[] = [
       name: "resume-after-deadline",
       weakens: "a resume that waited in the agent is begun although the lease it was decided under is over",
       seeds: 0,
-      // The resume waits behind a slow sync of something else, and the agent is stopped before that is over.
+      // The resume is queued behind an unrelated slow sync, and the agent is stopped before that sync completes.
       directed: [24_100, 24_150].map((atMs) =>
         directedFleet([
           anyHost,

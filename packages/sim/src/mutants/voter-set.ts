@@ -4,10 +4,11 @@ import { directedFleet, inTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
 /**
- * A change of voters in the moment after one voter alone has fenced a host.
+ * The voters change just after a single voter has fenced a host.
  *
- * h5 is heard 3.6 s late and then is cut off with h3: for h3 its lease is over, for the other voters of the set it is not. The fence
- * of h3 is copied to every voter of the new set, while h5 still executes its guests on the lease that the others granted.
+ * h5's messages are delayed by 3.6 s, and then h5 and h3 are partitioned from the rest. For h3 the lease of h5 has
+ * expired, but not for the other voters. h3's fence is copied to every voter of the new set, while h5 still executes
+ * its guests under the lease that the others granted.
  */
 const copiedMinorityFence = (changeMs: number): FleetSpec => ({
   ...{ seed: 16_132, profile: "lan", hosts: 5, witnesses: 0, spares: 1, voters: [2, 3, 4] },
@@ -40,8 +41,9 @@ function guest(name: string, eligible: readonly number[], change: Partial<GuestS
 }
 
 /**
- * A voter is replaced; then the network is away until every host thinks that the change was left half-way. Of the old voters two are
- * in the new set and no longer answer for the old one. The voter that was replaced comes back in: its disk is there, so no agent restarts.
+ * A voter is replaced, and then the network is down until every host assumes that the change is incomplete. Two of the
+ * old voters are in the new set and no longer respond for the old one. Later the replaced voter rejoins; it still has
+ * its disk, so no agent restarts.
  */
 const outageAfterChange: FleetSpec = {
   ...{ seed: 1, profile: "lan", hosts: 5, witnesses: 0, spares: 0, voters: [1, 2, 3] },
@@ -54,7 +56,10 @@ const outageAfterChange: FleetSpec = {
   ],
 };
 
-/** The voter that carries a change out has missed a claim, and the others answer slowly; then the other voter that knows it is lost, and its owner too. */
+/**
+ * The voter that performs a change has missed a claim, and the other voters respond slowly. Then the remaining voter
+ * that knows the claim is lost, and so is the claim's owner.
+ */
 const changedByLaggard: FleetSpec = {
   ...directedFleet([
     { atMs: 0, kind: "partition", side: [0], forMs: 15_000 },
@@ -67,7 +72,10 @@ const changedByLaggard: FleetSpec = {
   ...{ voters: [0, 1, 2], guests: [guest("web1", [3])] },
 };
 
-/** The new voter is cut off while the registers are copied, and the guest is first claimed meanwhile. Its owner is lost right after the change. */
+/**
+ * The new voter is partitioned while the registers are copied, and the guest is first claimed meanwhile. Its owner is
+ * lost right after the change.
+ */
 const claimedDuringCopy: FleetSpec = {
   ...directedFleet([
     { atMs: 0, kind: "policy", guest: 0, wanted: "down" },
@@ -80,7 +88,10 @@ const claimedDuringCopy: FleetSpec = {
   ...{ voters: [0], guests: [guest("web1", [1])] },
 };
 
-/** The only old voter runs the guest. It is cut off after its last page has left, and never learns that the change is complete. */
+/**
+ * The only old voter runs the guest. It is partitioned after sending its last page, and never learns that the change is
+ * complete.
+ */
 const cutOffWhenSealed: FleetSpec = {
   ...directedFleet([
     { atMs: 10_000, kind: "class", guest: 0, hosts: [1, 2] },
@@ -92,7 +103,10 @@ const cutOffWhenSealed: FleetSpec = {
   ...{ voters: [1], guests: [guest("web1", [1])] },
 };
 
-/** The founder has missed high ballots that the other surviving voter has accepted. The new set chooses without that one, and then needs it. */
+/**
+ * The host that resets the quorum has missed high ballots that the other surviving voter has accepted. The new set
+ * chooses a value without that voter, and later needs it for a majority.
+ */
 const resetByLaggard: FleetSpec = {
   ...directedFleet([
     { atMs: 8_000, kind: "partition", side: [0], forMs: 32_000 },
@@ -106,7 +120,7 @@ const resetByLaggard: FleetSpec = {
   ...{ hosts: 7, voters: [0, 1, 2, 3, 4], guests: [guest("web1", [2, 3])], tailMs: 90_000 },
 };
 
-/** Weakenings of the change of voters. */
+/** Mutants that weaken the change of voters. */
 export const voterSetMutants: readonly Mutant[] = [
   withRules(
     {

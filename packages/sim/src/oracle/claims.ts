@@ -13,18 +13,18 @@ import { FenceLedger } from "./fence-ledger.ts";
 import type { Violation } from "./violation.ts";
 
 /**
- * Which claims are *chosen*, read from the voters' disks and from nothing else.
+ * Determines which claims are *chosen*, from the voters' disks alone.
  *
- * Every durable register write is noted: this disk has accepted this ballot. A value is chosen at the moment a majority
- * of one configuration's disks has ever accepted its ballot. From that the oracle knows, without asking any agent, who
- * owns a guest; and it checks the registers themselves: one ballot never carries two values, epochs never fall, an
- * owner's incarnation that a majority has fenced never gets a claim.
+ * Every durable register write is recorded as an acceptance of its ballot by that disk. A value is chosen as soon as a
+ * majority of one configuration's disks has ever accepted its ballot. The oracle thus knows a guest's owner without
+ * asking any agent. It also checks the registers: a ballot never carries two values, epochs never decrease, and an
+ * incarnation that a majority has fenced never gets a claim.
  */
 interface Accepted {
   readonly ballot: Ballot;
   readonly value: ClaimValue;
   readonly voters: Set<VoterId>;
-  /** How often an operator had founded a new voter set when the ballot was first accepted. */
+  /** Number of quorum resets before the ballot was first accepted. */
   readonly era: number;
   chosen: boolean;
 }
@@ -34,19 +34,19 @@ export interface ChosenClaim {
   readonly ballot: Ballot;
   readonly value: ClaimValue;
   /**
-   * Grows with every `reset-quorum`. What the lost majority knew is gone, so ballots and epochs are compared within one era only; who
-   * executes is judged across eras as ever.
+   * Incremented by every `reset-quorum`. The lost majority's state is gone, so ballots and epochs are compared only
+   * within one era. Executions are checked across eras as usual.
    */
   readonly era: number;
 }
 
-/** Told when a claim is chosen and when a majority has fenced an incarnation. */
+/** Is notified when a claim is chosen and when a majority has fenced an incarnation. */
 export interface ClaimListener {
   chosen(guest: GuestId, now: ChosenClaim, before: ChosenClaim | undefined): void;
   fencedByMajority(host: HostId, inc: number): void;
 }
 
-/** Reads every register and fence off the disks. */
+/** Tracks every register and fence on the voters' disks. */
 export class ClaimOracle {
   #configs = new Map<number, Configuration>();
   #accepted = new Map<GuestId, Map<string, Accepted>>();
@@ -81,12 +81,12 @@ export class ClaimOracle {
     return this.#configs.get(number);
   }
 
-  /** Whether an operator has founded a new voter set, on any disk. */
+  /** Whether any disk shows a quorum reset. */
   get wasReset(): boolean {
     return this.#era > 0;
   }
 
-  /** The configuration with the highest number that any disk has shown. */
+  /** Returns the highest-numbered configuration that any disk has held. */
   latestConfig(): Configuration | undefined {
     let latest: Configuration | undefined;
     for (const config of this.#configs.values())
@@ -94,7 +94,7 @@ export class ClaimOracle {
     return latest;
   }
 
-  /** The highest configuration number for which a majority of its voters' disks have been activated; 1 at first. */
+  /** Returns the highest configuration number that a majority of its voters has activated, initially 1. */
   activeNumber(): number {
     let highest = 1;
     for (const config of this.#configs.values()) {
@@ -104,7 +104,7 @@ export class ClaimOracle {
     return highest;
   }
 
-  /** The configuration that this disk answers for; 0 when none. */
+  /** Returns the number of the configuration that this voter has activated, or 0 if none. */
   activeOf(voter: VoterId): number {
     return this.#active.get(voter) ?? 0;
   }
@@ -113,29 +113,40 @@ export class ClaimOracle {
     return this.#latest.get(guest);
   }
 
-  /** Highest incarnation of a host that a majority has fenced and that no host may execute under any more; 0 when none. */
+  /**
+   * Returns the highest incarnation of a host whose fence by a majority is in effect, or 0. No guest may execute under
+   * that incarnation.
+   */
   fencedInc(host: HostId): number {
     return this.#standing.fencedInc(host);
   }
 
-  /** Highest incarnation that is fenced on a majority of disks, copied fences that do not stand yet included; 0 when none. */
+  /**
+   * Returns the highest incarnation that is fenced on a majority of disks, or 0. Includes copied fences that are not in
+   * effect yet.
+   */
   fencedOnDisks(host: HostId): number {
     return this.#written.fencedInc(host);
   }
 
-  /** Highest incarnation of a host that even one disk has fenced; 0 when none. */
+  /** Returns the highest incarnation of a host that any disk has fenced, or 0. */
   fencedAnywhere(host: HostId): number {
     return this.#written.fencedAnywhere(host);
   }
 
-  /** This voter's word stands from now on: at once for its own fence, after the quarantine for a copied one. */
+  /**
+   * Records that a voter's fence is in effect: immediately for its own fence, and after the quarantine for a copied
+   * one.
+   */
   fenceStands(voter: VoterId, host: HostId, inc: number): void {
     this.#standing.note(voter, host, inc);
   }
 
   /**
-   * A record became durable on the disk of this voter.
-   * @param copied it came with the copy for a new voter set: a fence in it stands only once {@link fenceStands} says so
+   * Handles a record that became durable on this voter's disk.
+   *
+   * @param copied whether the record was copied for a new voter set. A copied fence takes effect only through
+   * {@link fenceTakesEffect}.
    */
   written(voter: VoterId, record: DurableRecord, copied = false): void {
     switch (record.kind) {
@@ -163,7 +174,7 @@ export class ClaimOracle {
     }
   }
 
-  /** The voters of one configuration of which a majority is in the set. */
+  /** Returns a configuration in which these voters form a majority, if there is one. */
   majorityConfig(voters: ReadonlySet<VoterId>): Configuration | undefined {
     for (const config of this.#configs.values()) {
       let count = 0;
@@ -220,7 +231,10 @@ export class ClaimOracle {
     this.#listener.chosen(guest, now, before);
   }
 
-  /** Epochs start again after a tombstone, which a claimant may adopt from a single voter. */
+  /**
+   * Whether a tombstone was accepted between two ballots. Epochs restart after a tombstone, which a claimant may adopt
+   * from a single voter.
+   */
   #isErasedBetween(guest: GuestId, after: Ballot, until: Ballot): boolean {
     for (const { ballot, value } of this.#accepted.get(guest)?.values() ?? [])
       if (isTombstone(value) && compareBallots(after, ballot) < 0 && compareBallots(ballot, until) <= 0) return true;
@@ -232,14 +246,19 @@ export function isTombstone({ epoch }: ClaimValue): boolean {
   return epoch === 0;
 }
 
-/** Order of proposals: number, then host, then life. Written again here so that the oracle does not ask the core. */
+/**
+ * Orders ballots by number, host and agent run. Reimplemented here to keep the oracle independent of the code under
+ * test.
+ */
 export function compareBallots(a: Ballot, b: Ballot): number {
   if (a.n !== b.n) return a.n - b.n;
   if (a.host !== b.host) return a.host < b.host ? -1 : 1;
   return a.life - b.life;
 }
 
-/** What a voter's disk fences: what it says, and every incarnation older than the one it knows. */
+/**
+ * Returns the highest incarnation that a voter's record fences, either explicitly or by knowing a newer incarnation.
+ */
 export function fencedBy({ fenced, inc }: KnownHost): number {
   return Math.max(fenced, inc - 1);
 }
@@ -252,7 +271,7 @@ function sameValue(a: ClaimValue, b: ClaimValue): boolean {
   return a.owner === b.owner && a.inc === b.inc && a.epoch === b.epoch && runOf(a) === runOf(b);
 }
 
-/** The hosts behind a run's name become fewer as they are fenced. */
+/** Returns the run id without its list of unfenced hosts, which shrinks as those hosts are fenced. */
 function runOf({ runId }: ClaimValue): string {
   return runId.split("\t", 1)[0] ?? "";
 }

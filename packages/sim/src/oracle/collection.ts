@@ -1,4 +1,7 @@
-/** A register is deleted only when nothing depends on it, its promise stays in force, and its old values never return. */
+/**
+ * Checks the garbage collection of registers: a register is deleted only when nothing depends on it, its promise stays
+ * in force, and its old values never return.
+ */
 import type { Ballot, ClaimValue, DurableRecord, GuestId, Message, VoterId } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { type ClaimOracle, compareBallots, isTombstone } from "./claims.ts";
@@ -7,28 +10,28 @@ import type { ViolationCode } from "./violation.ts";
 interface Dependencies {
   readonly machines: readonly Machine[];
   readonly claims: ClaimOracle;
-  /** Whether the guest's data is modelled. The simulator never deletes data. */
+  /** Whether the guest's data is modeled. The simulator never deletes data. */
   readonly hasData: (guest: GuestId) => boolean;
   readonly report: (code: ViolationCode, text: string) => void;
 }
 
 export class CollectionOracle {
   readonly #deps: Dependencies;
-  /** By voter and register: the ballot of the last tombstone. */
+  /** The ballot of the last tombstone, by voter and register. */
   readonly #erased = new Map<string, Ballot>();
-  /** The ballot of the last tombstone that a voter has dropped. */
+  /** For each register, the ballot of the last tombstone that a voter has dropped. */
   readonly #cleared = new Map<GuestId, Ballot>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
-  /** How many registers have lost their value. */
+  /** Number of registers whose value has been deleted. */
   get cleared(): number {
     return this.#cleared.size;
   }
 
-  /** Before the claim oracle sees the record. */
+  /** Checks a durable write. Call before the claim oracle sees the record. */
   written(voter: VoterId, record: DurableRecord): void {
     if (record.kind !== "voter-register" || record.value === null) return;
     const { guest } = record;
@@ -47,7 +50,7 @@ export class CollectionOracle {
   }
 
   sent(message: Message): void {
-    // The founder of a new voter set may have left the old one long ago.
+    // Not checked after a quorum reset, because the host that reset it may have left the old voter set long ago.
     if (message.kind !== "prepare-reply" || this.#cleared.size === 0 || this.#deps.claims.wasReset) return;
     for (const { guest, acceptedBallot } of message.results) {
       const cleared = this.#cleared.get(guest);
@@ -65,7 +68,7 @@ export class CollectionOracle {
     if (hasData(name) && runId.includes("\t#")) return "its data exists";
     const keeper = machines.find((machine) => {
       const { saved, processes } = machine.hypervisor;
-      // Of two machines with one identity, only one is asked.
+      // Skip cloned hosts, because the protocol consults only one of two machines with the same identity.
       const isCloned = machines.some((other) => other !== machine && other.identity === machine.identity);
       return !isCloned && (saved.has(name) || processes.get(name)?.handMade === false);
     });

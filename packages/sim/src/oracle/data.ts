@@ -1,10 +1,11 @@
 /**
- * A guest starts from the state it last wrote. Every write gets the next generation, and a copy that begins to execute must find the
- * last one on its disk and in its firmware state.
+ * Checks that a guest starts from the state it last wrote. Every write gets the next generation number, and a copy that
+ * begins to execute must find the latest one on its disk and in its firmware state.
  *
- * The guarantee has a stated window: from a change under a running guest (a snapshot, a disk move, a firmware write, a migration with a
- * local disk, an adoption) until a majority has the version of a record of it. `reset-quorum` loses what the majority had, and opens the
- * window again. A start on older data inside the window is counted and is no violation.
+ * The guarantee has a documented window of exposure: from a change under a running guest (a snapshot, a disk move, a
+ * firmware write, a migration with a local disk, an adoption) until a majority has the version of its record.
+ * `reset-quorum` loses the majority's state and reopens the window. A start on stale data within the window is counted,
+ * but is not a violation.
  */
 import {
   compareStateVersions,
@@ -23,9 +24,9 @@ import type { ChosenClaim, ClaimOracle } from "./claims.ts";
 import type { ViolationCode } from "./violation.ts";
 
 export interface DataFigures {
-  /** From each change until a majority had its version, in virtual ms. */
+  /** For each change, the virtual time until a majority had its version. */
   readonly windowsMs: number[];
-  /** Starts on older data inside a window. */
+  /** Number of starts on stale data within a window. */
   staleInWindow: number;
 }
 
@@ -40,12 +41,15 @@ export class DataOracle {
   readonly data: GuestData;
   readonly #deps: Dependencies;
   readonly #figures: DataFigures;
-  /** Every record that was made, in the order of versions. */
+  /** Every state record that was created, sorted by version. */
   readonly #records: StateRecord[] = [];
-  /** Undefined until the guest has written. */
+  /** The guest's last write. Undefined until the guest has written. */
   #last: { readonly image: Image; readonly firmware: number } | undefined;
   #generation = 0;
-  /** Changes that no majority has a record of. `undefined` stands for one whose window is not measured. */
+  /**
+   * Times of the changes that no majority has a record of yet. `undefined` represents a change whose window is not
+   * measured.
+   */
   #changedMs: (number | undefined)[] = [];
   #era = 0;
   #required: StateVersion | undefined;
@@ -65,7 +69,7 @@ export class DataOracle {
     this.#records.sort(compareStateVersions);
   }
 
-  /** The owner's copy, or one from before the fleet, begins to execute. */
+  /** Called when the owner's copy, or a copy from before the fleet existed, begins to execute. */
   began(machine: Machine, process: GuestProcess, isPlanted: boolean): void {
     const last = this.#last;
     const image = this.data.imageOf(machine.node, process);
@@ -92,7 +96,7 @@ export class DataOracle {
     this.#last = { image, firmware: this.data.on(node).firmware.generation };
   }
 
-  /** The executing copy has another disk or other firmware state from now on. */
+  /** Called when the executing copy switches to another disk or changes its firmware state. */
   changed(machine: Machine, process: GuestProcess): void {
     this.#changedMs.push(this.#deps.queue.nowMs);
     this.wrote(machine, process);
@@ -105,14 +109,14 @@ export class DataOracle {
     this.#required = stateVersionOf(now.value.runId);
     this.#closeWindow(now);
     if (now.value.owner !== null) return;
-    // A release carries the owner's last version, so it closes the window even if the version is missing from it.
+    // A release must carry the owner's last version, so it closes the window even if a bug has dropped the version.
     const owner = this.#deps.machines.find(({ identity }) => identity === before?.value.owner);
     const key = recordKey({ kind: "released", guest: this.data.name, value: null });
     const released = owner?.disk.records.get(key) as DurableRecord | undefined;
     if (released?.kind === "released") this.#confirm(released.value?.version);
   }
 
-  /** Whether the guest has to run on this machine if it runs nowhere else: the data is there, and one of `peers` has its record. */
+  /** Whether this machine must be able to start the guest: it has the data, and one of `peers` has the state record. */
   canStartOn({ node }: Machine, peers: readonly Machine[]): boolean {
     const newest = this.#records.at(-1);
     if (this.data.on(node).lacks > 0) return false;
@@ -141,7 +145,9 @@ export class DataOracle {
     this.#confirm(stateVersionOf(chosen?.value.runId));
   }
 
-  /** A start may use any record from this version on. */
+  /**
+   * Closes the window if all records from this version on describe the last write, since a start may use any of them.
+   */
   #confirm(version: ReturnType<typeof stateVersionOf>): void {
     if (version === undefined || !this.isInWindow) return;
     if (!this.#records.every((record) => !isRecordCurrent(record, version) || this.#describesLast(record))) return;

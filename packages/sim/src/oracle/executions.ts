@@ -4,29 +4,32 @@ import { entryOf } from "../time/map-entry.ts";
 import type { ViolationCode } from "./violation.ts";
 
 /**
- * Counts the copies of each guest that execute, and nothing else. This is the promise of the whole project, so it is
- * measured on the processes themselves: not on claims, not on leases, not on what an agent believes.
+ * Counts the executing copies of each guest. At most one copy is Berth's main guarantee, so it is checked on the
+ * processes themselves, independently of claims, leases and agents' state.
  *
- * Four kinds of copies are not the protocol's doing and are counted apart instead of being a violation: one that a
- * person started or resumed with virsh, one that was there before the fleet was, and one on a host that has just woken
- * up. The last runs until the dead-man's first look; the excuse ends after `wakeGraceMs` (one poll and K). The fourth began in gossip mode, and policy has changed since: it counts once its
- * host has claimed it, and stops with the lease all the same.
+ * Four kinds of copies are not caused by the protocol, and are counted separately instead of as a violation:
+ * - `hand`: an operator started or resumed the copy with virsh.
+ * - `before-the-fleet`: the copy ran before the fleet existed.
+ * - `wake-up`: its host has just woken, and it runs until the dead-man's first poll. The exemption ends after
+ *   `wakeGraceMs` (one poll and K).
+ * - `gossip`: the copy started in gossip mode, and policy has changed since. It counts once its host has claimed it,
+ *   and must stop when the lease expires regardless.
  */
 export type Excuse = "hand" | "before-the-fleet" | "wake-up" | "gossip";
 
-/** Two copies at the same time. `protocol` is the violation; the others are excused, with their reason. */
+/** A period in which two copies executed. The cause `protocol` is a violation; any other cause is an exemption. */
 export interface Overlap {
   readonly guest: string;
   readonly cause: Excuse | "protocol";
   readonly forMs: number;
 }
 
-/** One copy that executes. */
+/** An executing copy of a guest. */
 export interface Copy {
   readonly node: number;
   readonly process: GuestProcess;
   readonly sinceMs: number;
-  /** Why it does not count as the protocol's own; undefined when it does. */
+  /** Why the copy is not attributed to the protocol, or undefined if it is. */
   excuse: Excuse | undefined;
 }
 
@@ -36,7 +39,7 @@ interface Running {
   overlapSinceMs: number;
 }
 
-/** Knows which copies execute, and reports two of one guest. */
+/** Tracks the executing copies, and reports a guest that has two. */
 export class ExecutionOracle {
   readonly overlaps: Overlap[] = [];
   #guests = new Map<string, Running>();
@@ -54,12 +57,12 @@ export class ExecutionOracle {
     this.#report = report;
   }
 
-  /** @param isGossip whether policy lets it run twice now */
+  /** @param isGossip whether policy currently allows the guest to run twice */
   addGuest(guest: string, isGossip: () => boolean): void {
     this.#guests.set(guest, { copies: [], isGossip, overlapSinceMs: 0 });
   }
 
-  /** The copies that execute now. */
+  /** Returns the guest's currently executing copies. */
   copiesOf(guest: string): readonly Copy[] {
     return this.#guests.get(guest)?.copies ?? [];
   }
@@ -81,14 +84,14 @@ export class ExecutionOracle {
     running.copies.splice(at, 1);
   }
 
-  /** The copy counts as the protocol's own from now on. */
+  /** Ends a copy's exemption, so that it is attributed to the protocol from now on. */
   endExcuse(copy: Copy): void {
     if (copy.excuse === undefined) return;
     copy.excuse = undefined;
     this.#judge(copy.process.guest);
   }
 
-  /** The run is over: overlaps that still last are noted as long as they have lasted. */
+  /** Ends the run, and records each ongoing overlap with its duration so far. */
   close(): void {
     for (const [guest, running] of this.#guests) if (running.copies.length >= 2) this.#noteOverlap(guest, running);
   }

@@ -3,10 +3,15 @@ import type { Wish } from "../world/fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { GuestFacts, OracleTimes } from "./oracle.ts";
 
-/** A host may still act on the policy of before for so long: it hears of a change within 3 s, and a destroy takes its time. */
+/**
+ * How long a host may still act on the previous policy. It receives a change within 3 s, and a destroy takes further
+ * time.
+ */
 export const policyHeardMs = 10_000;
 
-/** The longest profile's times as the oracle judges by them: by true time, the worst allowed clocks included. */
+/**
+ * Returns the oracle's time limits in true time, for the slowest profile of the run and the worst allowed clock drift.
+ */
 export function oracleTimes({ rho, faults }: FleetSpec, first: Profile): OracleTimes {
   const later = faults.flatMap((fault) => (fault.kind === "change-profile" ? [profiles[fault.profile]] : []));
   const profile = later.reduce<Profile>((a, b) => (b.fenceMs > a.fenceMs ? b : a), first);
@@ -20,13 +25,13 @@ export function oracleTimes({ rho, faults }: FleetSpec, first: Profile): OracleT
   };
 }
 
-/** What the oracle asks of the world about a guest. */
+/** Gives the oracle the current time and each guest's desired state. */
 export interface WishesNow {
   nowMs(): number;
   wish(index: number): Wish | undefined;
 }
 
-/** What is expected of each guest. */
+/** Returns the oracle's expectations for each guest. */
 export function guestFacts(guests: readonly GuestSpec[], world: WishesNow): Map<string, GuestFacts> {
   const facts = new Map<string, GuestFacts>();
   for (const [index, { name, mode, twinOf }] of guests.entries()) {

@@ -2,11 +2,12 @@ import type { HostId, VoterId } from "@berth/claims";
 import { entryOf } from "../time/map-entry.ts";
 
 /**
- * Which incarnations a majority of disks has fenced.
+ * Tracks which incarnations a majority of disks has fenced.
  *
- * The oracle keeps two of these. In one a fence counts as soon as it is on the disk: a host that is told of it takes its guests
- * down, and is right to. In the other it counts from when it *stands*: at once for a voter's own fence, and after the quarantine for
- * one that came with the copy for a new voter set, because the host's lease from the former set runs on until then.
+ * The oracle has two ledgers. In the first, a fence counts as soon as it is on disk, because a host that learns of it
+ * rightly stops its guests. In the second, it counts once it *takes effect*: immediately for a voter's own fence, and
+ * after the quarantine for a fence copied to a new voter set, because the host's lease from the previous set may last
+ * until then.
  */
 export class FenceLedger {
   #fences = new Map<HostId, Map<VoterId, number>>();
@@ -19,17 +20,17 @@ export class FenceLedger {
     this.#onMajority = onMajority;
   }
 
-  /** Highest incarnation of a host that a majority has fenced; 0 when none. */
+  /** Returns the highest incarnation of a host that a majority has fenced, or 0. */
   fencedInc(host: HostId): number {
     return this.#byMajority.get(host) ?? 0;
   }
 
-  /** Highest incarnation of a host that any disk at all has fenced; 0 when none. */
+  /** Returns the highest incarnation of a host that any disk has fenced, or 0. */
   fencedAnywhere(host: HostId): number {
     return Math.max(0, ...(this.#fences.get(host)?.values() ?? []));
   }
 
-  /** The disk of this voter fences all incarnations of `host` up to `inc`. */
+  /** Records that this voter's disk fences all incarnations of `host` up to `inc`. */
   note(voter: VoterId, host: HostId, inc: number): void {
     if (inc === 0) return;
     const voters = entryOf(this.#fences, host, () => new Map<VoterId, number>());
@@ -38,7 +39,7 @@ export class FenceLedger {
     this.#judge(host, voters);
   }
 
-  /** Another configuration has become known: sets of voters may be majorities now that were none. */
+  /** Reevaluates all fences after a new configuration becomes known, in which other sets of voters form a majority. */
   judgeAll(): void {
     for (const [host, voters] of this.#fences) this.#judge(host, voters);
   }

@@ -6,10 +6,11 @@ import { isPausedByHand, twinOf, votersThere } from "./liveness.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /**
- * Does every guest run again soon after the last thing that went wrong, while it is still wrong?
+ * Returns the guests that have not failed over in time while the final failure persists.
  *
- * Asked D_A and ten seconds after one host of a whole fleet was lost or cut off for good. A guest that some host may run which has a
- * majority of the voters and the storage on its side has to execute on such a host by then, and nowhere else.
+ * Called D_A plus ten seconds after one host of a healthy fleet has failed or been partitioned permanently. If an
+ * eligible host reaches a majority of the voters and the storage, the guest must by then execute on such a host and
+ * nowhere else.
  */
 export function whatIsLate(fleet: Fleet): string[] {
   const config = fleet.oracle.claims.latestConfig();
@@ -32,9 +33,11 @@ export function whatIsLate(fleet: Fleet): string[] {
 }
 
 /**
- * How long a guest may be away: until every voter can call its owner dead, and ten seconds for all the rest. A host that a minority has
- * fenced, and that finds no majority without that minority any more, loses its lease first, waits for D_A before it begins anew, and is then
- * called dead by the voters that had granted it until then. One whose disk was copied can be cornered by the copy once more.
+ * Returns how long a failover may take: until every voter can fence the owner, plus ten seconds for everything else.
+ *
+ * It takes longer for a host that a minority has fenced and that has no majority without that minority. Such a host
+ * first loses its lease, then waits for D_A before starting a new incarnation, and only then can be fenced by the
+ * voters that had been granting its lease. A clone can put its original in that position a second time.
  */
 export function inTimeMs(fleet: Fleet): number {
   const { claims } = fleet.oracle;

@@ -1,4 +1,7 @@
-/** What policy and operators have told one host, recorded as it is delivered. Each question is whether that held at any time since a given one. */
+/**
+ * Records the policies and operator commands delivered to one host. Each query asks whether an instruction was in force
+ * at any point since a given time.
+ */
 import type { HostEvent, PromisedGuest } from "@berth/claims";
 
 const never = Number.NEGATIVE_INFINITY;
@@ -34,7 +37,7 @@ export class Instructions {
     else this.#stopped.add(guest);
   }
 
-  /** The guest has left this host, so its release is done. */
+  /** Records that the guest has left this host, which completes its release. */
   left(guest: string): void {
     this.#released.delete(guest);
   }
@@ -47,7 +50,7 @@ export class Instructions {
     return this.#drainUntilMs >= sinceMs;
   }
 
-  /** The guest's promises since then. If policy has dropped the guest, its last promise stays in force. */
+  /** Returns the guest's promises since `sinceMs`. If policy has dropped the guest, its last promise stays in force. */
   promises(guest: string, sinceMs: number): PromisedGuest[] {
     const found: PromisedGuest[] = [];
     let isInForce = true;

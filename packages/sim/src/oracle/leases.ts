@@ -3,11 +3,11 @@ import { entryOf } from "../time/map-entry.ts";
 import type { ClaimOracle } from "./claims.ts";
 
 /**
- * Until when a host may let its guests execute, read from the wire.
+ * Derives from network traffic how long each host may let its guests execute.
  *
- * The oracle sees every renewal leave and every answer arrive. A renewal that voters of a majority, counted as disks,
- * have acknowledged is good for T_fence from the moment it first left: that is the latest moment which an honest
- * holder can believe in. Past that moment plus K and W (stretched by the host's clock) nothing of it may execute.
+ * The oracle sees every renewal leave and every reply arrive. A renewal that a majority of voter disks has acknowledged
+ * is valid for T_fence from when it was first sent, which is the latest deadline that a correct holder can assume.
+ * After that deadline plus K and W, adjusted for clock drift, none of the host's guests may execute.
  */
 interface Attempt {
   readonly life: number;
@@ -16,11 +16,11 @@ interface Attempt {
   readonly acks: Set<VoterId>;
 }
 
-/** Follows renewals and their answers on the wire. */
+/** Tracks renewals and their replies on the network. */
 export class LeaseOracle {
   #attempts = new Map<HostId, Map<string, Attempt>>();
   #validUntil = new Map<HostId, number>();
-  /** By host: its long lease, and the requests for one by their keys. */
+  /** For each host: the end of its long lease, and its requests for one by attempt. */
   #held = new Map<
     HostId,
     { untilMs: number; readonly asked: Map<string, { untilMs: number; readonly acks: Set<VoterId> }> }
@@ -36,12 +36,14 @@ export class LeaseOracle {
     this.#fenceMs = fenceMs;
   }
 
-  /** True time until which the host's last majority-acknowledged renewal is good; 0 when there was none. */
+  /**
+   * Returns the true time until which the host's last majority-acknowledged renewal is valid, or 0 if there was none.
+   */
   renewedUntilMs(host: HostId): number {
     return this.#validUntil.get(host) ?? 0;
   }
 
-  /** The same, or the end of its long lease. */
+  /** Returns the later of {@link renewedUntilMs} and the end of the host's long lease. */
   validUntilMs(host: HostId): number {
     return Math.max(this.renewedUntilMs(host), this.#held.get(host)?.untilMs ?? 0);
   }
@@ -51,7 +53,7 @@ export class LeaseOracle {
     return profile === undefined ? this.#fenceMs : profile.fenceMs * this.#stretch;
   }
 
-  /** A host that asks for less has less from then on. */
+  /** Records a request for a long lease. A request for a shorter lease immediately shortens the existing one. */
   #holdSent(from: HostId, hold: Extract<Message, { kind: "hold" }>, nowMs: number): void {
     const held = entryOf(this.#held, from, () => ({ untilMs: 0, asked: new Map() }));
     const untilMs = nowMs + hold.leaseMs * this.#stretch;
@@ -84,7 +86,7 @@ export class LeaseOracle {
     }
   }
 
-  /** An answer that comes when its renewal would be over already gives no lease. */
+  /** Records a reply. A reply that arrives after its renewal would have expired grants no lease. */
   arrived(to: HostId, message: Message, nowMs: number): void {
     if (message.kind === "hold-reply" && message.granted) this.#holdGranted(to, message);
     if (message.kind !== "renew-reply" || message.verdict.kind !== "ack") return;

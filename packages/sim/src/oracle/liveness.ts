@@ -3,16 +3,19 @@ import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
 import { voterOf } from "./stored-identity.ts";
 
-/** A change of voters is asked for every ten seconds, of another agent each time: in a calm fleet one of so many times is enough. */
+/**
+ * A voter change is requested every ten seconds, from a different agent each time. In a healthy fleet it must succeed
+ * within this many requests.
+ */
 const unheardMax = 4;
 
 /**
- * Is the fleet whole again? Asked when the last fault is over and the bound has passed.
+ * Returns the liveness problems that remain after the last fault is over and the recovery time has passed.
  *
- * Every guest that policy wants running, and that some host in good order may run, executes exactly once and exists
- * nowhere else, paused copies included. Every guest that policy wants down exists nowhere. Where no majority of voter
- * disks is left there is nothing to expect but safety. A suspended process that is stuck in the kernel keeps its guest: its owner can
- * neither resume it nor confirm it gone, and no other host may run it; then its owner must have said so.
+ * A guest that policy wants running, and that some healthy host may run, must execute exactly once and have no other
+ * copy, paused or not. A guest that policy wants down must have no copy. Without a majority of the voters' disks only
+ * safety is expected. A suspended process that is stuck in the kernel blocks its guest, because the owner can neither
+ * resume it nor confirm it gone, and no other host may run it. In that case the owner must have raised an alarm.
  */
 export function livenessViolation(fleet: Fleet): string[] {
   if (resetIsMissing(fleet)) return ["the new voter set that the operator asked for does not answer"];
@@ -27,7 +30,7 @@ export function livenessViolation(fleet: Fleet): string[] {
   return missing;
 }
 
-/** An operator asked for a new voter set, the host that was to found it is well, and there is none. */
+/** Whether an operator requested a quorum reset on a host that is responsive, and no reset has happened. */
 function resetIsMissing(fleet: Fleet): boolean {
   const asked = fleet.spec.faults.some(
     (fault) => fault.kind === "reset-quorum" && fleet.machineAt(fault.host).answering,
@@ -39,7 +42,7 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
   const wish = fleet.wishes[index];
   if (wish === undefined) return undefined;
   if (!wish.promised) return leftPaused(fleet, guest.name);
-  // Of a guest and its twin one runs, and whichever it is has the UUID and the disk.
+  // Of two guests with the same UUID and disk, only one runs, and either is acceptable.
   const twin = twinOf(fleet.spec.guests, index);
   if (twin !== undefined && fleet.oracle.executions.copiesOf(twin.name).length === 1) return undefined;
   const holders = fleet.machines.filter((machine) => machine.hypervisor.processes.has(guest.name));
@@ -63,7 +66,7 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
   )
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
-  // Gossip mode has no fence: a copy that cannot be killed executes on beside the one that stays.
+  // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
   if (stuck && wish.mode === "gossip") return undefined;
   if (executing.length === 0 && holders.some((machine) => isPausedByHand(machine, guest.name))) return undefined;
   if (executing.length === 0 && holders.some((machine) => keepsStuck(fleet, machine, guest.name))) return undefined;
@@ -83,7 +86,10 @@ function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: numb
   return fleet.oracle.replicas.get(name)?.whatIsMissing(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);
 }
 
-/** A guest that stays off for want of its data says why: its owner or a host that may run it names its obstacle, or the start that failed. */
+/**
+ * Checks that a guest that stays off because its data is unavailable reports why. Its owner or an eligible host must
+ * name the obstacle or the failed start.
+ */
 function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   const asked = fleet.machines.filter((machine) => eligible.includes(machine) || machine.identity === owner);
@@ -94,7 +100,10 @@ function unexplained(fleet: Fleet, guest: string, eligible: readonly Machine[]):
   return eligible.length === 0 || isExplained ? undefined : `${guest} stays off and says: ${reasons.join(" / ")}`;
 }
 
-/** A guest that policy no longer names goes on where it is: an owner that paused it for want of a lease resumes it. */
+/**
+ * Checks that a guest that was removed from policy keeps running. An owner that paused it for lack of a lease must
+ * resume it.
+ */
 function leftPaused(fleet: Fleet, guest: string): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner ?? "";
   const machine = fleet.machineNamed(owner);
@@ -105,18 +114,18 @@ function leftPaused(fleet: Fleet, guest: string): string | undefined {
   return isStill ? `${guest} is promised no more, and stays paused on ${owner}` : undefined;
 }
 
-/** What a person did with virsh stands. */
+/** Whether an operator paused the guest with virsh. Berth leaves such a guest paused. */
 export function isPausedByHand(machine: Machine, guest: string): boolean {
   return machine.hypervisor.processes.get(guest)?.pausedByHand === true;
 }
 
-/** The guest under whose UUID and disk this one goes too, or the other way round. */
+/** Returns the other guest that has the same UUID and disk, if any. */
 export function twinOf(guests: readonly GuestSpec[], index: number): GuestSpec | undefined {
   const other = guests[index]?.twinOf;
   return other === undefined ? guests.find((guest) => guest.twinOf === index) : guests[other];
 }
 
-/** The owner has a process that nothing moves any more, and has raised the alarm. */
+/** Whether the machine owns the guest, has an unkillable process for it, and has raised the alarm. */
 function keepsStuck(fleet: Fleet, machine: Machine, guest: string): boolean {
   const unkillable = machine.hypervisor.processes.get(guest)?.unkillable === true;
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
@@ -133,17 +142,17 @@ function inGoodOrder(fleet: Fleet, machine: Machine): boolean {
   );
 }
 
-/** Whether a majority of the newest configuration's voter disks is still there and attended by an agent. */
+/** Whether a majority of the newest configuration's voter disks still exists and has a responsive agent. */
 export function hasQuorum(fleet: Fleet): boolean {
   const config = fleet.oracle.claims.latestConfig();
   return config !== undefined && votersThere(fleet).length > config.voters.length / 2;
 }
 
-/** The machines whose agents answer for a voter of the newest configuration. */
+/** Returns the machines that are responsive voters of the newest configuration. */
 export function votersThere(fleet: Fleet): Machine[] {
   const config = fleet.oracle.claims.latestConfig();
   if (config === undefined) return [];
-  // Once the set answers, a voter that has no copy of the registers yet knows nothing that could be lost or found.
+  // Once the new set is active, a voter that has not yet received its copy of the registers does not count.
   const isChanged = config.number > 1 && fleet.oracle.claims.activeNumber() >= config.number;
   return config.voters.flatMap(({ voter, host }) => {
     const machine = fleet.machineNamed(host);

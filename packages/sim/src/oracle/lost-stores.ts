@@ -1,4 +1,7 @@
-/** Whether a host may give a guest up for its storage, by who really had contact with it. */
+/**
+ * Decides whether a host was justified in releasing a guest after losing its storage, from the hosts' actual storage
+ * connectivity.
+ */
 import { probePeriodMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
@@ -9,7 +12,7 @@ const evidenceMs = 35_000;
 
 export class LostStoreOracle {
   readonly #fleet: ObservedFleet;
-  /** By host: the spans in which it had no contact and another host had. */
+  /** For each host: the periods in which it could not reach the storage while another host could. */
   readonly #alone = new Map<Machine, { readonly atMs: number; readonly forMs: number }[]>();
   #sampledMs = 0;
 
@@ -27,7 +30,10 @@ export class LostStoreOracle {
     if (cut.length < hosts.length) for (const machine of cut) entryOf(this.#alone, machine, () => []).push(span);
   }
 
-  /** Probes see neither end of such a span exactly. */
+  /**
+   * Whether the host was without storage for long enough to justify a failover. Allows one probe period of error,
+   * because probes do not see the start or end of an outage exactly.
+   */
   justifiesMove(machine: Machine): boolean {
     const { queue, spec } = this.#fleet;
     const afterMs = spec.settings?.storeFailoverMs;

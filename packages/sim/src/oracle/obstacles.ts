@@ -1,4 +1,7 @@
-/** A host that cannot start a guest does not claim it, and fences nobody for it. Read from what the host sends. */
+/**
+ * Checks, from the messages that a host sends, that it neither claims a guest that it cannot start nor fences another
+ * host for it.
+ */
 import type { Message } from "@berth/claims";
 import type { Notice } from "../data/state-record.ts";
 import type { Machine } from "../host/machine.ts";
@@ -8,14 +11,17 @@ import type { ViolationCode } from "./violation.ts";
 interface Dependencies {
   readonly queue: EventQueue;
   readonly guests: readonly string[];
-  /** A claim that began before the obstacle was found has ended after this long. */
+  /** Time allowed for completing a claim that began before the obstacle was found. */
   readonly graceMs: number;
   readonly report: (code: ViolationCode, text: string) => void;
 }
 
 export class ObstacleOracle {
   readonly #deps: Dependencies;
-  /** By life of an agent, and by guest: since when it has reported an obstacle and had no copy, which it would have to claim to hand it on. */
+  /**
+   * By agent run and guest: since when the agent has reported an obstacle while having no copy. With a copy it would
+   * have to claim the guest to hand it over.
+   */
   readonly #sinceMs = new WeakMap<object, Map<string, number>>();
   readonly #runs = new Set<string>();
 

@@ -17,26 +17,31 @@ import type { Violation, ViolationCode } from "./violation.ts";
 import { WriteOracle } from "./writes.ts";
 
 /**
- * The one who looks: after every event that changes what executes, what is on a disk or what is on the wire, it asks
- * whether the promise still holds. It knows processes, disks and messages, and no agent's opinion.
+ * The oracle checks the guarantees after every event that changes what executes, what is on a disk or what is on the
+ * network. It uses only processes, disks and messages, never an agent's own view. These are its time limits.
  */
 export interface OracleTimes {
-  /** How much longer than true time the slowest allowed clock takes. */
+  /** Factor by which an interval on the slowest allowed clock exceeds true time. */
   readonly stretch?: number;
-  /** T_fence stretched by the slowest allowed clock, in true ms. */
+  /** T_fence on the slowest allowed clock, in true time. */
   readonly fenceMs: number;
-  /** How long after the lease's end something may still execute: K, W, one poll and a kill, stretched. */
+  /**
+   * How long a guest may still execute after its lease has expired: K, W, one poll and a kill, on the slowest clock.
+   */
   readonly afterFenceMs: number;
-  /** How long after a thaw something may still execute: one poll and K1, stretched. */
+  /** How long a guest may still execute after a thaw: one poll and K1, on the slowest clock. */
   readonly wakeGraceMs: number;
-  /** D_A on the fastest clock: how long a fence that came with the copy for a new voter set does not stand (the quarantine). */
+  /**
+   * Returns the quarantine, D_A on the fastest clock, during which a fence that was copied to a new voter set is not in
+   * effect.
+   */
   copiedFenceMs(config: Configuration | undefined): number;
 }
 
-/** What the fleet wants of a guest now. */
+/** The oracle's current expectations for a guest. */
 export interface GuestFacts {
   readonly gossip: boolean;
-  /** The name of its disk. */
+  /** Identifies the guest's disk, which two guest names may share. */
   readonly disk: string;
 }
 
@@ -49,7 +54,7 @@ interface CopiedFence {
   readonly inc: number;
 }
 
-/** Watches one fleet. */
+/** Checks the guarantees for one fleet. */
 export class Oracle {
   readonly violations: Violation[] = [];
   readonly claims: ClaimOracle;
@@ -58,16 +63,16 @@ export class Oracle {
   readonly writes: WriteOracle;
   readonly collection: CollectionOracle;
   readonly outages: OutageOracle;
-  /** By guest, for those whose data is modelled. */
+  /** The data oracle of each guest whose data is modeled. */
   readonly data = new Map<string, DataOracle>();
-  /** By guest, for those with a replicated disk. */
+  /** The replica oracle of each guest with a replicated disk. */
   readonly replicas = new Map<string, ReplicaOracle>();
   readonly dataFigures: DataFigures = { windowsMs: [], staleInWindow: 0 };
   obstacles: ObstacleOracle | undefined;
-  /** Changes of a guest's chosen owner from one host to another, with the time. */
+  /** Every direct change of a guest's chosen owner from one host to another. */
   readonly takeovers: { readonly atMs: number; readonly guest: string; readonly from: string; readonly to: string }[] =
     [];
-  /** Called at every begin and end of execution; for measurements. */
+  /** Called whenever a guest starts or stops executing. Used by measurements. */
   onExecution: ((guest: string, node: number, executing: boolean) => void) | undefined;
   #queue: EventQueue;
   #times: OracleTimes;
@@ -114,7 +119,7 @@ export class Oracle {
     this.obstacles = new ObstacleOracle({ ...parts, guests: [...this.#facts.keys()], graceMs });
   }
 
-  /** Whether the machine has the guest's data, and one of `peers` its record. */
+  /** Whether the machine has the guest's data, and one of `peers` has its state record. */
   canStartOn(guest: string, machine: Machine, peers: readonly Machine[]): boolean {
     return (
       this.data.get(guest)?.canStartOn(machine, peers) !== false &&
@@ -126,7 +131,7 @@ export class Oracle {
     this.violations.push({ code, atMs: this.#queue.nowMs, text });
   }
 
-  /** A message leaves. A voter's grant is judged against that voter's own disk. */
+  /** Checks an outgoing message. A voter's grant is checked against that voter's own disk. */
   sent(from: Machine, to: string, message: Message): void {
     this.obstacles?.sent(from, message);
     this.collection.sent(message);
@@ -144,7 +149,10 @@ export class Oracle {
     this.leases.arrived(to.name, message, this.#queue.nowMs);
   }
 
-  /** @param activates the record was written in the batch with which the voter was activated: it is the copy's, not its own */
+  /**
+   * @param activates whether the record was written in the batch that activated the voter, which means that it was
+   * copied from the previous voter set
+   */
   written(machine: Machine, record: DurableRecord | undefined, activates: boolean): void {
     if (record === undefined) return;
     const voter = voterOf(machine);
@@ -172,13 +180,13 @@ export class Oracle {
     this.#mayWrite(copy);
     if (excuse === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
-    // A host that wakes without the claim is stopped at once, and its writes are the write oracle's matter.
+    // A host that wakes without the claim is stopped immediately, and the write oracle checks its writes.
     if (planted || this.#owns(machine, process.guest)) this.data.get(process.guest)?.began(machine, process, planted);
     this.replicas.get(process.guest)?.began(machine);
     this.onExecution?.(process.guest, machine.node, true);
   }
 
-  /** Every host has heard by now that the guest changed its mode. */
+  /** Rechecks a guest's deadlines once every host has had time to receive its change of mode. */
   lookAgain(guest: string): void {
     for (const { node } of this.executions.copiesOf(guest)) {
       const machine = this.#machines[node];
@@ -195,20 +203,23 @@ export class Oracle {
 
   #rightful(machine: Machine, guest: string): boolean {
     const leased = this.#queue.nowMs <= this.leases.validUntilMs(machine.name);
-    // A claim of the incarnation before gives no host the right to run: the guest was seen off since.
+    // A claim of an earlier incarnation gives no right to run, because the guest has been seen to be off since.
     return leased && this.#owns(machine, guest) && this.claims.owner(guest)?.value.inc === incarnationOf(machine);
   }
 
-  /** Of two machines with one identity the claim is that one's whose incarnation it names. */
+  /**
+   * Whether the machine has the guest's chosen claim. Of two machines with one identity, the claim belongs to the one
+   * with the matching incarnation.
+   */
   #owns(machine: Machine, guest: string): boolean {
     const claim = this.claims.owner(guest)?.value;
     if (claim?.owner !== machine.identity) return false;
-    // A disk that was emptied since does not say any more under which one its host runs the guest.
+    // A disk that was wiped after the claim no longer shows the incarnation under which its host runs the guest.
     const isForgotten = machine.wipedAtMs > (this.#chosenAtMs.get(guest) ?? 0);
     return this.#machinesOf(machine.identity).length === 1 || isForgotten || claim.inc === incarnationOf(machine);
   }
 
-  /** The machines that go by this name: one, unless a disk was copied. */
+  /** Returns the machines with this identity: one, unless the host was cloned. */
   #machinesOf(identity: string): readonly Machine[] {
     return this.#machines.filter((machine) => machine.identity === identity);
   }
@@ -232,7 +243,7 @@ export class Oracle {
   }
 
   #chosen(guest: string, now: ChosenClaim, before: ChosenClaim | undefined): void {
-    // A repeated claim is the same claim: it dates from when it was first chosen.
+    // A repeated claim keeps the time at which it was first chosen.
     if (before?.value.epoch !== now.value.epoch) this.#chosenAtMs.set(guest, this.#queue.nowMs);
     this.data.get(guest)?.chosen(now, before);
     const from = before?.value.owner;
@@ -269,7 +280,10 @@ export class Oracle {
     }
   }
 
-  /** Looks now, and looks again when the present lease and its budget are over. One pending look per machine. */
+  /**
+   * Checks the machine's deadline now, and schedules a check for when the current lease and its grace period end. At
+   * most one check is pending per machine.
+   */
   #checkDeadline(machine: Machine): void {
     const { nowMs } = this.#queue;
     const end = this.leases.validUntilMs(machine.name) + this.#times.afterFenceMs;
@@ -297,7 +311,10 @@ export class Oracle {
     return undefined;
   }
 
-  /** It began in gossip mode, and its host has renewed its lease since it heard of the other: it stops with that lease. */
+  /**
+   * Whether a copy that started in gossip mode must stop when the lease expires, because its host has renewed the lease
+   * since receiving the change to quorum mode.
+   */
   #mustStop(machine: Machine, { excuse }: Copy): boolean {
     return (
       excuse === "gossip" && this.leases.renewedUntilMs(machine.name) - this.#times.fenceMs > machine.policyHeardMs

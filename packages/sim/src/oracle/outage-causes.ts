@@ -1,4 +1,7 @@
-/** Every reason for which Berth may pause or end a guest. docs/failures.md lists the exceptions under the same names. */
+/**
+ * A pause or termination of a guest by Berth, which needs one of the causes in this file. docs/failures.md lists the
+ * exceptions under the same names.
+ */
 import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Order } from "../host/hypervisor.ts";
@@ -15,7 +18,7 @@ export interface Harm {
   readonly host: HostHistory;
   readonly copy: CopyHistory;
   readonly nowMs: number;
-  /** The earliest time at which the order can have been decided. */
+  /** The earliest time at which Berth can have decided on the request. */
   readonly decidedMs: number;
   readonly oracle: OutageEvidence;
 }
@@ -24,12 +27,12 @@ type Causes = Readonly<Record<string, (harm: Harm) => boolean>>;
 
 /** A peer's last report counts for this long, or for D_A if that is longer. */
 const reportMs = 30_000;
-/** The product tries to resume a copy for two minutes. */
+/** Minimum time for which a resume must have been failing. The agent retries for two minutes. */
 const refusedMs = 100_000;
 /** Another host begins to complete a voter change within 4 s. */
 const completionMs = 5_000;
 
-/** What the guarantee itself allows. */
+/** Causes that the third guarantee itself allows. */
 const allowed: Causes = {
   "no quorum": (harm) => harm.kind === "pause" && hasNoQuorum(harm) && !isRestarting(harm),
   "told by policy": (harm) => harm.kind === "end" && promises(harm).some(({ wanted }) => wanted === "down"),
@@ -47,9 +50,10 @@ const allowed: Causes = {
   },
 };
 
-/** What the first guarantee forces. */
+/** Exceptions to the third guarantee that the first guarantee makes necessary. */
 const exceptions: Causes = {
-  // Fenced by a majority, or by a minority while without quorum for D_A, for an operator or a host that may run one of its guests.
+  // The host was fenced by a majority, or by a minority while it had no quorum for D_A. The fence came from an
+  // operator, or from a host that may run one of its guests.
   "fenced host": ({ machine, host, oracle }) => {
     const { claims } = oracle.fleet.oracle;
     const inc = incarnationOf(machine);
@@ -61,7 +65,8 @@ const exceptions: Causes = {
     const isCloned = oracle.fleet.clones.some(({ identity }) => identity === machine.identity);
     return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(harm));
   },
-  // Started or resumed with virsh, or left paused by gossip mode or during its adoption, and not resumed under a claim since.
+  // The copy was started or resumed with virsh, or left paused by gossip mode or during its adoption, and has not been
+  // resumed under a claim since.
   "unclaimed copy": ({ machine, process, copy, oracle }) => {
     const isAdopted = oracle.fleet.spec.guests.some(
       ({ name, mode, changesMode, runsAlreadyOn }) =>
@@ -95,11 +100,12 @@ const exceptions: Causes = {
     const { order, machine, process, nowMs, oracle } = harm;
     const blocks =
       process.isFrozen === true && machine.storage.holdsLock(process) && machine.storage.lostMs === undefined;
-    // A lease takes some renewals to return.
+    // Regaining a lease takes several renewals.
     const troubleMs = Math.max(oracle.reach.of(machine).lostMs, harm.host.stalledMs);
     return order === "kill" && blocks && (hasNoQuorum(harm) || troubleMs > nowMs - oracle.profile.fenceMs);
   },
-  // A watchdog reset, with a process stuck in the kernel or with dead-man, libvirtd or storage out of order.
+  // A watchdog reset is justified if a process is stuck in the kernel, or if the dead-man, libvirtd or the storage is
+  // impaired.
   "cannot be stopped": (harm) => {
     const { order, machine, oracle } = harm;
     if (order !== "reset") return false;
@@ -113,12 +119,12 @@ const exceptions: Causes = {
 
 const causes = Object.entries({ ...allowed, ...exceptions });
 
-/** The name of the first cause that holds. */
+/** Returns the name of the first cause that applies. */
 export function causeOf(harm: Harm): string | undefined {
   return causes.find(([, holds]) => holds(harm))?.[0];
 }
 
-/** Whether its policy asks for its end now. */
+/** Whether policy currently requires the guest to be shut down. */
 export function isToldDown(harm: Harm): boolean {
   return promises(harm).some((promise) => promise.wanted === "down" || goesDown(harm, promise));
 }
@@ -146,7 +152,7 @@ function mustLeave(harm: Harm): boolean {
   return harm.host.instructions.isDrained(harm.decidedMs) || promises(harm).some(({ eligible }) => !eligible);
 }
 
-/** A drain accepts that a guest stays off if no other host could take it when the drain was ordered. */
+/** Whether a drain may leave the guest off, because no other host could take it when the drain was requested. */
 function isDrainedDown(harm: Harm): boolean {
   return harm.host.instructions.isDrained(harm.decidedMs) && harm.host.stranded.has(harm.process.guest);
 }
@@ -176,7 +182,7 @@ function isGossip(oracle: OutageEvidence, machine: Machine, guest: string): bool
   return instructions.promises(guest, promptMs).every(({ mode }) => mode === "gossip");
 }
 
-/** Without a claim at the voters, a copy yields to one that another host reports. */
+/** Whether the copy has no claim at the voters, and must yield to a copy that another host has recently reported. */
 function isDuplicate(harm: Harm): boolean {
   const { oracle, machine, process, copy, decidedMs } = harm;
   const isOwner = oracle.fleet.oracle.claims.owner(process.guest)?.value.owner === machine.identity;

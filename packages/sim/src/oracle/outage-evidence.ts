@@ -1,4 +1,4 @@
-/** What the oracle of the third guarantee has observed, from which a cause must follow. */
+/** The oracle's observations of one host, from which it derives the cause of a pause or termination. */
 import type { Profile } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Machine } from "../host/machine.ts";
@@ -8,42 +8,45 @@ import type { QuorumReach } from "./quorum-reach.ts";
 
 export interface HostHistory {
   readonly instructions: Instructions;
-  /** The latest sample at which no order could be waiting for the disk or for a stopped agent. */
+  /** The latest sample at which no request could have been delayed by the disk or by a stopped agent. */
   promptMs: number;
   stalledMs: number;
   /** The latest sample at which hypervisor, dead-man or storage would have kept a guest from resuming. */
   impairedMs: number;
-  /** The latest incarnation that a voter had fenced while it was without a quorum for D_A. */
+  /** The latest incarnation that a voter had fenced while the host was without a quorum for D_A. */
   corneredInc: number;
-  /** The latest incarnation that was fenced by an operator, or by a host that may run one of its guests. */
+  /** The latest incarnation that was fenced by an operator, or by a host that may run one of this host's guests. */
   contestedInc: number;
-  /** Guests that it has tried to claim. */
+  /** Guests that the host has tried to claim. */
   readonly claimed: Set<string>;
-  /** Guests that no other host was ready for when its drain was ordered. */
+  /** Guests that no other host was ready for when this host's drain was requested. */
   readonly stranded: Set<string>;
-  /** A planned stop of its agent that had the time and the quorum to take a long lease. It lasts until the next agent starts. */
+  /**
+   * A planned stop of the agent that had the time and the quorum to take a long lease. It lasts until the next agent
+   * starts.
+   */
   restart?: { readonly fromMs: number; readonly untilMs: number; readonly config: number | undefined } | undefined;
 }
 
 export interface CopyHistory {
   readonly machine: Machine;
-  /** When it was first seen. */
+  /** When the copy was first seen. */
   readonly seenMs: number;
-  /** When Berth last ordered it to resume. */
+  /** When Berth last requested a resume of the copy. */
   resumedMs: number;
-  /** When it last stopped executing. */
+  /** When the copy last stopped executing. */
   haltedMs: number;
-  /** The latest sample at which it executed, or was kept from it by something other than Berth. */
+  /** The latest sample at which the copy executed, or something other than Berth kept it from executing. */
   excusedMs: number;
-  /** The latest time at which another host had a process or a claim for its disk. */
+  /** The latest time at which another host had a process or a claim for the guest's disk. */
   rivalMs: number;
-  /** Another process has executed on its disk since it last did. */
+  /** Whether another process has executed on the guest's disk since this copy last did. */
   isOvertaken: boolean;
-  /** An order to end it had a cause. */
+  /** Whether a request to terminate the copy was already found justified. */
   isEnding: boolean;
-  /** When it was frozen, its host had long been without the storage and another host had long reached it. */
+  /** Whether, when the copy was frozen, its host had long been without storage that another host could reach. */
   hasLostStore?: boolean;
-  /** Policy asked for its end while it was frozen: the kill waits for its storage. */
+  /** Whether policy required a shutdown while the copy was frozen. The kill then waits for the storage. */
   isEndDeferred?: boolean;
 }
 

@@ -1,8 +1,9 @@
 /**
- * The third guarantee: Berth ends no guest unless it was told to or another host can run it, and pauses none while its host can reach a quorum.
+ * Checks the third guarantee: Berth terminates no guest unless instructed to or another host can run it, and pauses
+ * none while its host can reach a quorum.
  *
- * A pause or an end is judged when Berth orders it, because a call to the hypervisor cannot be withdrawn. It needs one of the causes in
- * `outage-causes.ts`. A pause must also end once its cause has.
+ * A pause or termination is checked when Berth requests it, because a hypervisor call cannot be withdrawn. It needs one
+ * of the causes in `outage-causes.ts`. A pause must also end once its cause has.
  */
 import { grantMs, type HostEvent, type Message, type Profile } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
@@ -17,14 +18,17 @@ import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence
 import { QuorumReach } from "./quorum-reach.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
-/** From a decision to its order, on a host with a healthy disk. */
+/** Maximum time from a decision to its hypervisor request, on a host with a healthy disk. */
 const decisionMs = 500;
-/** Besides two renewals: a failed resume is repeated within 4 s, and the agent must have heard its dead-man and listed its guests. */
+/**
+ * Time allowed for a resume, in addition to two renewals. A failed resume is retried within 4 s, and the agent first
+ * needs its dead-man's heartbeat and a list of its guests.
+ */
 const resumeMs = 6_000;
 const never = Number.NEGATIVE_INFINITY;
 
 export class OutageOracle implements OutageEvidence {
-  /** How often each cause explained a pause or an end. */
+  /** How often each cause explained a pause or termination. */
   readonly causes: Record<string, number> = {};
   readonly fleet: ObservedFleet;
   readonly reach: QuorumReach;
@@ -69,12 +73,12 @@ export class OutageOracle implements OutageEvidence {
     return copy;
   }
 
-  /** The history of a process that has been seen on some host. */
+  /** Returns the history of a process, if it has been seen on any host. */
   seen(process: GuestProcess | undefined): CopyHistory | undefined {
     return process && this.#copies.get(process);
   }
 
-  /** The names under which a guest's disk is promised. */
+  /** Returns the names of all guests that share this guest's disk. */
   namesOf(guest: string): string[] {
     const { guests } = this.fleet.spec;
     const index = guests.findIndex(({ name }) => name === guest);
@@ -104,7 +108,10 @@ export class OutageOracle implements OutageEvidence {
     this.host(machine).restart = { fromMs: queue.nowMs, untilMs: queue.nowMs + forMs * 0.99 - decisionMs, config };
   }
 
-  /** A fault may be over before the next regular sample, and may have kept a stopping agent from taking its long lease. */
+  /**
+   * Samples at the start of a fault, which may be over before the next regular sample. The fault may also keep a
+   * stopping agent from taking its long lease.
+   */
   faultBegan(): void {
     const { nowMs } = this.fleet.queue;
     for (const host of this.#hosts.values()) {
@@ -115,7 +122,7 @@ export class OutageOracle implements OutageEvidence {
     this.sample();
   }
 
-  /** It has been able to take the guest for so long that `peer` must know. */
+  /** Whether the machine has been able to take the guest for so long that `peer` must know it. */
   #isReady(machine: Machine, peer: Machine, guest: string): boolean {
     const sinceMs = this.fleet.queue.nowMs - grantMs(this.profile) - resumeMs;
     const { instructions, impairedMs, stalledMs } = this.host(machine);
@@ -125,7 +132,7 @@ export class OutageOracle implements OutageEvidence {
     return promises.length > 0 && promises.every(({ eligible }) => eligible) && !this.fleet.oracle.data.has(guest);
   }
 
-  /** Another claim of the guest was chosen, so a release of it is done. */
+  /** Called when a claim with a different owner is chosen, which completes a release of the guest. */
   changedOwner(guest: string, from: string | null): void {
     for (const machine of this.fleet.machines)
       if (machine.identity === from && !machine.hypervisor.processes.has(guest))
@@ -168,7 +175,7 @@ export class OutageOracle implements OutageEvidence {
     }
   }
 
-  /** Berth has asked the hypervisor or the kernel to do this. */
+  /** Checks a request that Berth has made to the hypervisor or the kernel. */
   ordered(machine: Machine, order: Order, guest: string): void {
     const process = machine.hypervisor.processes.get(guest);
     if (process === undefined) return;
@@ -179,7 +186,7 @@ export class OutageOracle implements OutageEvidence {
     if (order === "shutdown" || order === "destroy" || order === "kill") this.#end(order, machine, process);
   }
 
-  /** The watchdog device ends every guest of the host. */
+  /** Checks a watchdog reset, which terminates every guest of the host. */
   reset(machine: Machine): void {
     for (const process of machine.hypervisor.processes.values()) this.#end("reset", machine, process);
   }
@@ -238,7 +245,7 @@ export class OutageOracle implements OutageEvidence {
     const source = this.seen(process.restoredFrom);
     const isLeftAtSource = source?.machine.hypervisor.processes.get(process.guest) === process.restoredFrom;
     const hasMemory = process.executions > 0 || (process.copiedAfter !== undefined && !isLeftAtSource);
-    // A stuck process cannot be resumed: the fault has ended that guest.
+    // A stuck process cannot be resumed, so the fault, not Berth, has ended that guest.
     const isLost = process.isDying || (process.unkillable && process.paused && order === "destroy");
     if (hasMemory && !isLost) this.#judge("end", order, machine, process);
   }

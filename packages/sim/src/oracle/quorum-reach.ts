@@ -1,6 +1,6 @@
 /**
- * Which hosts can reach a quorum, sampled from links, processes and disks. Whether a host makes use of that is what is being checked, so its
- * lease plays no part here.
+ * Tracks which hosts can reach a quorum, by sampling links, processes and disks. A host's actual lease is ignored,
+ * because the oracle checks whether the host makes use of a reachable quorum.
  */
 import type { Configuration, DurableRecord, Profile } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
@@ -8,28 +8,31 @@ import { fencedBy } from "./claims.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { incarnationOf, voterOf } from "./stored-identity.ts";
 
-/** A round trip, with the syncs of a healthy disk at both ends. */
+/** Time for a round trip, including the syncs of a healthy disk at both ends. */
 const roundTripMs = 150;
-/** Lease threads carry a lease for a minute without the main thread. */
+/** How long lease threads must keep a lease without the main thread. Their actual limit is a minute. */
 const bridgedMs = 45_000;
 const never = Number.NEGATIVE_INFINITY;
 
 export interface Reach {
-  /** Start of the present period with a quorum; infinity while there is none. */
+  /** Start of the current period with a quorum, or infinity while there is none. */
   sinceMs: number;
   /** The latest sample without a quorum. */
   lostMs: number;
-  /** A host that renews on time holds a lease until then at least. */
+  /** A host that renews on time holds a lease at least until this time. */
   leaseDueMs: number;
-  /** The latest sample at which its agent was running. */
+  /** The latest sample at which the host's agent was running. */
   upMs: number;
-  /** The latest sample at which its agent was not running, or was a new process. */
+  /** The latest sample at which the host's agent was not running, or had just restarted. */
   downMs: number;
-  /** The voters that it has reached in every sample since the given time. */
+  /** The currently reachable voters, each with the time since which it has been reachable without interruption. */
   readonly voters: Map<Machine, number>;
-  /** The latest sample at which even its lease thread was not running, or was a new one. */
+  /** The latest sample at which even the lease thread was not running, or had just restarted. */
   stoppedMs: number;
-  /** Voters that have granted its lease and have been reachable by datagram since, and when each was last reachable in full. */
+  /**
+   * Voters that have granted the host's lease and have been reachable by datagram since, each with the time at which it
+   * was last fully reachable.
+   */
   readonly extenders: Map<Machine, number>;
   agent: Machine["agent"];
   inc: number;
@@ -101,12 +104,15 @@ export class QuorumReach {
     this.#config = latest;
   }
 
-  /** Whether datagrams reach a majority of voters that granted the lease, which then needs no main thread and no connection. */
+  /**
+   * Whether datagrams reach a majority of voters that granted the lease. Extending it then needs no main thread and no
+   * connection.
+   */
   #isExtended(machine: Machine, config: Configuration, grantedMs: number): boolean {
     const { network, queue, spec, machines } = this.#fleet;
     if (spec.blocksDatagrams === true) return false;
     const { voters, extenders, stoppedMs, lostMs } = this.of(machine);
-    // While renewals succeed no extension is requested, so the grant of a voter that misses them runs out.
+    // While renewals succeed no extension is requested, so the grant of a voter that misses them expires.
     const keptMs = lostMs < queue.nowMs ? config.profile.renewMs : bridgedMs;
     for (const [peer, sinceMs] of voters) {
       const isVoter = config.voters.some(({ voter }) => voter === voterOf(peer));
@@ -122,7 +128,7 @@ export class QuorumReach {
     return extenders.size > config.voters.length / 2;
   }
 
-  /** Since when the host has reached one and the same majority; infinity if it reaches none. */
+  /** Returns since when the host has continuously reached the same majority, or infinity if it reaches none. */
   #majoritySinceMs(machine: Machine, config: Configuration, isActive: boolean): number {
     const fleet = this.#fleet;
     const { nowMs } = fleet.queue;
@@ -143,7 +149,7 @@ export class QuorumReach {
     return sinceMs.sort((a, b) => a - b)[Math.floor(config.voters.length / 2)] ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Both agents run, and no message between them is lost or late. */
+  /** Whether both agents are running and no message between them is lost or delayed. */
   isLinked(a: Machine, b: Machine): boolean {
     const { network, queue } = this.#fleet;
     const areUp = this.of(a).downMs < queue.nowMs && this.of(b).downMs < queue.nowMs;
@@ -151,7 +157,7 @@ export class QuorumReach {
   }
 }
 
-/** The voter's disk has this machine's incarnation, and has not fenced it. */
+/** Whether the voter's disk has this machine's incarnation and has not fenced it. */
 function admits(voter: Machine, host: Machine): boolean {
   const known = voter.disk.records.get(`voter-host/${host.identity}`) as DurableRecord | undefined;
   const own = host.disk.records.get("identity") as DurableRecord | undefined;

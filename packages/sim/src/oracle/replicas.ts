@@ -1,6 +1,7 @@
 /**
- * No acknowledged write is lost: the mirror reports a read or a resync that lacks one. This is the other half: a guest whose current
- * replica is alive writes again, and becomes redundant again when both are.
+ * Checks the liveness of replicated disks: a guest whose current replica is healthy can write again, and regains
+ * redundancy when both are healthy. The mirror itself checks safety, by reporting a read or resync that lacks an
+ * acknowledged write.
  */
 import { hasSoleReplica, isRecordCurrent, type StateVersion, stateVersionOf } from "@berth/claims";
 import type { StateRecord } from "../data/state-record.ts";
@@ -8,7 +9,7 @@ import type { Machine } from "../host/machine.ts";
 import { isGood, type Mirror } from "../replicas/mirror.ts";
 import type { ClaimOracle } from "./claims.ts";
 
-/** The longest that the model takes to notice a dead link, and a margin. */
+/** The model's maximum time to detect a failed link, plus a margin. */
 const stallMs = 20_000;
 
 export class ReplicaOracle {
@@ -30,7 +31,10 @@ export class ReplicaOracle {
     if (replica !== undefined) this.mirror.use(replica);
   }
 
-  /** Without its peer, a replica has to be current in every record that a start may use, and no reset may lie between. */
+  /**
+   * Whether this machine must be able to start the guest. Without its peer, the replica must be current in every record
+   * that a start may use, with no quorum reset since.
+   */
   canStartOn({ node, identity }: Machine): boolean {
     const replica = this.mirror.on(node);
     if (replica === undefined || !isGood(replica) || replica.generation < this.mirror.acknowledged) return false;
@@ -46,7 +50,7 @@ export class ReplicaOracle {
     return usable.length > 0 && usable.every(isCurrent);
   }
 
-  /** Of a guest that executes on this machine in a calm fleet. */
+  /** Returns the liveness problem, if any, of a guest that executes on this machine after the faults are over. */
   whatIsMissing({ node, name }: Machine, isPeerAttended: boolean, nowMs: number): string | undefined {
     const { mirror } = this;
     const replica = mirror.on(node);

@@ -3,11 +3,11 @@ import { entryOf } from "../time/map-entry.ts";
 import type { ViolationCode } from "./violation.ts";
 
 /**
- * Reads each disk as the guest's next start will: as a log of which run wrote when.
+ * Checks the order of writes to each disk, as the guest's next start would see them.
  *
- * A run is one process of a guest, from its first step to its end, pauses included, and goes on in the process that is started from its
- * saved memory. No write of a run may be on the disk after the first one of a later run: it would put old blocks among newer ones. Runs
- * that are not the protocol's doing (`Excuse`) are no part of it.
+ * A run is one process of a guest from start to end, including pauses, and continues in a process restored from its
+ * memory. No write of a run may reach the disk after the first write of a later run, because that would mix old blocks
+ * with newer ones. Runs with an `Exemption` are ignored.
  */
 interface Run {
   readonly number: number;
@@ -17,13 +17,13 @@ interface Run {
 
 interface Log {
   runs: number;
-  /** The newest run that has written, and where it did. */
+  /** Number of the newest run that has written. `where` is its host. */
   newest: number;
   where: string;
   readonly writers: Set<GuestProcess>;
 }
 
-/** Knows the runs of every disk. */
+/** Tracks the runs of every disk. */
 export class WriteOracle {
   readonly #disks = new Map<string, Log>();
   readonly #runs = new WeakMap<GuestProcess, Run>();
@@ -33,7 +33,7 @@ export class WriteOracle {
     this.#report = report;
   }
 
-  /** A copy executes, by the protocol's doing or not. */
+  /** Records that a copy begins to execute. `exempt` means that the protocol did not cause it. */
   began(process: GuestProcess, disk: string, excused: boolean): void {
     const { copiedAfter, restoredFrom, executions, guest } = process;
     if (!excused && executions === 1 && copiedAfter !== undefined && copiedAfter !== restoredFrom?.executions)
@@ -51,12 +51,12 @@ export class WriteOracle {
     this.#runs.get(process)?.disk.writers.delete(process);
   }
 
-  /** How often a guest was booted from this disk. */
+  /** Returns how often a guest was booted from this disk. */
   boots(disk: string): number {
     return this.#log(disk).runs;
   }
 
-  /** A write is on the disk. */
+  /** Checks a write that has reached the disk. */
   landed(process: GuestProcess, where: string): void {
     const run = this.#runs.get(process);
     if (run === undefined || run.excused) return;
@@ -72,7 +72,9 @@ export class WriteOracle {
     disk.where = where;
   }
 
-  /** Two copies under one name are the business of the other oracle. */
+  /**
+   * Reports two differently named guests that write to one disk. `ExecutionOracle` checks copies with the same name.
+   */
   #writes(process: GuestProcess, name: string): void {
     const { writers } = this.#log(name);
     for (const { guest } of writers)

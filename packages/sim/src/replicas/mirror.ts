@@ -1,6 +1,6 @@
 /**
- * One guest's disk with a replica on each of two hosts, as DRBD keeps it with protocol C and `fencing resource-and-stonith`. This is the
- * kernel's side: it knows nothing of claims or records.
+ * Models one guest's disk with a replica on each of two hosts, like DRBD with protocol C and `fencing
+ * resource-and-stonith`. This is the kernel's side, which knows nothing of claims or state records.
  */
 import type { ObservedReplicas } from "@berth/claims";
 import type { EventQueue } from "../time/event-queue.ts";
@@ -8,11 +8,17 @@ import type { Prng } from "../time/prng.ts";
 
 export interface MirrorSpec {
   readonly nodes: readonly [number, number];
-  /** Partitions of the fleet's network cut the link too. @default a cable of its own */
+  /**
+   * Whether partitions of the fleet's network also cut the replication link.
+   * @default false (a dedicated link)
+   */
   readonly sharesNetwork?: boolean;
-  /** How long each side takes to notice a dead link. @default drawn each time */
+  /**
+   * How long each side takes to detect a failed link.
+   * @default random each time
+   */
   readonly noticeMs?: readonly [number, number];
-  /** This host runs a release that reports no readiness, and drops the state version from the register. */
+  /** A host that runs an old release, which reports no readiness and drops the state version from the register. */
   readonly oldReleaseOn?: number;
 }
 
@@ -23,9 +29,9 @@ export interface MirrorPorts {
   readonly random: Prng;
   isAwake(node: number): boolean;
   reaches(from: number, to: number): boolean;
-  /** Whether the guest executes there as its owner's copy. */
+  /** Whether the owner's copy of the guest executes on this node. */
   executes(node: number): boolean;
-  /** One question of the `fence-peer` handler to the agent. */
+  /** Makes one request from the `fence-peer` handler to the agent. */
   ask(node: number): HandlerAnswer;
   say(node: number, text: string): void;
   lost(text: string): void;
@@ -33,19 +39,19 @@ export interface MirrorPorts {
 
 export interface Replica {
   readonly node: number;
-  /** The last write that it contains. */
+  /** Number of the last write that the replica contains. */
   generation: number;
   disk: "good" | "inconsistent";
-  /** Counts the reasons for which the disk is detached. */
+  /** Number of active faults that detach the disk. */
   failures: number;
   isPrimary: boolean;
-  /** As this side sees it. */
+  /** The connection state as seen from this replica. */
   link: "connected" | "waiting" | "standalone";
   noticesAtMs: number | undefined;
-  /** Stored in the metadata: no handler is called. */
+  /** Whether the metadata records the peer as outdated, in which case no handler is called. */
   knowsPeerOutdated: boolean;
   isSuspended: boolean;
-  /** It has begun a data generation of its own. */
+  /** Whether the replica has started its own data generation. */
   hasDiverged: boolean;
   crashedAsPrimary: boolean;
   discards: boolean;
@@ -61,10 +67,10 @@ export class Mirror {
   readonly guest: string;
   readonly spec: MirrorSpec;
   readonly replicas: readonly [Replica, Replica];
-  /** The last write that the guest saw completed, and when. */
+  /** Number of the last write that was acknowledged to the guest. `acknowledgedMs` is its time. */
   acknowledged = 0;
   acknowledgedMs = 0;
-  /** Counts the reasons for which the link is down. */
+  /** Number of active faults that cut the link. */
   cuts = 0;
   readonly #ports: MirrorPorts;
   #writes = 0;
@@ -83,7 +89,7 @@ export class Mirror {
     return this.replicas.find((replica) => replica.node === node);
   }
 
-  /** Both sides are in one session, and packets pass. */
+  /** Whether both sides are connected and packets get through. */
   get isLinked(): boolean {
     return this.canLink && this.replicas.every(({ link }) => link === "connected");
   }
@@ -105,7 +111,7 @@ export class Mirror {
     return { isPrimary, isUpToDate: isGood(replica), isPeerInSync: link === "connected" && isPeerGood };
   }
 
-  /** For a start. A peer that is still primary is disconnected by force. */
+  /** Promotes a replica for a start. If the peer is still primary, the replica is disconnected from it by force. */
   promote(replica: Replica, done: (isPrimary: boolean) => void): void {
     if (replica.isSuspended) this.demote(replica);
     if (!isGood(replica) || replica.isPromoting || replica.isPrimary) {
@@ -127,7 +133,7 @@ export class Mirror {
     else replica.handler = { session: this.#session, done: finish };
   }
 
-  /** For a migration: both are primary afterwards. */
+  /** Promotes the destination of a migration, so that both replicas are primary. */
   promoteSecond(node: number): boolean {
     const replica = this.on(node);
     if (replica === undefined || !this.isInSync) return false;
@@ -135,7 +141,7 @@ export class Mirror {
     return true;
   }
 
-  /** Writes that were held back land on this replica alone, and nobody is left to believe them. */
+  /** Demotes a replica. Its suspended writes land on this replica alone, and are never acknowledged. */
   demote(replica: Replica): void {
     if (replica.isSuspended) replica.hasDiverged = true;
     Object.assign(replica, { isPrimary: false, isSuspended: false, handler: undefined });
@@ -155,17 +161,19 @@ export class Mirror {
     this.#disconnect(replica, "waiting");
   }
 
-  /** @param keepsMetadata the disk could not be marked as it failed, so it returns looking good */
+  /**
+   * @param keepsMetadata whether the failure could not be recorded on the disk, so that it returns appearing up to date
+   */
   failDisk(node: number, by: 1 | -1, keepsMetadata: boolean): void {
     const replica = this.on(node);
     if (replica === undefined) return;
-    // The loss of the last copy is not the protocol's doing.
+    // Never fail the last good copy, because no protocol could survive that.
     if (by > 0 && !this.isInSync && replica.failures === 0) return;
     replica.failures = Math.max(0, replica.failures + by);
     if (by > 0 && !keepsMetadata) replica.disk = "inconsistent";
   }
 
-  /** The guest reads and writes. */
+  /** Simulates a read and a write by the guest. */
   use(replica: Replica): void {
     const peer = this.#peerOf(replica);
     const { node, link } = replica;
@@ -206,7 +214,7 @@ export class Mirror {
     }
     const fixedMs = this.spec.noticeMs?.[this.replicas.indexOf(replica)];
     replica.noticesAtMs ??= queue.nowMs + (fixedMs ?? random.pick([500, 3_000, 15_000]) * random.unit());
-    // A peer that has left the session answers with a reset.
+    // If the network works, a peer that has left the session responds with a reset.
     if (this.canLink || queue.nowMs >= replica.noticesAtMs) this.#disconnect(replica, "waiting");
   }
 
@@ -222,7 +230,10 @@ export class Mirror {
     replica.handler = { session: this.#session, done };
   }
 
-  /** The answer takes a tick to reach the kernel, which ignores it if the peer has connected since. */
+  /**
+   * Advances the `fence-peer` handler. Its result takes a tick to reach the kernel, which ignores it if the peer has
+   * reconnected since.
+   */
   #runHandler(replica: Replica): void {
     const { handler } = replica;
     if (handler === undefined) return;

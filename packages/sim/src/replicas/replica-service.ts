@@ -1,4 +1,7 @@
-/** What one life of an agent does about replicated disks. The agent's own is in `packages/agent/src/storage`; both decide with `Replicas`. */
+/**
+ * Simulates one agent run's management of replicated disks. The real service is in `packages/agent/src/storage`; both
+ * use `Replicas` for their decisions.
+ */
 import { type Host, type RecordedReplicas, type ReplicaGrounds, Replicas, type StartObstacle } from "@berth/claims";
 import type { StateRecord } from "../data/state-record.ts";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
@@ -12,16 +15,16 @@ interface Agent {
 
 interface Records {
   held(guest: string): StateRecord | undefined;
-  /** Runs `find` in the queue of the records. */
+  /** Updates the replica state in a guest's record. `find` runs in the queue of record changes. */
   amend(guest: string, find: (found: (replicas: readonly RecordedReplicas[]) => void) => void, next: () => void): void;
 }
 
-/** As in the agent. */
+/** These timings match the real agent's. */
 const pollMs = 2_000;
 const confirmMs = 10_000;
 const promotionMs = 30_000;
 const releaseMs = 250;
-/** How old an observation is with the flaw `observesOutsideQueue`. */
+/** Age of an observation with the flaw `observesOutsideQueue`. */
 const outdatedMs = 3_000;
 
 export class ReplicaService {
@@ -29,9 +32,9 @@ export class ReplicaService {
   readonly #ports: HostPorts;
   readonly #records: Records;
   readonly #accepted = new Set<string>();
-  /** From the check until the hypervisor has answered. */
+  /** Guests that are between their start check and the hypervisor's response. */
   readonly #starting = new Set<string>();
-  /** Whether the start may use other data. */
+  /** Guests that are being promoted, each with whether its start may use stale data. */
   readonly #promoting = new Map<string, boolean>();
   readonly #busy = new Set<string>();
 
@@ -61,7 +64,7 @@ export class ReplicaService {
     return new Replicas({ ...context, held: this.#records.held(guest) }, this.#ports.builds.replicas);
   }
 
-  /** For readiness. */
+  /** Returns why this host's replica keeps it from starting the guest, for the readiness report. */
   obstacle(guest: string): StartObstacle | undefined {
     const { node, hypervisor } = this.#agent.machine;
     const mirror = this.#ports.mirrors.get(guest);
@@ -73,7 +76,7 @@ export class ReplicaService {
     return why === undefined ? undefined : { guest, why };
   }
 
-  /** Checks, promotes, and checks again. `next` gets the reason of a refusal. */
+  /** Checks the replica, promotes it, and checks again. If the start is refused, `next` gets the reason. */
   admit(guest: string, next: (refusal?: string) => void): void {
     const mirror = this.#ports.mirrors.get(guest);
     const replica = mirror?.on(this.#agent.machine.node);

@@ -1,4 +1,4 @@
-/** The commands of a scenario: the fleet, what happens to it and when, and what is expected of it. One on each line. */
+/** Parses a scenario's commands, one per line: the fleet, its timed faults, and the expected outcomes. */
 
 import { grantMs, profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
@@ -14,29 +14,29 @@ import {
 import { readGuest } from "./guest-line.ts";
 import { readFault, readProfile, ScenarioError, Words } from "./text.ts";
 
-/** The commands of a scenario, read. */
+/** A parsed scenario. */
 export interface Scenario {
   readonly spec: FleetSpec;
   readonly runMs: number;
   readonly expectations: readonly Expectation[];
 }
 
-/** What shall be so at a time; `line` is where the commands say it. */
+/** An expected state at a given time. `line` is its line number in the commands file. */
 export type Expectation = { readonly atMs: number; readonly line: number } & (
   | { readonly kind: "on"; readonly guest: string; readonly nodes: readonly number[] }
   | { readonly kind: "paused"; readonly guest: string; readonly node: number }
   | { readonly kind: "off"; readonly guest: string; readonly node: number }
-  /** Exactly one copy executes, wherever. */
+  /** Exactly one copy executes, on any host. */
   | { readonly kind: "once"; readonly guest: string }
-  /** So often it has booted until now: a move and a pause keep its memory. */
+  /** The guest has booted this many times so far. A live migration or a pause is not a boot. */
   | { readonly kind: "boots"; readonly guest: string; readonly count: number }
-  /** So many guests execute on each host, from the first on. */
+  /** The number of executing guests on each host, in host order. */
   | { readonly kind: "loads"; readonly counts: readonly number[] }
   | { readonly kind: "whole" }
   | { readonly kind: "violation"; readonly code: string }
 );
 
-/** Reads the commands. @throws ScenarioError with code SCENARIO_SYNTAX */
+/** @throws ScenarioError with code SCENARIO_SYNTAX */
 export function parseScenario(text: string): Scenario {
   const draft = new Draft();
   for (const [index, raw] of text.split("\n").entries()) {

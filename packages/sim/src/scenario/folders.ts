@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../../scenarios/", import.meta.url));
 
-/** Names of all scenario folders, sorted. */
+/** Returns the names of all scenario directories, sorted. */
 export function scenarioNames(): string[] {
   return readdirSync(root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -11,7 +11,6 @@ export function scenarioNames(): string[] {
     .sort();
 }
 
-/** The path of a scenario's folder. */
 export function scenarioDirectory(name: string): string {
   return `${root}${name}`;
 }

@@ -1,4 +1,4 @@
-/** The line of a scenario that describes one guest. */
+/** Parses the `guest` line of a scenario. */
 import type { DiskKind, DiskSpec } from "../storage/guest-disk.ts";
 import type { GuestSpec, OnIsolated } from "../world/fleet-spec.ts";
 import type { Words } from "./text.ts";
@@ -28,7 +28,11 @@ const options: Readonly<Record<string, (words: Words, guest: GuestSpec) => Parti
   prefer: (w, guest) => wished(guest, { prefer: [w.word("a host")] }),
 };
 
-/** Reads name and options. @param eligible the hosts that may run it unless it says otherwise */
+/**
+ * Reads a guest's name and options.
+ *
+ * @param eligible the hosts that may run the guest, unless the option `on` is given
+ */
 export function readGuest(words: Words, eligible: readonly number[]): GuestSpec {
   let guest: GuestSpec = {
     ...{ name: words.word("a name"), mode: "quorum", onIsolated: { kind: "pause" }, eligible },
@@ -49,7 +53,7 @@ function readIsolated(words: Words): OnIsolated {
   return words.fail(`"${kind}" is not pause, down, pause-then-down or run`);
 }
 
-/** `locks`, `no-locks` or `fences`, with `in-kernel` where the host's kernel is the storage's client. */
+/** Reads `locks`, `no-locks` or `fences`, followed by `in-kernel` if the host's kernel is the storage client. */
 function readDisk(words: Words): DiskSpec {
   const kinds: Readonly<Record<string, DiskKind>> = {
     locks: "locks",

@@ -1,6 +1,6 @@
 /**
- * A story that a person can review: a folder with a sentence (README), a list of commands, and the journal of the run
- * (log.golden). The commands hold expectations too, checked on the simulated processes; the journal says why.
+ * A scenario is a reviewable test case: a directory with a short description (README), a list of commands, and the
+ * expected log (log.golden). The commands include expectations, which are checked against the simulated processes.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,14 +11,13 @@ import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { type Expectation, parseScenario } from "./commands.ts";
 
-/** What came of one run of a scenario. */
 export interface ScenarioResult {
   readonly journal: string;
-  /** What was expected and did not come true. */
+  /** The expectations that were not met, and any unexpected violations. */
   readonly failures: readonly string[];
 }
 
-/** Runs the commands of one scenario folder. */
+/** Runs the scenario in a directory. */
 export function runScenario(directory: string, options: WorldOptions = {}): ScenarioResult {
   const scenario = parseScenario(readFileSync(join(directory, "commands"), "utf8"));
   const journal = new Journal();
@@ -33,7 +32,7 @@ export function runScenario(directory: string, options: WorldOptions = {}): Scen
     if (expectation.kind !== "violation") world.queue.at(expectation.atMs, check, undefined);
   }
   while (world.queue.runNext(scenario.runMs)) {
-    // A known limit is shown to its end: the journal goes on after the violation.
+    // Continue after a violation, so that the log shows a known limitation in full.
   }
   for (const expectation of violationsExpected) {
     if (expectation.kind !== "violation") continue;
@@ -47,7 +46,7 @@ export function runScenario(directory: string, options: WorldOptions = {}): Scen
   return { journal: `${journal.render()}\n`, failures };
 }
 
-/** Runs a scenario and compares its journal with the golden one, or (with `update`) writes the golden one. */
+/** Runs a scenario and compares its log with the golden log. With `update`, writes the golden log instead. */
 export function checkScenario(directory: string, update: boolean): readonly string[] {
   const { journal, failures } = runScenario(directory);
   const golden = join(directory, "log.golden");

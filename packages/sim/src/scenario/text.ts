@@ -4,15 +4,15 @@ import type { FaultBody } from "../faults/faults.ts";
 import type { ProfileName } from "../world/fleet-spec.ts";
 
 /**
- * The command list of a scenario, one command per line, written to be read aloud:
+ * A syntax error in a scenario's commands. There is one command per line:
  *
- *     hosts 3
- *     guest web1 on h1 h2
- *     at 20s power-loss h1 for 60s
- *     at 40s expect web1 on h2
- *     run 120s
+ *    hosts 3
+ *    guest web1 on h1 h2
+ *    at 20s power-loss h1 for 60s
+ *    at 40s expect web1 on h2
+ *    run 120s
  *
- * Words are separated by blanks, `#` begins a comment, times carry `ms`, `s` or `m`.
+ * Tokens are separated by whitespace, `#` begins a comment, and times have the unit `ms`, `s` or `m`.
  */
 export class ScenarioError extends Error {
   readonly code = "SCENARIO_SYNTAX";
@@ -22,7 +22,7 @@ export class ScenarioError extends Error {
   }
 }
 
-/** The words of one line, taken from the left. */
+/** A cursor over the tokens of one line. */
 export class Words {
   readonly line: number;
   readonly #words: readonly string[];
@@ -59,7 +59,7 @@ export class Words {
     return word ?? this.fail(`${what} is missing at the end`);
   }
 
-  /** Takes the word if it is the next one. */
+  /** Consumes the next token if it equals `word`. */
   take(word: string): boolean {
     if (this.next !== word) return false;
     this.#at += 1;
@@ -93,7 +93,7 @@ export class Words {
     return this.#nodeOf(word) ?? this.fail(`there is no host "${word}"`);
   }
 
-  /** Hosts up to the next word that is none. */
+  /** Reads host names until the next token is not a host. */
   nodes(): number[] {
     const nodes: number[] = [];
     while (this.next !== undefined && this.#nodeOf(this.next) !== undefined) nodes.push(this.node());
@@ -116,7 +116,7 @@ export class Words {
   }
 }
 
-/** Reads a fault after its `at TIME`; undefined when the word names none. */
+/** Reads the fault that follows `at TIME`. Returns undefined if the next token is not a kind of fault. */
 export function readFault(words: Words): FaultBody | undefined {
   const kind = words.next as FaultBody["kind"] | undefined;
   const reader = kind === undefined ? undefined : readers[kind];

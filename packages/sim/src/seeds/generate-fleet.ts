@@ -18,10 +18,10 @@ import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec, OnIsolated, ProfileName } from "../world/fleet-spec.ts";
 
 /**
- * A fleet from a seed: how many hosts and voters, which profile, which guests, which timing, what goes wrong.
+ * Generates a fleet from a seed: hosts, voters, profile, guests, timing and faults.
  *
- * Sizes are those that people run (1, 2, 2 and a witness, 3, 5, 9 hosts). The short profiles are drawn more often: all
- * profiles are the same code with other numbers, and a run of `lan` costs a tenth of one of `wan`.
+ * The sizes are typical of real deployments (1, 2, 2 and a witness, 3, 5 or 9 hosts). Short profiles are chosen more
+ * often: all profiles run the same code with different numbers, and a `lan` run costs a tenth of a `wan` run.
  */
 interface Size {
   readonly hosts: number;
@@ -41,40 +41,43 @@ const sizes: readonly Size[] = [
 
 const profileNames: readonly ProfileName[] = ["fast", "fast", "lan", "lan", "lan", "lan-watchdog", "standard", "wan"];
 
-/** What is fixed instead of drawn. */
+/** Options that fix or extend what a seed generates. */
 export interface GeneratorOptions {
-  /** Fixes the number of hosts instead of drawing it. */
   readonly hosts?: number;
   readonly profile?: ProfileName;
-  /** Fixes the timing instead of drawing it. */
   readonly timing?: FleetSpec["timing"];
-  /** Draws faults of these kinds only; for mutants. */
+  /** Generates only these kinds of faults. Used by mutants. */
   readonly kinds?: readonly FaultKind[];
-  /** Also what people do besides `berth`: class guards, other names, virsh, a policy that cannot be read after a power cut. */
+  /**
+   * Adds operator actions outside `berth`: class guards, renames, virsh commands, and an unreadable policy after a
+   * power cut.
+   */
   readonly people?: boolean;
-  /** Also live moves and holds, with the faults in their midst. */
+  /** Adds live migrations and holds that overlap with the faults. */
   readonly maintenance?: boolean;
-  /** Also the guests' data: snapshots, disk moves, stale copies and hosts that lack something. */
+  /** Models the guests' data, with snapshots, disk moves, stale copies and missing prerequisites. */
   readonly data?: boolean;
-  /** Also disks with a replica on each of two hosts, and faults of their link. `mixed` does not draw it. */
+  /** Adds disks with a replica on each of two hosts, and failures of their link. Never enabled by `mixed`. */
   readonly replicas?: boolean;
-  /** Also guests that leave policy and return, with their registers deleted meanwhile. */
+  /** Adds guests that leave policy and return, with their registers deleted meanwhile. */
   readonly former?: boolean;
-  /** Also agents that probe the storage, and hosts that lose it for long enough to give their guests up. */
+  /** Enables storage probes, and adds hosts that lose their storage for long enough to release their guests. */
   readonly stores?: boolean;
-  /** Disks, faults of their storage and a last blow also where kinds or extra faults are given; for mutants. */
+  /** Adds disks, storage faults and a final failure even if `kinds` or `extra` is given. Used by mutants. */
   readonly storage?: boolean;
-  /** Every fleet gets one of the rare faults (a copied disk, `confirm-dead`, `reset-quorum`), not one in five. */
+  /** Gives every fleet a rare fault (a cloned host, `confirm-dead` or `reset-quorum`), instead of one fleet in five. */
   readonly rare?: boolean;
-  /** One host of every fleet of three or more is lost at some time and does not come back. */
+  /** Permanently loses one host of every fleet that has three or more. */
   readonly lasting?: boolean;
-  /** Each seed draws which of `people`, `maintenance`, `data`, `lasting`, `rare` and `former` apply, besides those that are given. */
+  /**
+   * Lets each seed choose which of `people`, `maintenance`, `data`, `lasting`, `rare` and `former` apply, in addition
+   * to those that are given.
+   */
   readonly mixed?: boolean;
-  /** Faults in every fleet besides the drawn ones; for mutants. */
+  /** Faults to add to every fleet besides the generated ones. Used by mutants. */
   readonly extra?: readonly Fault[];
 }
 
-/** The fleet of one seed. */
 export function generateFleet(seed: number, given: GeneratorOptions = {}): FleetSpec {
   const options = given.mixed === true ? { ...drawMix(seed), ...given } : given;
   const random = Prng.stream(seed, "fleet");
@@ -126,26 +129,30 @@ function drawMix(seed: number): GeneratorOptions {
   };
 }
 
-/** From power on to every guest running: quarantine of the voters, claims, starts. */
+/** Time from power-on until every guest runs: the voters' quarantine, the claims and the starts. */
 function settleMs(leaseMs: number): number {
   return leaseMs + 6000;
 }
 
 /**
- * After the last fault: a voter may just have restarted (quarantine) and be held down, a host may have to lose its lease
- * and its incarnation, a hand-over waits 5 s for its heir, an operator asks again after 10 s, starts are slow.
+ * Returns the time allowed for recovery after the last fault. A voter may just have restarted (quarantine) and be held
+ * down, a host may have to lose its lease and its incarnation, a handover waits 5 s for its destination, an operator
+ * retries after 10 s, and starts may be slow.
  */
 export function boundMs(leaseMs: number, fenceMs: number, hosts: number): number {
   return 3 * leaseMs + 2 * fenceMs + 5000 + 5000 + 10_000 + 400 * hosts + 15_000;
 }
 
-/** When the run of a fleet ends, in ms. */
+/** Returns the virtual time at which a fleet's run ends. */
 export function endOfRun(spec: FleetSpec): number {
   const settled = settleMs(grantMs(profiles[spec.profile]));
   return Math.max(settled, endOf(spec.faults, spec.hosts + spec.witnesses)) + spec.tailMs + slowestCallMs(spec);
 }
 
-/** A start that began while libvirt was slow stays slow to its end: 2 s is long for one that is not. */
+/**
+ * Extra time for a start that began while libvirt was slow, and stays slow until it ends. A normal start takes under 2
+ * s.
+ */
 function slowestCallMs({ faults }: FleetSpec): number {
   return faults.reduce((longest, f) => Math.max(longest, f.kind === "slow-hypervisor" ? f.factor * 2_000 : 0), 0);
 }
@@ -190,7 +197,10 @@ function drawEligible(random: Prng, hosts: number): number[] {
   return some.length > 0 ? some : [random.below(hosts)];
 }
 
-/** Most fleets start empty; some take over guests that run already, a few of them twice. */
+/**
+ * Chooses the hosts on which a guest already runs at the start. Most guests run nowhere, some on one host, and a few on
+ * two.
+ */
 function drawAlreadyOn(random: Prng, hosts: number): number[] {
   if (!random.chance(0.12)) return [];
   const first = random.below(hosts);

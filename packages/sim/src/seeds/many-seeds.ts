@@ -3,16 +3,19 @@ import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
 import { addSums, emptySums, runBlock, type SeedBlock, type SeedSums, type SeedWorkerData } from "./seed-worker.ts";
 
-/** Sums of a run over many seeds. Failures are in the order of their seeds. */
+/** Totals of a run over many seeds. Failures are sorted by seed. */
 export interface ManySeeds extends SeedSums {
   realMs: number;
 }
 
-/** Which seeds, how drawn, and on how many threads. */
+/** The seeds to run, their generator options, and the number of threads. */
 export interface ManySeedsInit extends SeedWorkerData, SeedBlock {
-  /** Threads. @default one for each core, 1 for a short run */
+  /**
+   * Number of threads.
+   * @default one per core, or 1 for a short run
+   */
   readonly jobs?: number;
-  /** Called after each block. */
+  /** Called after each block of seeds. */
   readonly onProgress?: (soFar: ManySeeds, block: SeedSums) => void;
 }
 

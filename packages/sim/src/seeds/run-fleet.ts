@@ -7,9 +7,8 @@ import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { endOfRun } from "./generate-fleet.ts";
 
-/** What became of one fleet. */
 export interface FleetResult {
-  /** The first violation; undefined when the promise held all the way. */
+  /** The first violation, or undefined if there was none. */
   readonly violation: Violation | undefined;
   /** Fingerprint of everything that happened. */
   readonly traceHash: string;
@@ -17,16 +16,19 @@ export interface FleetResult {
   readonly events: number;
   readonly takeovers: number;
   readonly data: DataFigures;
-  /** How often each cause explained a pause or an end. */
+  /** How often each cause explained a pause or termination. */
   readonly causes: Readonly<Record<string, number>>;
   readonly overlaps: readonly { readonly cause: string; readonly forMs: number }[];
 }
 
 const sliceMs = 10_000;
-/** Per slice. A host that repeats a claim as fast as the voters answer sends about 5,000. */
+/** Limit on ACCEPTs per time slice. A host that repeats a claim as fast as the voters respond sends about 5,000. */
 const acceptsMax = 2_500;
 
-/** A loop of claims breaks no guarantee, but would keep the run from ending. */
+/**
+ * Runs the world in slices and detects livelock. A loop of claims breaks no guarantee, but would keep the run from
+ * ending.
+ */
 function runUntil(world: World, untilMs: number): void {
   const accepts = () => world.sentByKind.get("accept") ?? 0;
   while (world.queue.nowMs < untilMs && world.oracle.violations.length === 0) {
@@ -36,14 +38,14 @@ function runUntil(world: World, untilMs: number): void {
   }
 }
 
-/** What the oracle saw on the way, or what is missing at the end of it. */
+/** Returns the first violation during the run, or otherwise a violation for the problems that remain at its end. */
 function firstViolation(world: World, missingNow: () => string[], code: ViolationCode): Violation | undefined {
   const [seen] = world.oracle.violations;
   const missing = seen === undefined ? missingNow() : [];
   return missing.length > 0 ? { code, atMs: world.queue.nowMs, text: missing.join("; ") } : seen;
 }
 
-/** The fleet is whole. What goes wrong now stays wrong, and the guests have to run all the same. */
+/** Injects the final, permanent failure into the recovered fleet, and checks that the guests fail over in time. */
 function lastBlow(world: World, { last = [] }: FleetSpec): Violation | undefined {
   if (last.length === 0) return undefined;
   const { nowMs } = world.queue;

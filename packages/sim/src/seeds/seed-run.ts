@@ -7,7 +7,7 @@ import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
 import { runFleet } from "./run-fleet.ts";
 import { shrink } from "./shrink.ts";
 
-/** A seed whose fleet broke its promise, and what a person needs to see why. */
+/** A seed whose fleet had a violation, with what is needed to debug it. */
 export interface SeedFailure {
   readonly seed: number;
   readonly violation: Violation;
@@ -15,14 +15,14 @@ export interface SeedFailure {
   readonly shortest: FleetSpec;
 }
 
-/** Runs the fleet of one seed. Undefined when the promise held. */
+/** Runs the fleet of one seed. Returns undefined if there was no violation. */
 export function runSeed(seed: number, draw: GeneratorOptions = {}, world: WorldOptions = {}): SeedFailure | undefined {
   const spec = generateFleet(seed, draw);
   const { violation } = runFleet(spec, world);
   return violation === undefined ? undefined : { seed, violation, shortest: spec };
 }
 
-/** Takes out every fault that the failure does not need. */
+/** Removes every fault that is not needed to reproduce the failure. */
 export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFailure {
   const { code } = failure.violation;
   const { journal: _, ...quiet } = world;
@@ -30,7 +30,7 @@ export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFai
   return { ...failure, shortest };
 }
 
-/** Seed, shortest trace, the last lines of its journal, and the command that replays it. */
+/** Describes a failure: its seed, its shortest trace, the last lines of its log, and the command that replays it. */
 export function describeFailure(failure: SeedFailure, command: string, world: WorldOptions = {}): string {
   const { shortest, violation, seed } = failure;
   const journal = new Journal();
@@ -50,7 +50,7 @@ export function describeFailure(failure: SeedFailure, command: string, world: Wo
   return lines.join("\n");
 }
 
-/** The fleet in one line. */
+/** Describes the fleet in one line. */
 export function fleetText(spec: FleetSpec): string {
   const witness = spec.witnesses > 0 ? ` and ${spec.witnesses} witness` : "";
   const hosts = `${spec.hosts} host${spec.hosts === 1 ? "" : "s"}${witness}`;

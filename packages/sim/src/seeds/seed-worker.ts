@@ -1,4 +1,4 @@
-/** One worker of a long run: takes blocks of seeds and answers with their sums. */
+/** A worker thread of a long run, which receives blocks of seeds and responds with their totals. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { DataFigures } from "../oracle/data.ts";
 import type { Violation } from "../oracle/violation.ts";
@@ -17,14 +17,14 @@ export interface SeedSums {
   takeovers: number;
   readonly failures: { readonly seed: number; readonly violation: Violation }[];
   readonly data: DataFigures;
-  /** How often each cause explained a pause or an end. */
+  /** How often each cause explained a pause or termination. */
   readonly causes: Record<string, number>;
 }
 
-/** What every block of a run has in common. */
+/** Settings shared by all blocks of a run. */
 export interface SeedWorkerData {
   readonly draw: GeneratorOptions;
-  /** Continues after a violation. */
+  /** Whether to continue after a violation. */
   readonly keepGoing: boolean;
 }
 

@@ -1,11 +1,11 @@
 import type { FleetSpec } from "../world/fleet-spec.ts";
 
 /**
- * From a failing run to the smallest one that still fails in the same way.
+ * Shrinks a failing fleet to the smallest one that still fails in the same way.
  *
- * Faults are taken out one at a time, the latest first (what comes after the violation goes at once), and the round is
- * repeated until nothing more can go. Every part of the world draws from its own stream, so the rest of the run changes
- * as little as it can. Guests that no fault names go the same way.
+ * Faults are removed one at a time, latest first, which quickly drops those after the violation. Rounds repeat until
+ * nothing more can be removed. Every part of the world has its own random stream, so the rest of the run changes as
+ * little as possible. Guests that no fault refers to are removed likewise.
  */
 export function shrink(spec: FleetSpec, stillFails: (candidate: FleetSpec) => boolean, budget = 300): FleetSpec {
   let best = spec;
@@ -30,7 +30,7 @@ export function shrink(spec: FleetSpec, stillFails: (candidate: FleetSpec) => bo
   return best;
 }
 
-/** Guests are referred to by number, so only the last one can go without renumbering. */
+/** Guests are referred to by index, so only the last one can be removed without renumbering. */
 function withoutLastGuest(spec: FleetSpec, at: number): FleetSpec {
   return { ...spec, guests: spec.guests.slice(0, at) };
 }

@@ -1,69 +1,79 @@
 import type { GuestProcess } from "../host/guest-process.ts";
 
 /**
- * The disk of one guest on shared storage: who may open it, and who is shut out.
+ * The locking behavior of a guest's disk on shared storage.
  *
- * - `locks`: one QEMU has it open for writing, and the lock of a host that is out of contact is taken away when another one asks for it
- *   after the storage's own lease (NFSv4, clustered file systems).
- * - `no locks`: QEMU's lock is known to its own host only (NBD, iSCSI, LVM).
- * - `fences the old client`: the host that opens it shuts out a client that is out of contact (Ceph RBD).
+ * - `locks`: only one QEMU can open the disk for writing. The lock of an unreachable host is revoked when another host
+ *   requests it after the storage's own lease has expired (NFSv4, clustered file systems).
+ * - `no locks`: QEMU's lock is visible only on its own host (NBD, iSCSI, LVM).
+ * - `fences the old client`: the host that opens the disk fences an unreachable client (Ceph RBD).
  */
 export type DiskKind = "locks" | "no locks" | "fences the old client";
 
-/** Who speaks to the storage: QEMU itself, or the kernel for it. What a kernel has under way outlives the process. */
+/** The storage client: QEMU itself, or the host's kernel. A kernel's requests in flight outlive the process. */
 export type DiskClient = "process" | "kernel";
 
-/** What a guest's disk lies on. */
+/** The kind of storage that holds a guest's disk. */
 export interface DiskSpec {
   readonly kind: DiskKind;
   readonly client: DiskClient;
-  /** After so long without contact the storage gives a lock away, in ms. @default {@link lockLeaseMs} */
+  /**
+   * Time without contact after which the storage revokes a lock.
+   * @default {@link lockLeaseMs}
+   */
   readonly leaseMs?: number;
-  /** As on NFSv4, it is the client that refuses writes under a lost lock, and it forgets the lock when the process is killed. @default false */
+  /**
+   * Whether the client refuses writes under a lost lock, as on NFSv4. Such a client forgets the lock when the process
+   * is killed.
+   * @default false
+   */
   readonly clientEnforcesLock?: boolean;
 }
 
-/** What a disk lies on when a fleet does not say: the protocol alone must hold there. */
+/** The default storage. It has no locks, so that safety depends on the protocol alone. */
 export const plainDisk: DiskSpec = { kind: "no locks", client: "process" };
 
-/** A host's contact to the storage, as the storage sees it. */
+/** A host's connectivity to the storage, as the storage sees it. */
 export interface StorageContact {
-  /** True time at which it was lost; undefined while there is contact. */
+  /** True time at which contact was lost, or undefined while there is contact. */
   readonly lostMs: number | undefined;
 }
 
-/** What one process has open. */
+/** One process's connection to its disk. */
 export interface Connection {
   readonly process: GuestProcess;
   readonly disk: GuestDisk;
   readonly contact: StorageContact;
-  /** It is open for writing; a paused copy that let go of it has it open no more. */
+  /** Whether the disk is open for writing. False for a paused copy that has released the disk. */
   open: boolean;
-  /** The guest executes, and so it writes. */
+  /** Whether the guest is executing, and therefore writing. */
   executes: boolean;
-  /** Requests are under way and wait for the storage. */
+  /** Whether requests are in flight and waiting for the storage. */
   waits: boolean;
-  /** Those requests were destroyed with their connection, and only the process still has them, to repeat them. */
+  /**
+   * Whether the pending requests were destroyed with their network connection, so that only the process has them and
+   * can retry them.
+   */
   severed: boolean;
-  /** The storage takes nothing from it any more. */
+  /** Whether the storage rejects all further requests on this connection. */
   revoked: boolean;
-  /** Its writes land all the same: see `DiskSpec.clientEnforcesLock`. */
+  /** Whether writes land even after revocation; see `DiskSpec.clientEnforcesLock`. */
   isUnchecked?: boolean;
-  /** Called when nothing is under way any more. */
+  /** Callbacks to run when no request is in flight. */
   readonly drained: (() => void)[];
 }
 
-/** Of a clustered file system; an NFSv4 server takes tens of seconds. */
+/** The lock lease of a clustered file system. That of an NFSv4 server lasts tens of seconds. */
 export const lockLeaseMs = 4_000;
 
-/** One disk. */
+/** A guest's disk and its lock on shared storage. */
 export class GuestDisk {
   readonly name: string;
   readonly kind: DiskKind;
   readonly client: DiskClient;
   readonly clientEnforcesLock: boolean;
   readonly #leaseMs: number;
-  /** Who has the lock, as the storage knows it. */
+  /** The connection that holds the lock, as the storage sees it. */
   holder: Connection | undefined;
 
   constructor(name: string, { kind, client, leaseMs = lockLeaseMs, clientEnforcesLock = false }: DiskSpec) {
@@ -74,7 +84,7 @@ export class GuestDisk {
     this.client = client;
   }
 
-  /** Opens it for writing. False when another one has it. */
+  /** Opens the disk for writing. Returns false if another connection holds the lock. */
   take(connection: Connection, nowMs: number): boolean {
     if (connection.revoked) return false;
     const { holder } = this;
@@ -84,7 +94,7 @@ export class GuestDisk {
     return true;
   }
 
-  /** The storage hears that it is closed, or that its host has begun anew. */
+  /** Releases the lock, when the storage learns that the connection was closed or that its host has rebooted. */
   close(connection: Connection): void {
     if (this.holder === connection) this.holder = undefined;
   }

@@ -5,35 +5,41 @@ import type { Prng } from "../time/prng.ts";
 import type { Connection, GuestDisk, StorageContact } from "./guest-disk.ts";
 
 /**
- * What one host has open on shared storage, and what it has under way there.
+ * Simulates one host's open disks and requests in flight on shared storage.
  *
- * A guest that executes writes every 100 ms, and a write takes 1 to 50 ms, or until the storage is back. Writes that come when they
- * should are not simulated one by one: what matters is the first of a run, and those that something held up. So a write is looked at
- * when a guest begins to execute, when it stops, and when the storage is there again.
+ * An executing guest writes every 100 ms, and a write takes 1 to 50 ms, or until the storage is back. Only the first
+ * write of a run and delayed writes matter, so the others are not simulated individually. Writes are checked when a
+ * guest begins to execute, when it stops, and when the storage becomes reachable again.
  */
 export interface StorageListener {
-  /** A write of this process is on the disk. `waking`: its host had slept, and sent it before anything on it could look. */
+  /**
+   * Called when a write of this process reaches the disk. `waking` means that its host has just woken, and sent the
+   * write before any process could intervene.
+   */
   landed(process: GuestProcess, waking: boolean): void;
 }
 
 const writeMaxMs = 50;
-/** A quarter of the guests that stop have a write under way: one begins every 100 ms. */
+/**
+ * Lower bound of the random drain time, chosen so that a quarter of the guests that stop have a write in flight. A
+ * write begins every 100 ms.
+ */
 const underWayFromMs = -3 * writeMaxMs;
 
-/** One host's side of the storage. */
+/** One host's storage client. */
 export class HostStorage implements StorageContact {
-  /** True time at which the storage and this host lost each other; undefined while there is contact. */
+  /** True time at which this host lost contact with the storage, or undefined while there is contact. */
   lostMs: number | undefined;
-  /** Nothing varies; for measurements. */
+  /** Disables random variation, for measurements. */
   steady = false;
   readonly #queue: EventQueue;
   readonly #random: Prng;
   readonly #diskOf: (guest: string) => GuestDisk;
   readonly #listener: StorageListener;
   readonly #connections = new Map<GuestProcess, Connection>();
-  /** What the kernel still has to send for processes that are gone. */
+  /** Connections of ended processes for which the kernel still has writes to send. */
   #orphans: Connection[] = [];
-  /** Closed while there was no contact: the storage hears of it later. */
+  /** Connections that were closed without contact. The storage learns of them when contact returns. */
   readonly #closing: Connection[] = [];
   #cuts = 0;
   #off = false;
@@ -46,7 +52,7 @@ export class HostStorage implements StorageContact {
     this.#listener = listener;
   }
 
-  /** QEMU opens the guest's disk for a new process. False when the storage is away or another one has it. */
+  /** Opens the guest's disk for a new process. Returns false if the storage is unreachable or the disk is locked. */
   open(process: GuestProcess): boolean {
     const disk = this.#diskOf(process.guest);
     const connection: Connection = {
@@ -58,14 +64,14 @@ export class HostStorage implements StorageContact {
     return true;
   }
 
-  /** Before a resume: a copy that let go takes its disk again. False when it cannot. */
+  /** Reacquires a released disk before a resume. Returns false if that fails. */
   reopen(process: GuestProcess): boolean {
     const connection = this.#connections.get(process);
     if (connection === undefined || connection.open) return true;
     return this.lostMs === undefined && connection.disk.take(connection, this.#queue.nowMs);
   }
 
-  /** The guest executes: it repeats what was cut off, and writes. */
+  /** Called when the guest begins to execute, which retries interrupted requests and writes. */
   began(process: GuestProcess): void {
     const connection = this.#connections.get(process);
     if (connection === undefined) return;
@@ -74,7 +80,7 @@ export class HostStorage implements StorageContact {
     else connection.waits = true;
   }
 
-  /** The guest executes no more. What it wrote last may still be under way. */
+  /** Called when the guest stops executing. Its last write may still be in flight. */
   halted(process: GuestProcess): void {
     const connection = this.#connections.get(process);
     if (connection === undefined) return;
@@ -82,7 +88,7 @@ export class HostStorage implements StorageContact {
     connection.waits ||= this.#cuts > 0;
   }
 
-  /** Calls back when nothing of the process is under way any more: QEMU answers a `stop` only then. */
+  /** Calls `done` when the process has no request in flight. QEMU responds to a `stop` only then. */
   whenDrained(process: GuestProcess, done: () => void): void {
     const connection = this.#connections.get(process);
     if (connection?.waits === true) {
@@ -94,7 +100,7 @@ export class HostStorage implements StorageContact {
     else done();
   }
 
-  /** A suspended copy gives its disk up and stays in memory. False while it has requests under way. */
+  /** Releases the disk of a suspended copy, which stays in memory. Returns false while it has requests in flight. */
   letGo(process: GuestProcess): boolean {
     const connection = this.#connections.get(process);
     if (connection === undefined) return true;
@@ -104,7 +110,9 @@ export class HostStorage implements StorageContact {
     return true;
   }
 
-  /** Calls back when a release of the disk returns: a kernel waits for its server, also for an idle guest. */
+  /**
+   * Calls `done` when a release of the disk completes. A kernel client waits for its server even if the guest is idle.
+   */
   whenUnlocked(process: GuestProcess, done: () => void): void {
     const connection = this.#connections.get(process);
     if (connection?.disk.client === "kernel" && this.#cuts > 0) connection.drained.push(done);
@@ -117,7 +125,7 @@ export class HostStorage implements StorageContact {
     return connection?.open === true && connection.disk.kind === "locks";
   }
 
-  /** A process that continues repeats what it still has, paused or not. */
+  /** Called when a frozen process continues. It retries its pending requests even if the guest is paused. */
   thawed(process: GuestProcess): void {
     const connection = this.#connections.get(process);
     if (connection?.waits !== true || this.lostMs !== undefined) return;
@@ -125,15 +133,15 @@ export class HostStorage implements StorageContact {
     this.#free(connection, 1, writeMaxMs);
   }
 
-  /** The process is killed while the kernel has requests of it. */
+  /** Called when the process is killed while the kernel still has its requests. */
   killed(process: GuestProcess): void {
     const connection = this.#connections.get(process);
     if (connection !== undefined) connection.isUnchecked = connection.disk.clientEnforcesLock;
   }
 
   /**
-   * Destroys the guest's connections, also those that killed processes have left. A kernel's own cannot be destroyed. A client of Ceph does not
-   * fail its requests then, but keeps them for its next connection.
+   * Destroys the guest's storage connections, including those left by killed processes. A kernel client's connections
+   * cannot be destroyed. A Ceph client does not fail its pending requests, but keeps them for its next connection.
    */
   sever(guest: string): void {
     const own = (connection: Connection): boolean =>
@@ -146,7 +154,10 @@ export class HostStorage implements StorageContact {
     }
   }
 
-  /** The storage is told to take nothing more for this guest's disk from this host, whatever is under way and under which name. */
+  /**
+   * Makes the storage reject all further requests from this host to the guest's disk, including those in flight and
+   * those under another guest name.
+   */
   fence(guest: string): void {
     const disk = this.#diskOf(guest);
     for (const connection of [...this.#orphans, ...this.#connections.values()])
@@ -164,13 +175,13 @@ export class HostStorage implements StorageContact {
     return kind === "locks" ? "locked" : hasFence ? "fenced" : "possible";
   }
 
-  /** Whether the process has requests in the kernel without which it cannot end: a thread of it is left, whatever kills it. */
+  /** Whether the process is blocked on requests in the kernel, so that one of its threads survives any kill. */
   clings(process: GuestProcess): boolean {
     const connection = this.#connections.get(process);
     return connection?.waits === true && connection.disk.client === "kernel";
   }
 
-  /** The process is gone. What it had handed to the kernel is not. */
+  /** Called when the process has ended. Writes that it handed to the kernel may still be sent. */
   ended(process: GuestProcess): void {
     const connection = this.#connections.get(process);
     if (connection === undefined) return;
@@ -181,13 +192,13 @@ export class HostStorage implements StorageContact {
     for (const done of connection.drained.splice(0)) this.#queue.after(1, done, undefined);
   }
 
-  /** The network to the storage is cut, once more or once less. */
+  /** Adds (1) or removes (-1) a fault that cuts this host off from the storage. */
   cut(by: 1 | -1): void {
     this.#cuts += by;
     this.#look(false);
   }
 
-  /** Everything that was under way goes with the power. */
+  /** Powers the host on or off. A power loss discards all requests in flight. */
   setPowered(powered: boolean): void {
     this.#off = !powered;
     this.#asleep = false;
@@ -206,7 +217,7 @@ export class HostStorage implements StorageContact {
     else if (this.lostMs !== undefined) this.#regained(waking);
   }
 
-  /** The storage is back: what waited for it arrives, also what no guest waits for any more. */
+  /** Called when contact returns. All pending writes land, including those of ended processes. */
   #regained(waking: boolean): void {
     this.lostMs = undefined;
     const orphans = this.#orphans;

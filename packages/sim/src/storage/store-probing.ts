@@ -11,7 +11,7 @@ interface Agent {
 const store = "storage";
 const tickMs = 1_000;
 
-/** One agent's probes. A probe waits for the storage until the next is due. */
+/** Starts one agent's storage probes. A probe waits for the storage until the next one is due. */
 export function startProbing(agent: Agent, { queue, settings, notify }: HostPorts): void {
   const { machine } = agent;
   const periodMs = probePeriodMs(settings.storeFailoverMs);

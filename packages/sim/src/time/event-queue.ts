@@ -1,9 +1,9 @@
 /**
- * Virtual time. The queue holds what is going to happen; taking the earliest entry *is* the passing of time.
+ * The queue of future events, which defines virtual time: running the earliest entry advances the clock.
  *
- * A binary heap over one array of objects that all have the same shape, ordered by time and then by the order in which
- * they were scheduled, so that equal times have one answer. A handler is a function made once per kind of event and the
- * payload travels beside it: no closure is made per event. Cancelling marks the entry; it is skipped when it comes up.
+ * It is a binary heap in one array of same-shaped objects, ordered by time and then by insertion, so that ties are
+ * deterministic. Handlers are created once per kind of event and get their payload as an argument, which avoids a
+ * closure per event. A canceled entry stays in the heap and is skipped.
  */
 export interface Scheduled {
   /** Virtual true time in ms. */
@@ -15,13 +15,12 @@ export interface Scheduled {
   readonly payload: unknown;
 }
 
-/** What is going to happen, earliest first. */
 export class EventQueue {
   #heap: Scheduled[] = [];
   #order = 0;
   #nowMs = 0;
 
-  /** Virtual true time, in ms since the beginning of the run. No host can read it. */
+  /** Virtual true time since the start of the run. No simulated host can read it. */
   get nowMs(): number {
     return this.#nowMs;
   }
@@ -51,7 +50,10 @@ export class EventQueue {
     if (entry !== undefined) entry.live = false;
   }
 
-  /** Runs the next live entry not later than `untilMs`. False when there is none; time then stands at `untilMs`. */
+  /**
+   * Runs the next live entry that is due by `untilMs`. If there is none, advances the time to `untilMs` and returns
+   * false.
+   */
   runNext(untilMs: number): boolean {
     for (;;) {
       const next = this.#heap[0];

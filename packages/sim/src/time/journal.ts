@@ -1,10 +1,10 @@
 /**
- * What a person reads. One line per thing that happened: when, where, what and why. Nothing in the simulator reads it
- * back, and a run without a journal takes the same course (the trace hash shows it).
+ * One line of the human-readable simulation log. The simulator never reads the log, and a run without one takes the
+ * same course, as the trace hash confirms.
  */
 export interface JournalLine {
   readonly atMs: number;
-  /** The host it happened on, or `fleet` for the network and for operators. */
+  /** The host on which the event happened, or `fleet` for the network and for operators. */
   readonly where: string;
   readonly text: string;
 }
@@ -24,13 +24,12 @@ export class Journal {
     if (this.lines.length > this.#limit * 2) this.lines.splice(0, this.#limit);
   }
 
-  /** The lines as text, time in seconds. */
   render(): string {
     return this.lines.map(renderLine).join("\n");
   }
 }
 
-/** One line as text: time in seconds, place, what happened. */
+/** Formats a line as time in seconds, location and text. */
 export function renderLine(line: JournalLine): string {
   return `${(line.atMs / 1000).toFixed(3).padStart(9)} s  ${line.where.padEnd(5)}  ${line.text}`;
 }

@@ -1,4 +1,4 @@
-/** The value under a key, made and put there when it is missing. */
+/** Returns the value for a key, creating and inserting it if it is missing. */
 export function entryOf<K, V>(map: Map<K, V>, key: K, make: () => V): V {
   let value = map.get(key);
   if (value === undefined) {

@@ -1,12 +1,12 @@
 /**
- * All chance in the simulator comes from here, and all of it from one number.
+ * The simulator's only source of randomness, seeded by one number.
  *
- * A run is a function of its seed: nothing reads a clock, nothing calls `Math.random`. Each part of the world (network,
- * disks, hypervisors, the plan of faults) draws from its own stream, forked by name, so that taking one fault out of
- * the plan does not change how long the first start on another host took. That is what makes shrinking converge.
+ * A run is a function of its seed: nothing reads a clock or calls `Math.random`. Each part of the world (network,
+ * disks, hypervisors, the fault plan) has its own stream, derived by name, so that removing one fault does not change
+ * unrelated timings. That is what makes shrinking converge.
  *
- * sfc32 by Chris Doty-Humphrey (PractRand), seeded by splitmix32: 32-bit integer operations only, which V8 keeps in
- * registers, and the same result on every machine.
+ * The algorithm is sfc32 by Chris Doty-Humphrey (PractRand), seeded by splitmix32. It uses only 32-bit integer
+ * operations, which V8 keeps in registers, and gives the same result on every machine.
  */
 export class Prng {
   #a: number;
@@ -51,7 +51,7 @@ export class Prng {
     return probability > 0 && this.unit() < probability;
   }
 
-  /** One element of a list that is not empty. */
+  /** Returns a random element of a non-empty list. */
   pick<T>(list: readonly T[]): T {
     const found = list[this.below(list.length)];
     if (found === undefined) throw new RangeError("pick from an empty list");
@@ -59,14 +59,14 @@ export class Prng {
   }
 
   /**
-   * A duration with a long tail: mostly near `typical`, one in fifty up to `worst`. Real disks and hypervisors look
-   * like this (fsync 0.4 ms at the median and 17 ms at the 99th percentile).
+   * Returns a long-tailed duration: usually near `typical`, and one time in fifty up to `worst`. Real disks and
+   * hypervisors behave like this (fsync takes 0.4 ms at the median and 17 ms at the 99th percentile).
    */
   longTail(typical: number, worst: number): number {
     return this.chance(0.02) ? this.between(typical, worst) : typical * this.between(0.5, 1.5);
   }
 
-  /** A stream of its own for one part of the world. */
+  /** Derives an independent stream for one part of the world. Changing `name` changes every seed's run. */
   static stream(seed: number, name: string): Prng {
     let hash = 0x811c9dc5;
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193);

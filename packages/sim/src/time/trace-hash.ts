@@ -1,7 +1,6 @@
 /**
- * A fingerprint of everything that happened, in order. Two runs of one seed must end with the same fingerprint, with or
- * without a log; the suite runs seeds twice to see it. Two 32-bit lanes, murmur-style mixing of integers; names are
- * hashed once and kept.
+ * A running hash of all events of a run, in order. Two runs of one seed must end with the same hash, with or without a
+ * log, which the test suite checks. It uses two 32-bit lanes with murmur-style mixing, and caches the hashes of names.
  */
 export class TraceHash {
   #low = 0x2f0b4c47;
@@ -14,7 +13,7 @@ export class TraceHash {
     this.#high = (Math.imul(this.#high ^ word ^ (this.#low >>> 7), 0x1b873593) + 0x27d4eb2f) | 0;
   }
 
-  /** Virtual time, to the microsecond. */
+  /** Mixes in a virtual time, including its fraction of a millisecond. */
   addTime(atMs: number): void {
     this.add(Math.floor(atMs));
     this.add(Math.floor((atMs % 1) * 1e6));
@@ -30,7 +29,7 @@ export class TraceHash {
     this.add(hash);
   }
 
-  /** Sixteen hexadecimal digits. */
+  /** Returns the hash as sixteen hexadecimal digits. */
   digest(): string {
     return hex(this.#low) + hex(this.#high);
   }

@@ -6,7 +6,10 @@ export function isExtension(message: { readonly kind: string }): message is Exte
   return message.kind === "extend" || message.kind === "extended";
 }
 
-/** The oracle holds an extension to the rules of a renewal. Negative attempts keep the two apart. */
+/**
+ * Converts a lease extension to a renewal, so that the oracle applies the same rules. Negative attempt numbers keep the
+ * two apart.
+ */
 export function asRenewal(from: Machine, { kind, cfg, life, inc, nonce, attempt }: Extension): Message {
   const head = { fleet: "sim", cfg, life, inc, attempt: -attempt };
   if (kind === "extend") return { ...head, kind: "renew", nonce };

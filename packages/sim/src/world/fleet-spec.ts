@@ -5,32 +5,43 @@ import type { MirrorSpec } from "../replicas/mirror.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 
 /**
- * One fleet, as data: everything that a run depends on besides the code. `generateFleet` makes one from a seed, a scenario
- * writes one by hand, and shrinking takes faults out of one.
+ * A fleet as data: everything that a run depends on besides the code. `generateFleet` creates a spec from a seed, a
+ * scenario defines one explicitly, and shrinking removes faults from it.
  */
 export interface FleetSpec {
-  /** Firewalls admit only TCP, so lease threads reach nobody. @default false */
+  /**
+   * Whether firewalls admit only TCP, so that lease threads reach no peer.
+   * @default false
+   */
   readonly blocksDatagrams?: boolean;
   readonly seed: number;
   readonly profile: ProfileName;
-  /** Hosts with a hypervisor that are members from the beginning, numbered from 0. */
+  /** Number of initial members with a hypervisor. Their node numbers start at 0. */
   readonly hosts: number;
-  /** Members without a hypervisor, numbered after the hosts. */
+  /** Number of members without a hypervisor. They are numbered after the hosts. */
   readonly witnesses: number;
-  /** Machines that are no members yet, numbered after the witnesses: new hosts and replacement voters. */
+  /**
+   * Number of machines that may join later, as new hosts or replacement voters. They are numbered after the witnesses.
+   */
   readonly spares: number;
   /** Node numbers of the first voter set. */
   readonly voters: readonly number[];
   readonly guests: readonly GuestSpec[];
-  /** Largest deviation of any clock's rate from true time, taken by the hosts in turn with either sign. */
+  /** Maximum deviation of any clock's rate from true time, in either direction. */
   readonly rho: number;
   readonly timing: Timing;
   readonly faults: readonly Fault[];
-  /** How long the run goes on after the last fault is over, in ms; the fleet must be whole again by then. */
+  /** How long the run continues after the last fault is over. The fleet must have recovered by then. */
   readonly tailMs: number;
-  /** What goes wrong for good when the fleet is whole again; times count from then. @default nothing */
+  /**
+   * Permanent faults injected after the fleet has recovered. Their times count from that point.
+   * @default none
+   */
   readonly last?: readonly Fault[];
-  /** What guests may be promised on each host. @default 64 */
+  /**
+   * Memory available to guests on each host.
+   * @default 64
+   */
   readonly memoryGib?: number;
   readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
 }
@@ -40,55 +51,70 @@ export type ProfileName = "fast" | "lan" | "lan-watchdog" | "standard" | "wan";
 
 /**
  * `ordinary`: delays as measured. `adversarial`: each delay is either the shortest or the longest allowed, so that
- * deadlines are met at the last moment and answers come when they hurt. `steady`: no variation; for measurements.
+ * deadlines are barely met and replies arrive at the worst time. `steady`: no variation, for measurements.
  */
 export type Timing = "ordinary" | "adversarial" | "steady";
 
-/** One guest of the fleet. */
 export interface GuestSpec {
   readonly name: string;
-  /** At first: policy may change it. */
+  /** The initial protection mode, which policy may change later. */
   readonly mode: "quorum" | "gossip";
-  /** Policy changes its mode at some time, so it may run twice for a while. @default false */
+  /**
+   * Whether policy changes the guest's mode during the run, so that it may run twice for a while.
+   * @default false
+   */
   readonly changesMode?: boolean;
   readonly onIsolated: OnIsolated;
-  /** Node numbers whose class matches. */
+  /** Node numbers of the hosts that match the guest's class. */
   readonly eligible: readonly number[];
   readonly keep: "longest_running" | "newest_epoch";
   readonly memoryMib: number;
-  /** Node numbers where a copy runs before any agent is installed: one is an adoption, two are a duplicate. */
+  /**
+   * Node numbers on which a copy runs before any agent is installed. One copy tests adoption, and two test duplicates.
+   */
   readonly runsAlreadyOn: readonly number[];
-  /** What its disk lies on. @default no locks, and QEMU itself is the client */
+  /**
+   * The storage that holds the guest's disk.
+   * @default no locks, with QEMU as the client
+   */
   readonly disk?: DiskSpec;
-  /** Its images and firmware state are modelled, and agents keep a state record of it. @default no record */
+  /** If set, the guest's images and firmware state are modeled, and agents keep a state record for it. */
   readonly data?: DataSpec;
-  /** It has a further disk, with a replica on each of two hosts. Needs `data`. */
+  /** An additional disk with a replica on each of two hosts. Requires `data`. */
   readonly replicas?: MirrorSpec;
-  /** A new owner keeps the old one from the disk before it starts the guest. @default false */
+  /**
+   * Whether a new owner fences the previous owner from the disk before starting the guest.
+   * @default false
+   */
   readonly fencesDisk?: boolean;
-  /** Its promise stands under a class guard: other hosts know of it and never want it. @default false */
+  /**
+   * Whether the promise is under a class guard, so that other hosts know the guest but never want to run it.
+   * @default false
+   */
   readonly guarded?: boolean;
-  /** The number of the guest whose UUID and disk it has: that one renamed, or a clone. @default its own */
+  /** Index of the guest whose UUID and disk this guest shares, as after a rename or a copied promise. */
   readonly twinOf?: number;
-  /** Policy does not name it from the beginning. @default false */
+  /**
+   * Whether the guest is absent from the initial policy.
+   * @default false
+   */
   readonly comesLater?: boolean;
-  /** What its promise says of moves, its place and its start. A preferred class is a host's name. */
+  /** The promise's attributes for migration, placement and start order. A preferred class is given as a host name. */
   readonly promise?: Partial<Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey">>;
 }
 
-/** What a host does with a guest when its lease runs out. */
+/** What a host does with a guest when its lease expires. */
 export type OnIsolated =
   | { readonly kind: "pause" }
   | { readonly kind: "down" }
   | { readonly kind: "pause-then-down"; readonly afterMs: number }
   | { readonly kind: "run" };
 
-/** How many machines there are in all. */
 export function nodeCount(spec: FleetSpec): number {
   return spec.hosts + spec.witnesses + spec.spares;
 }
 
-/** `h1`, `h2` and so on for hosts; `w1` for a witness; spares go on counting hosts. */
+/** Returns `h1`, `h2` and so on for hosts, and `w1` for a witness. Spares continue the numbering of hosts. */
 export function nodeName(spec: FleetSpec, node: number): string {
   if (node < spec.hosts) return `h${node + 1}`;
   if (node < spec.hosts + spec.witnesses) return `w${node - spec.hosts + 1}`;

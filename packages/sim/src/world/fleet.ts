@@ -6,44 +6,44 @@ import type { EventQueue } from "../time/event-queue.ts";
 import type { FleetSpec } from "./fleet-spec.ts";
 import type { Network } from "./network.ts";
 
-/** One guest as the fleet wants it now. */
+/** A guest's current desired state according to policy. */
 export interface Wish {
   wanted: "running" | "down";
-  /** Policy names it at all. */
+  /** Whether the guest is in policy at all. */
   promised: boolean;
   mode: "quorum" | "gossip";
   /** True time of the last change of the mode. */
   modeChangedAtMs: number;
-  /** Node numbers whose class matches. */
+  /** Node numbers of the hosts that match the guest's class. */
   eligible: readonly number[];
 }
 
-/** The world as faults, operators and questions about its wholeness see it. */
+/** The view of the world that faults, the operator and liveness checks use. */
 export interface Fleet {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
   readonly network: Network<Message | Notice>;
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
-  /** By guest number. */
+  /** The desired state of each guest, by index. */
   readonly wishes: readonly Wish[];
-  /** The person with the `berth` command. */
+  /** The simulated operator who runs `berth` commands. */
   readonly operator: { readonly unheard: number };
-  /** Machines that an operator drains now. */
+  /** Node numbers of the machines that are being drained. */
   readonly draining: Set<number>;
-  /** Machines that go by another one's name. */
+  /** Machines that use another machine's identity. */
   readonly clones: Machine[];
-  /** A mutant: a wiped voter's disk gets its old voter id again. */
+  /** For a mutant: whether a wiped voter's disk gets its old voter id again. */
   readonly wipedVoterKeepsName: boolean;
   readonly verbose: boolean;
   say(where: string, text: string): void;
   machineAt(node: number): Machine;
   machineNamed(name: string): Machine | undefined;
   members(): Machine[];
-  /** What policy says on this machine: a copy of a disk is in the classes of the host that it was copied from. */
+  /** Returns the policy as evaluated on this machine. A clone has the classes of its original. */
   policyFor(machine: Machine): PromisedGuest[];
-  /** Every machine hears of the present wishes, each in its own time. */
+  /** Delivers the current policy to every machine, each after its own delay. */
   spreadPolicy(): void;
-  /** Every two members that can talk connect. */
+  /** Connects every pair of members that can reach each other. */
   connectAll(): void;
 }

@@ -3,7 +3,7 @@ import type { Disk } from "../host/disk.ts";
 import type { Machine } from "../host/machine.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 
-/** What was there before the first agent started: the founders' configuration, their voters' disks, guests that ran already. */
+/** Builds the voter configuration that the fleet is created with. */
 export function firstConfig(spec: FleetSpec, profile: Profile): Configuration {
   const voters = spec.voters.map((node) => {
     const host = nodeName(spec, node);
@@ -12,7 +12,7 @@ export function firstConfig(spec: FleetSpec, profile: Profile): Configuration {
   return { number: 1, voters, profile };
 }
 
-/** Writes what `berth init` writes: each founding voter's disk knows that it is one, and that it is active. */
+/** Writes what `berth fleet init` writes: each initial voter's disk gets its voter id and is marked active. */
 export function foundVoters(config: Configuration, diskOf: (host: string) => Disk | undefined): void {
   for (const { voter, host } of config.voters) {
     const disk = diskOf(host);
@@ -21,7 +21,10 @@ export function foundVoters(config: Configuration, diskOf: (host: string) => Dis
   }
 }
 
-/** Starts the guests that run before any agent is installed, the first copy of each a minute before the next. */
+/**
+ * Starts the guests that run before any agent is installed. Each further copy of a guest is a minute younger than the
+ * previous one.
+ */
 export function plantGuests(spec: FleetSpec, machineAt: (node: number) => Machine): void {
   for (const { name, runsAlreadyOn } of spec.guests) {
     for (const [index, node] of runsAlreadyOn.entries()) {

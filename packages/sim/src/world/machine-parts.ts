@@ -1,4 +1,4 @@
-/** What each machine of a world is made of. All that chance decides about it is drawn from the seed and its number. */
+/** Builds the components of each simulated machine. All randomness derives from the seed and the node number. */
 import { Disk, type DiskListener } from "../host/disk.ts";
 import { HostClock } from "../host/host-clock.ts";
 import { Hypervisor, type HypervisorListener, measuredTimes } from "../host/hypervisor.ts";
@@ -10,28 +10,29 @@ import { Prng } from "../time/prng.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 import { uuidOf } from "./policy-sheet.ts";
 
-/** Clocks begin anywhere within this. */
+/** Clocks start at a random offset within this range. */
 const hour = 3_600_000;
 
-/** Where a machine stands. */
+/** The parts of the world that a machine is built from. */
 export interface MachinePlace {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
   readonly watchdogMs: number;
-  /** Every libvirt call takes its measured time exactly. */
+  /** Whether every libvirt call takes exactly its measured time. */
   readonly steadyHypervisors: boolean;
-  /** The disk of a guest on the fleet's storage. */
+  /** Returns a guest's disk on the fleet's storage. */
   readonly diskOf: (guest: string) => GuestDisk;
 }
 
-/** The parts of machine number `node`. */
+/** Builds the components of machine number `node`. */
 export function machineParts(
   node: number,
   { spec, queue, watchdogMs, steadyHypervisors, diskOf }: MachinePlace,
   listener: DiskListener & HypervisorListener & StorageListener,
 ): MachineDependencies {
   const random = Prng.stream(spec.seed, `machine ${node}`);
-  // Hosts take the extremes in turn: the worst case is a slow holder under fast voters, and the other way round.
+  // Unless timing is ordinary, hosts alternate between the extremes. The worst cases are a slow holder with fast
+  // voters, and the reverse.
   const rate = 1 + spec.rho * (spec.timing === "ordinary" ? random.between(-1, 1) : node % 2 === 0 ? -1 : 1);
   const disk = new Disk(queue, random, listener);
   disk.steady = spec.timing === "steady";

@@ -8,15 +8,19 @@ import type { Prng } from "../time/prng.ts";
 import type { Fleet } from "./fleet.ts";
 
 /**
- * One live move, as two agents and their hypervisors carry it out.
+ * Simulates one live migration, as two agents and their hypervisors perform it.
  *
- * Each phase takes its time and needs both hosts and the link between them. One that cannot end for five seconds fails the move. As libvirt does it, the
- * source then runs again, whoever paused it meanwhile, and a copy that was whole already stays where it is.
+ * Each phase takes time, and needs both hosts and the link between them. A phase that is blocked for five seconds fails
+ * the migration. As in libvirt, the source then resumes regardless of who paused it meanwhile, and a copy that was
+ * already complete stays at the destination.
  */
 const phases = ["offer", "prepare", "copy", "last round", "answer"] as const;
 type Phase = (typeof phases)[number];
 
-/** In a steady world; else anything up to twice as long. The last two are long, so that faults meet them. */
+/**
+ * Duration of each phase with steady timing; otherwise it is random, up to twice as long. The last two are
+ * unrealistically long, so that faults hit them.
+ */
 const takesMs: Readonly<Record<Phase, number>> = {
   offer: 100,
   prepare: 400,
@@ -27,7 +31,7 @@ const takesMs: Readonly<Record<Phase, number>> = {
 const patienceMs = 5_000;
 const lookMs = 50;
 
-/** A move under way. */
+/** A live migration in progress. */
 export class Migration {
   readonly #fleet: Fleet;
   readonly #random: Prng;
@@ -113,7 +117,7 @@ export class Migration {
     return from.answering && to.answering && network.reaches(from.node, to.node) && network.reaches(to.node, from.node);
   }
 
-  /** @returns why the phase failed */
+  /** Completes a phase. Returns the reason if it failed. */
   #finish(phase: Phase, source: GuestProcess): string | undefined {
     const [from, to] = [this.#from, this.#to];
     if (phase === "offer") return this.#offer(source);
@@ -171,7 +175,7 @@ export class Migration {
     if (this.#copy?.isMoving === true) this.#to.hypervisor.end(this.#copy, "move");
     if (source?.isMoving === true) {
       source.isMoving = false;
-      // As any guest of a host that wakes, it runs until the dead-man has looked.
+      // Like any guest of a host that has just woken, the source runs until the dead-man's next poll.
       source.resumedAtWake = this.#fleet.queue.nowMs - this.#sleptMs <= 2 * lookMs;
       if (this.#wasRunning && hypervisor.libvirtdUp && !source.unkillable && storage.reopen(source))
         hypervisor.setPaused(source, false);

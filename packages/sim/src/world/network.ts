@@ -2,31 +2,30 @@ import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
 
 /**
- * Every message passes here and may be late, lost, doubled or overtaken.
+ * The quality of the simulated network, in which any message may be delayed, lost, duplicated or reordered.
  *
- * A link is a direction between two hosts. A cut counts, so that two overlapping partitions heal one after the other
- * without the first heal undoing the second. A cut is looked at when the message leaves *and* when it arrives: what was
- * under way when the cable was pulled is gone. Weather (loss, doubling, delay) is for the whole network at a time, and
- * each host may have its own extra delay each way, which is how answers are held until they hurt.
+ * A link is one direction between two hosts. Cuts are counted, so that two overlapping partitions heal independently. A
+ * cut is checked both when a message leaves and when it arrives, so messages in flight are lost too. Loss, duplication
+ * and delay apply to the whole network. In addition, each host may have its own delay in each direction.
  */
 export interface LinkQuality {
   /** Probability that a message is lost. */
   readonly loss: number;
   /** Probability that a message arrives a second time, later. */
   readonly duplicate: number;
-  /** Delay range of an ordinary message, in ms. A random delay per message is also what reorders them. */
+  /** Delay range of an ordinary message. The random delay per message also reorders messages. */
   readonly delayLowMs: number;
   readonly delayHighMs: number;
   /** Probability that a message takes a delay of up to {@link lateMs} instead. */
   readonly late: number;
-  /** Longest delay, in ms; the protocol is tested up to 4,000. */
+  /** The longest delay. The protocol is tested with up to 4,000 ms. */
   readonly lateMs: number;
 }
 
 /** A quiet local network: 0.2 to 2 ms, nothing lost. */
 export const fairWeather: LinkQuality = { loss: 0, duplicate: 0, delayLowMs: 0.2, delayHighMs: 2, late: 0, lateMs: 0 };
 
-/** A message on its way. */
+/** A message in flight. */
 export interface Envelope<M> {
   readonly from: number;
   readonly to: number;
@@ -34,7 +33,6 @@ export interface Envelope<M> {
   readonly isDatagram: boolean;
 }
 
-/** How many messages were sent and what became of them. */
 export interface NetworkCounts {
   sent: number;
   delivered: number;
@@ -93,14 +91,14 @@ export class Network<M> {
     return !this.#isCut(from, to);
   }
 
-  /** Whether it would also arrive for certain, and without delay. */
+  /** Whether a message would arrive with certainty and without extra delay. */
   isClear(from: number, to: number, isDatagram = false): boolean {
     const { loss, late } = this.weather;
     if (this.#isCut(from, to, isDatagram) || loss > 0) return false;
     return from === to || (late === 0 && this.#holdOut[from] === 0 && this.#holdIn[to] === 0);
   }
 
-  /** Cuts or (with -1) heals one direction. */
+  /** Cuts (1) or heals (-1) one direction of a link. */
   cut(from: number, to: number, by: 1 | -1): void {
     const at = from * this.#size + to;
     this.#cuts[at] = Math.max(0, (this.#cuts[at] ?? 0) + by);
@@ -117,25 +115,25 @@ export class Network<M> {
     }
   }
 
-  /** Cuts or heals all that a host sends and receives but datagrams. */
+  /** Cuts or heals all of a host's traffic except datagrams. */
   cutStreams(host: number, by: 1 | -1): void {
     this.#streamCuts[host] = Math.max(0, (this.#streamCuts[host] ?? 0) + by);
   }
 
-  /** Cuts or heals every link between two hosts: a switch without power. */
+  /** Cuts or heals every link, like a switch that loses power. */
   outage(by: 1 | -1): void {
     for (let from = 0; from < this.#size; from++) {
       for (let to = 0; to < this.#size; to++) if (from !== to) this.cut(from, to, by);
     }
   }
 
-  /** Adds a delay to everything a host sends and hears, in ms. */
+  /** Sets the extra delay of everything that a host sends and receives. */
   hold(host: number, outMs: number, inMs: number): void {
     this.#holdOut[host] = outMs;
     this.#holdIn[host] = inMs;
   }
 
-  /** Ends every cut and every hold; the weather stays. */
+  /** Removes every cut and every per-host delay. The network's quality is unchanged. */
   healAll(): void {
     this.#cuts.fill(0);
     this.#streamCuts.fill(0);

@@ -10,12 +10,12 @@ const askAgainMs = 10_000;
 const drainAnswerMs = 200;
 
 /**
- * The person with the `berth` command. Commands go to one agent and may be lost with it; a change of voters is asked for
- * again, of another agent, until the disks show that it has happened.
+ * Simulates an operator who runs `berth` commands. A command goes to one agent and may be lost with it. A change of
+ * voters is requested again, from another agent, until the disks show that it has happened.
  */
 export class Operator {
   readonly #fleet: Fleet;
-  /** How often in a row each voter that is to come in was asked for, all faults over, without effect; by its host. */
+  /** By incoming voter's host: the number of consecutive requests that had no effect although all faults were over. */
   readonly #inVain = new Map<string, number>();
   #asked = 0;
   #profileChanges = 0;
@@ -32,7 +32,7 @@ export class Operator {
     this.tell(machine, { kind });
   }
 
-  /** To the agent that runs the guest now. */
+  /** Sends a release command to the guest's current owner. */
   release(guest: string, to: Machine): void {
     const owner = this.#fleet.oracle.claims.owner(guest)?.value.owner;
     const machine = owner === undefined || owner === null ? undefined : this.#fleet.machineNamed(owner);
@@ -45,21 +45,24 @@ export class Operator {
     if (machine?.answering === true) this.tell(machine, command);
   }
 
-  /** Says so of a host that is off, and of no other: the person has looked. */
+  /** Confirms a host as dead, but only if it really is powered off. */
   confirmDead(machine: Machine): void {
     if (machine.powered) return;
     const asked = this.#anyAgent((candidate) => candidate !== machine);
     if (asked !== undefined) this.tell(asked, { kind: "confirm-dead", host: machine.name, operator: "ops" });
   }
 
-  /** Founds a voter on `by` (again, when its disk was wiped) and has it take the place of the voter on `out`. */
+  /** Creates a voter on `by` if it has none, as after a disk wipe, and has it replace the voter on `out`. */
   replaceVoter(out: Machine, by: Machine): void {
     this.#found(by);
     if (!by.member) by.join();
     this.#askFor(out, by);
   }
 
-  /** Asks an agent that reaches every voter; again while faults last, until it has happened or another profile is wanted. */
+  /**
+   * Requests a profile change from an agent that reaches every voter. Retries while faults last, until the change has
+   * happened or another profile is requested.
+   */
   changeProfile(name: ProfileName, change = ++this.#profileChanges): void {
     const fleet = this.#fleet;
     const config = fleet.oracle.claims.latestConfig();
@@ -73,7 +76,7 @@ export class Operator {
       fleet.queue.after(askAgainMs, () => this.changeProfile(name, change), undefined);
   }
 
-  /** Founds a new voter set from one host's voter when no majority is left; asked again until it answers. */
+  /** Resets the quorum from one host's voter when no majority is left. Retries until the new voter set is active. */
   resetQuorum(asked: Machine, among: readonly Machine[], dead: readonly Machine[]): void {
     const fleet = this.#fleet;
     const host = this.#founder(asked, dead);
@@ -91,12 +94,17 @@ export class Operator {
     });
   }
 
-  /** How often in a row a change of voters was asked for in vain although all was well; 0 when none waits. */
+  /**
+   * Number of consecutive requests for a voter change that had no effect in a healthy fleet, or 0 if none is pending.
+   */
   get unheard(): number {
     return Math.max(0, ...this.#inVain.values());
   }
 
-  /** Where the voter of a host has lost its disk, the command is refused, and names those that remember the claims. */
+  /**
+   * Chooses the host on which to reset the quorum. The real command refuses a host whose voter has lost its disk, and
+   * names the hosts that still have the claims.
+   */
   #founder(asked: Machine, dead: readonly Machine[]): Machine {
     const { oracle } = this.#fleet;
     const remembers = (machine: Machine): boolean =>
@@ -139,7 +147,6 @@ export class Operator {
     );
   }
 
-  /** The highest configuration number that a majority of its voters' disks have as active. */
   #activeNumber(): number {
     return this.#fleet.oracle.claims.activeNumber();
   }

@@ -3,16 +3,18 @@ import { Prng } from "../time/prng.ts";
 import type { Wish } from "./fleet.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 
-/** Whose policy is asked for. */
+/** The host on which policy is evaluated. */
 export interface PolicyReader {
   readonly node: number;
   readonly isHypervisor: boolean;
 }
 
 /**
- * The guests of the fleet's policy as one host's evaluation of it sees them: the same text everywhere, and classes that
- * hold or do not hold here.
- * @param unnamed leaves out guests whose class does not hold here: all of them, or those under a class guard
+ * Returns the guests of the fleet's policy as one host evaluates it. The policy is the same everywhere, but classes
+ * differ by host.
+ *
+ * @param unnamed which guests to omit if their class is false on this host: all (`own`), or those under a class guard
+ * (`guarded`)
  */
 export function promisedGuests(
   spec: FleetSpec,
@@ -33,7 +35,7 @@ export function promisedGuests(
       uuid: uuidOf(identity),
       disks: [`storage/${identity}`],
       mode,
-      // Without a majority a guest in quorum mode never runs, whatever its promise says.
+      // A guest in quorum mode never runs without a quorum, whatever its promise specifies.
       onIsolated: mode === "quorum" && guest.onIsolated.kind === "run" ? { kind: "pause" } : guest.onIsolated,
       wanted: wish?.wanted ?? "running",
       keep: guest.keep,
@@ -50,7 +52,7 @@ export function promisedGuests(
   return promised;
 }
 
-/** The list of members: the hosts that founded the fleet, and those that have joined it since. */
+/** Returns the member list: the initial hosts and those that have joined since. */
 export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetHost[] {
   const founders = spec.hosts + spec.witnesses;
   return machines
@@ -58,14 +60,14 @@ export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetH
     .map(({ name, isHypervisor }) => ({ host: name, hypervisor: isHypervisor, classes: [] }));
 }
 
-/** What the list says of a machine, and what tells a member from a spare or a copied disk. */
+/** The fields of a machine that distinguish a member from a spare or a clone. */
 interface Listed extends PolicyReader {
   readonly name: string;
   readonly identity: string;
   readonly member: boolean;
 }
 
-/** A uuid that is a function of the name. */
+/** Derives a UUID from a name. */
 export function uuidOf(name: string): string {
   const random = Prng.stream(1, name);
   const part = (): string => random.bits().toString(16).padStart(8, "0");

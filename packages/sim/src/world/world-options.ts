@@ -2,23 +2,26 @@ import type { Message, Profile } from "@berth/claims";
 import type { Builds, LoopFlaws } from "../host/builds.ts";
 import type { Journal } from "../time/journal.ts";
 
-/** How a world differs from an ordinary one. */
+/** Options that modify the simulated world. */
 export interface WorldOptions {
   readonly builds?: Builds;
   readonly journal?: Journal;
-  /** Replaces a part of the profile; for mutants and measurements. */
+  /** Overrides the timing profile. Used by mutants and measurements. */
   readonly profile?: Profile;
   readonly loop?: LoopFlaws;
-  /** A wiped voter's disk gets its old voter id again. */
+  /** For a mutant: a wiped voter's disk gets its old voter id again. */
   readonly wipedVoterKeepsName?: boolean;
-  /** Every libvirt call takes its measured time exactly: guest starts of 0.4 s. */
+  /** Makes every libvirt call take exactly its measured time, such as 0.4 s for a guest start. */
   readonly steadyHypervisors?: boolean;
-  /** Messages for which this is true are counted and not delivered; for measurements of large fleets. */
+  /** Messages for which this returns true are counted but not delivered. Used to measure large fleets. */
   readonly dropped?: (message: Message) => boolean;
-  /** When each machine starts, by its number. @default all within half a second */
+  /**
+   * Start time of each machine, by node number.
+   * @default all within half a second
+   */
   readonly startsMs?: readonly number[];
-  /** Each host's policy names only the guests whose class matches it; for measurements of large fleets. */
+  /** Limits each host's policy to the guests whose class matches it. Used to measure large fleets. */
   readonly ownGuestsOnly?: boolean;
-  /** A mutant: hosts where a promise's class guard does not hold never hear of the guest. */
+  /** For a mutant: hosts where a promise's class guard is false do not know the guest. */
   readonly guardedIsUnknown?: boolean;
 }

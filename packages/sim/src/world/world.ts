@@ -39,14 +39,14 @@ import { memberList, promisedGuests } from "./policy-sheet.ts";
 import type { WorldOptions } from "./world-options.ts";
 
 const bootMs = 15_000;
-/** A new member is on the list of all hosts after so long. */
+/** Time until a new member is on every host's member list. */
 const memberHeardMs = 300;
 
 /**
- * A whole fleet in one process: machines, the network between them, an operator, and the oracle that watches.
+ * A whole fleet in one process: the machines, the network between them, an operator and the oracle.
  *
- * The machines run the product's own protocol code. Everything they touch is made here from one seed, so a run can be
- * had again by its number.
+ * The machines run the product's own protocol code. Their whole environment derives from one seed, so that every run
+ * can be replayed.
  */
 export class World implements Fleet {
   readonly spec: FleetSpec;
@@ -59,9 +59,8 @@ export class World implements Fleet {
   readonly profile: Profile;
   readonly random: Prng;
   readonly wishes: readonly Wish[];
-  /** Machines that an operator drains now. */
   readonly draining = new Set<number>();
-  /** Messages delivered to voters as requests, for measurements. */
+  /** Number of messages sent, by kind. Used for measurements and livelock detection. */
   readonly sentByKind = new Map<string, number>();
   readonly clones: Machine[] = [];
   readonly wipedVoterKeepsName: boolean;
@@ -120,7 +119,7 @@ export class World implements Fleet {
     this.plan(spec.faults);
   }
 
-  /** Each of these happens at its time. */
+  /** Schedules each fault at its time. */
   plan(faults: readonly Fault[]): void {
     const inject = (fault: Fault): void => {
       injectFault(this, this.operator, fault);
@@ -157,7 +156,6 @@ export class World implements Fleet {
     return this.machines.filter(({ member }) => member);
   }
 
-  /** Something about a guest changed: every member hears of it, each in its own time. */
   spreadPolicy(): void {
     for (const machine of this.machines) {
       const delay = this.spec.timing === "steady" ? 100 : this.random.between(10, 3000);
@@ -171,12 +169,12 @@ export class World implements Fleet {
     return promisedGuests(this.spec, this.wishes, { node: this.#placeOf(machine), isHypervisor }, unnamed);
   }
 
-  /** The number in whose classes a machine is: its own, unless it goes by another one's name. */
+  /** Returns the node number that determines a machine's classes: its own, or for a clone that of its original. */
   #placeOf(machine: Machine): number {
     return (this.#byName.get(machine.identity) ?? machine).node;
   }
 
-  /** Two machines can talk again, or one of them has started: both connect. */
+  /** Connects two machines after a delay, if they can reach each other. Called when a link heals or an agent starts. */
   connect(a: Machine, b: Machine): void {
     if (a === b || !this.network.reaches(a.node, b.node) || !this.network.reaches(b.node, a.node)) return;
     const delay = this.spec.timing === "steady" ? 50 : this.random.between(50, 700);
@@ -194,7 +192,7 @@ export class World implements Fleet {
     b.agent.handle({ kind: "peer-connected", host: a.identity });
   }
 
-  /** What the links' heartbeats tell: who answers now. */
+  /** Returns the peers that heartbeats would currently show as reachable. */
   #heardPeers(machine: Machine): ReachablePeer[] {
     const { network } = this;
     const heard = this.members().filter(

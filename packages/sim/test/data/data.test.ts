@@ -10,7 +10,7 @@ function run(faults: readonly Fault[]) {
   return runFleet({ ...fleet, guests, tailMs: 30_000 });
 }
 
-/** h1's first start ends at about 20.4 s, and its version reaches no voter before 21.5 s. */
+/** h1's first start ends at about 20.4 s, and its state version reaches no voter before 21.5 s. */
 const held: readonly Fault[] = [
   { atMs: 0, kind: "hang", host: 0, operation: "start", forMs: 20_000 },
   anyHost,
@@ -39,7 +39,7 @@ test.each<[string, FaultBody[]]>([
 test.each([
   [1, { staleInWindow: 1, windowsMs: [] }],
   [200, { staleInWindow: 0, windowsMs: [expect.any(Number)] }],
-])("a power cut %i ms after a disk move is counted by whether a majority had the record", (afterMs, figures) => {
+])("a power cut %i ms after a disk move is counted according to whether a majority had the record", (afterMs, figures) => {
   const { violation, data } = run([
     anyHost,
     { atMs: 20_000, kind: "disk-move", guest: 0, to: "shared" },

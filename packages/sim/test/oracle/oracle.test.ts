@@ -39,8 +39,8 @@ function known(value: Partial<KnownHost>): DurableRecord {
   return { kind: "voter-host", host: "h1", value: { inc: 1, nonce: "n", fenced: 0, ...value } };
 }
 
-describe("the oracle of claims", () => {
-  test("calls a value chosen when a majority of disks has accepted it, and not before", () => {
+describe("ClaimOracle", () => {
+  test("treats a value as chosen only once a majority of disks has accepted it", () => {
     const { oracle, chosen } = claims();
     oracle.written("a", accepted(1, "h1", {}));
     oracle.written("a", accepted(1, "h1", {}));
@@ -50,7 +50,7 @@ describe("the oracle of claims", () => {
     expect(oracle.owner("web1")?.value.owner).toBe("h1");
   });
 
-  test("reports one ballot with two values, and a falling epoch", () => {
+  test("reports a ballot with two values, and a decreasing epoch", () => {
     const { oracle, codes } = claims();
     oracle.written("a", accepted(1, "h1", {}));
     oracle.written("b", accepted(1, "h1", { epoch: 2 }));
@@ -67,7 +67,7 @@ describe("the oracle of claims", () => {
     expect(codes).toEqual(["CLAIM_FORKED"]);
   });
 
-  test("calls an incarnation fenced when a majority of disks says so", () => {
+  test("treats an incarnation as fenced once a majority of disks has fenced it", () => {
     const { oracle, fenced } = claims();
     oracle.written("a", known({ fenced: 2 }));
     expect(fenced).toEqual([]);
@@ -78,7 +78,7 @@ describe("the oracle of claims", () => {
     expect(oracle.fencedInc("h1")).toBe(2);
   });
 
-  test("a fence that was copied to a new voter set counts when its quarantine is over, and is on the disks before", () => {
+  test("counts a fence copied to a new voter set as on disk immediately, but as in effect only after the quarantine", () => {
     const { oracle, fenced } = claims();
     oracle.written("a", known({ fenced: 1 }));
     oracle.written("b", known({ fenced: 1 }), true);
@@ -89,12 +89,12 @@ describe("the oracle of claims", () => {
   });
 });
 
-describe("the oracle of leases", () => {
+describe("LeaseOracle", () => {
   const head = { fleet: "sim", cfg: 1, life: 1, inc: 1, attempt: 7 };
   const renew: Message = { kind: "renew", nonce: "n", ...head };
   const ack = (voter: string): Message => ({ kind: "renew-reply", voter, verdict: { kind: "ack" }, late: [], ...head });
 
-  test("counts from the first sending and only for a majority of different disks", () => {
+  test("times a lease from the first transmission, and requires a majority of distinct disks", () => {
     const { oracle } = claims();
     const leases = new LeaseOracle(oracle, 4000);
     leases.sent("h1", renew, 100);
@@ -106,7 +106,7 @@ describe("the oracle of leases", () => {
     expect(leases.validUntilMs("h1")).toBe(4100);
   });
 
-  test("an answer that comes when its renewal is over gives no lease", () => {
+  test("grants no lease for replies that arrive after the renewal has expired", () => {
     const { oracle } = claims();
     const leases = new LeaseOracle(oracle, 4000);
     leases.sent("h1", renew, 100);
@@ -114,7 +114,7 @@ describe("the oracle of leases", () => {
     expect(leases.validUntilMs("h1")).toBe(0);
   });
 
-  test("an answer to a renewal that was never sent counts for nothing", () => {
+  test("ignores replies to a renewal that was never sent", () => {
     const { oracle } = claims();
     const leases = new LeaseOracle(oracle, 4000);
     for (const voter of ["a", "b", "c"]) leases.arrived("h1", ack(voter), 1000);
@@ -122,7 +122,7 @@ describe("the oracle of leases", () => {
   });
 });
 
-describe("the oracle of executions", () => {
+describe("ExecutionOracle", () => {
   const process = (pid: number): GuestProcess => ({
     ...{
       guest: "web1",
@@ -153,7 +153,7 @@ describe("the oracle of executions", () => {
     return { oracle, codes };
   }
 
-  test("reports the second copy at once", () => {
+  test("reports a second executing copy immediately", () => {
     const { oracle, codes } = executions();
     oracle.began(0, process(1), undefined);
     expect(codes).toEqual([]);
@@ -161,7 +161,7 @@ describe("the oracle of executions", () => {
     expect(codes).toEqual(["TWO_COPIES"]);
   });
 
-  test("a copy that ended does not count", () => {
+  test("does not count a copy that has ended", () => {
     const { oracle, codes } = executions();
     const first = process(1);
     oracle.began(0, first, undefined);
@@ -170,7 +170,7 @@ describe("the oracle of executions", () => {
     expect(codes).toEqual([]);
   });
 
-  test("an excused copy counts from the moment its excuse ends", () => {
+  test("counts an exempt copy as soon as its exemption ends", () => {
     const { oracle, codes } = executions();
     oracle.began(0, process(1), undefined);
     const copy = oracle.began(1, process(2), "hand");

@@ -3,7 +3,7 @@ import { generateFleet } from "../../src/seeds/generate-fleet.ts";
 import { runFleet } from "../../src/seeds/run-fleet.ts";
 import { Journal } from "../../src/time/journal.ts";
 
-test("the same seed gives the same trace, with or without a journal, and another seed gives another", () => {
+test("the same seed gives the same trace with or without a log, and different seeds give different traces", () => {
   const hashes = new Set<string>();
   for (let seed = 1; seed <= 12; seed++) {
     const first = runFleet(generateFleet(seed));
@@ -15,7 +15,7 @@ test("the same seed gives the same trace, with or without a journal, and another
   expect(hashes.size).toBe(12);
 });
 
-test("seeds draw all sizes, all voter counts, all profiles and both timings", () => {
+test("seeds generate all fleet sizes, voter counts and profiles, and both timings", () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 300; seed++) {
     const { hosts, witnesses, voters, profile, timing } = generateFleet(seed);
@@ -31,7 +31,7 @@ test("seeds draw all sizes, all voter counts, all profiles and both timings", ()
   }
 });
 
-test("seeds draw every kind of fault that is within the assumptions", () => {
+test("seeds generate every kind of fault that is within the assumptions", () => {
   const kinds = new Set<string>();
   for (let seed = 1; seed <= 500; seed++) for (const { kind } of generateFleet(seed).faults) kinds.add(kind);
   for (const kind of [

@@ -4,15 +4,17 @@ import { describeFailure, runSeed, shorten } from "../../src/seeds/seed-run.ts";
 
 const blockSize = 100;
 const circumstances = {
-  lasting: "one host of each lost for good",
-  people: "with people at work beside them",
-  maintenance: "with live moves and holds under way",
-  data: "with snapshots, disk moves, stale copies and unlike hosts",
+  lasting: "with one host lost permanently",
+  people: "with manual operator actions",
+  maintenance: "with live migrations and holds",
+  data: "with snapshots, disk moves, stale copies and missing prerequisites",
   former: "with the registers of former guests deleted",
   replicas: "with replicated disks",
 };
 
-/** One test per hundred seeds; a failure prints the seed, the shortest trace and the command that replays it. */
+/**
+ * Defines one test per hundred seeds. A failure prints the seed, the shortest trace and the command that replays it.
+ */
 export function testSeeds(first: number, count: number, draw: GeneratorOptions = {}): void {
   const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
     (name) => draw[name] === true,
@@ -21,7 +23,7 @@ export function testSeeds(first: number, count: number, draw: GeneratorOptions =
   const lost = chosen.map((name) => `, ${circumstances[name]}`).join("");
   for (let block = first; block < first + count; block += blockSize) {
     const end = Math.min(block + blockSize, first + count);
-    test(`the promise holds in the fleets of seeds ${block} to ${end - 1}${lost}`, {
+    test(`the guarantees hold in the fleets of seeds ${block} to ${end - 1}${lost}`, {
       timeout: 240_000,
     }, () => {
       for (let seed = block; seed < end; seed++) {

@@ -4,6 +4,6 @@ import { testSeeds } from "./seed-suite.ts";
 
 testSeeds(1, 100, { data: true, maintenance: true });
 
-test("the destination of a migration whose source is lost fences nobody for a guest that it cannot start", () => {
+test("the destination of a migration whose source is lost fences no host for a guest that it cannot start", () => {
   expect(runSeed(2041, { data: true, maintenance: true, lasting: true })?.violation).toBeUndefined();
 });

@@ -4,8 +4,8 @@ import { testSeeds } from "./seed-suite.ts";
 
 testSeeds(1, 100, { maintenance: true });
 
-test.each([[515, "a guest in gossip mode whose release could not be told was planned again and again"]])(
-  "the promise holds in the fleet of seed %i, where once %s",
+test.each([[515, "a guest in gossip mode was placed repeatedly because its release could not be published"]])(
+  "the guarantees hold for seed %i (regression: %s)",
   (seed) => {
     expect(runSeed(seed, { maintenance: true })?.violation).toBeUndefined();
   },

@@ -17,7 +17,7 @@ test("shrinking leaves exactly the faults that the failure needs", () => {
   expect(shrink(spec, fails).faults.map(({ atMs }) => atMs)).toEqual([2000, 7000]);
 });
 
-test("shrinking takes out guests that no fault names, and never the last one", () => {
+test("shrinking removes guests that no fault refers to, but keeps at least one", () => {
   const drawn = generateFleet(1, { hosts: 3 });
   const [guest] = drawn.guests;
   if (guest === undefined) throw new Error("a fleet has guests");

@@ -13,7 +13,10 @@ const withGuest = (spec: FleetSpec, change: Partial<GuestSpec>): FleetSpec => ({
   guests: spec.guests.map((guest) => ({ ...guest, ...change })),
 });
 
-/** Where the guest executes shortly before h1 has its storage back, and what h1 says of it. The whole run must be free of violations. */
+/**
+ * Returns where the guest executes shortly before h1 regains its storage, and the problem that h1 reports for it.
+ * Asserts that the whole run has no violation.
+ */
 function outcome(spec: FleetSpec, atMs = 75_000) {
   expect(runFleet(spec).violation).toBeUndefined();
   const world = new World(spec);
@@ -24,17 +27,17 @@ function outcome(spec: FleetSpec, atMs = 75_000) {
 }
 
 test.each<[string, FleetSpec]>([
-  ["QEMU is the storage's client", probedStory(ownerCut)],
-  ["the kernel is, and a fence is configured", fencedDisk(probedStory(ownerCut))],
+  ["QEMU is the storage client", probedStory(ownerCut)],
+  ["the kernel is the storage client and a disk fence is configured", fencedDisk(probedStory(ownerCut))],
   [
     "the storage's locks refuse late writes",
     withGuest(probedStory(ownerCut), { disk: { kind: "locks", client: "kernel", clientEnforcesLock: true } }),
   ],
-])("a guest fails over from a host that has lost its storage where %s", (_, spec) => {
+])("a guest fails over from a host that has lost its storage if %s", (_, spec) => {
   expect(outcome(spec).hosts).toMatch(/^h[23]$/);
 });
 
-test("a process that waits in the kernel stays frozen while the guest runs elsewhere, and ends when the storage is back", () => {
+test("a process blocked in the kernel stays frozen while the guest runs elsewhere, and ends when the storage is back", () => {
   const { world } = outcome(fencedDisk(probedStory(ownerCut)));
   const { processes } = world.machineAt(0).hypervisor;
   expect(processes.get("web1")).toMatchObject({ isFrozen: true, isDying: false });
@@ -42,7 +45,7 @@ test("a process that waits in the kernel stays frozen while the guest runs elsew
   expect(processes.has("web1")).toBe(false);
 });
 
-test("it goes to the one host that reaches the storage", () => {
+test("a guest fails over to the only host that reaches the storage", () => {
   for (const [cut, left] of [
     [1, "h3"],
     [2, "h2"],
@@ -60,13 +63,13 @@ test.each<[string, FleetSpec]>([
   ["gossip mode", withGuest(probedStory(ownerCut), { mode: "gossip" })],
   ["no host that reaches its storage can take it", { ...probedStory(), faults: [ownerCut] }],
   ["once another host has reached|no other host is known", probedStory(ownerCut, ...flapping)],
-])("it stays, and its host says: %s", (reason, spec) => {
+])("a guest stays on a host without storage, which reports: %s", (reason, spec) => {
   const { hosts, trouble } = outcome(spec);
   expect(hosts).toBe("h1");
   expect(trouble).toMatch(new RegExp(reason));
 });
 
-test("it stays if the fleet's fence devices leave its disk to an operator", () => {
+test("a guest does not fail over if fencing its disk requires an operator", () => {
   const world = new World(fencedDisk(probedStory(ownerCut)));
   world.runUntil(20_000);
   const agent = world.machineAt(0).agent as NonNullable<ReturnType<World["machineAt"]>["agent"]>;
@@ -82,7 +85,7 @@ test("it stays if the fleet's fence devices leave its disk to an operator", () =
   expect(agent.core.view(agent.machine.now()).guests[0]?.trouble).toContain("disk_fence is wait");
 });
 
-test("an outage that ends later on the owner moves nothing", () => {
+test("a fleet-wide storage outage causes no failover, even if it ends later on the owner", () => {
   const { hosts, trouble, world } = outcome(probedStory(storageCut([0], 50_000), storageCut(others, 40_000)), 100_000);
   expect({ hosts, trouble }).toEqual({ hosts: "h1", trouble: undefined });
   expect(world.oracle.outages.causes).toEqual({});

@@ -1,4 +1,4 @@
-/** The guests' storage as QEMU and the kernel use it: locks, requests under way, and what becomes of them. */
+/** Tests the storage model as QEMU and the kernel use it: locks, and what happens to requests in flight. */
 import { describe, expect, test } from "vitest";
 import type { GuestProcess } from "../../src/host/guest-process.ts";
 import { type Answer, Hypervisor, measuredTimes, type Operation } from "../../src/host/hypervisor.ts";
@@ -10,13 +10,13 @@ import { Prng } from "../../src/time/prng.ts";
 interface SmallHost {
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
-  /** Starts it and lets it execute; the answer of the last call. */
+  /** Starts and resumes the guest, and returns the result of the last call. */
   run(): Answer | undefined;
   call(operation: Operation): Answer | undefined;
   process(): GuestProcess | undefined;
 }
 
-/** Two hosts, one guest, and how often each host's writes reached its disk. */
+/** Sets up two hosts and one guest disk. `landed` lists the host of each write that reached the disk. */
 function twoHosts(spec: DiskSpec): { queue: EventQueue; a: SmallHost; b: SmallHost; landed: string[] } {
   const queue = new EventQueue();
   const disk = new GuestDisk("web1", spec);
@@ -42,15 +42,15 @@ function twoHosts(spec: DiskSpec): { queue: EventQueue; a: SmallHost; b: SmallHo
 function pass(queue: EventQueue, forMs: number): void {
   const untilMs = queue.nowMs + forMs;
   while (queue.runNext(untilMs)) {
-    // Time passes.
+    // Run all events that are due.
   }
 }
 
 const locks: DiskSpec = { kind: "locks", client: "process" };
 const noLocks: DiskSpec = { kind: "no locks", client: "process" };
 
-describe("a disk whose storage has locks", () => {
-  test("is kept by a paused copy until that lets go of it, and taken again by a resume", () => {
+describe("a disk on storage with locks", () => {
+  test("stays locked by a paused copy until the copy releases it, and is locked again by a resume", () => {
     const { a, b } = twoHosts(locks);
     expect(a.run()).toBe("done");
     expect(a.call("suspend")).toBe("done");
@@ -62,7 +62,7 @@ describe("a disk whose storage has locks", () => {
     expect(a.call("resume")).toBe("done");
   });
 
-  test("is taken from a host that has lost the storage, which then cannot write to it", () => {
+  test("is revoked from a host that has lost the storage, which can then no longer write to it", () => {
     const { queue, a, b, landed } = twoHosts(locks);
     a.run();
     a.storage.cut(1);
@@ -75,7 +75,7 @@ describe("a disk whose storage has locks", () => {
 });
 
 describe("a disk without locks", () => {
-  test("gets the write of a killed process when the network is back, after those of the next run", () => {
+  test("receives a killed process's write when the network is back, after the next run's writes", () => {
     const { queue, a, b, landed } = twoHosts(noLocks);
     a.run();
     a.storage.cut(1);
@@ -87,7 +87,7 @@ describe("a disk without locks", () => {
     expect(landed).toEqual(["a", "b", "a"]);
   });
 
-  test("gets nothing more once the connections of the killed process are destroyed, or its host has lost its power", () => {
+  test("receives no late write once the killed process's connections are destroyed or its host has lost power", () => {
     const { queue, a, b, landed } = twoHosts(noLocks);
     for (const host of [a, b]) {
       host.run();
@@ -105,7 +105,7 @@ describe("a disk without locks", () => {
 });
 
 describe("a suspend", () => {
-  test("returns when nothing is under way any more: when the storage is back, or the connections are destroyed", () => {
+  test("returns only when no request is in flight, because the storage is back or the connections are destroyed", () => {
     const { queue, a } = twoHosts(noLocks);
     a.run();
     a.storage.cut(1);
@@ -121,7 +121,7 @@ describe("a suspend", () => {
   });
 });
 
-test("a killed process whose requests are the kernel's is there until the storage is back", () => {
+test("a killed process with requests in the kernel exists until the storage is back", () => {
   const { queue, a } = twoHosts({ kind: "no locks", client: "kernel" });
   a.run();
   a.storage.cut(1);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { EventQueue } from "../../src/time/event-queue.ts";
 
-test("events come out by time, and equal times in the order they were scheduled", () => {
+test("runs events in time order, and simultaneous events in the order they were scheduled", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 20 })), (times) => {
       const queue = new EventQueue();
@@ -16,7 +16,7 @@ test("events come out by time, and equal times in the order they were scheduled"
   );
 });
 
-test("a cancelled event never runs and does not move time", () => {
+test("a canceled event never runs and does not advance time", () => {
   const queue = new EventQueue();
   let ran = 0;
   const entry = queue.at(5, () => ran++, undefined);
@@ -27,7 +27,7 @@ test("a cancelled event never runs and does not move time", () => {
   expect(ran).toBe(0);
 });
 
-test("an event scheduled in the past happens now, not before", () => {
+test("an event scheduled in the past runs at the current time", () => {
   const queue = new EventQueue();
   queue.at(10, () => {}, undefined);
   queue.runNext(10);

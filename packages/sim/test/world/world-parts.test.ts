@@ -13,8 +13,8 @@ function runAll(queue: EventQueue, forMs = 100_000): void {
   while (queue.runNext(untilMs));
 }
 
-describe("chance", () => {
-  test("the same seed gives the same numbers and another seed gives others", () => {
+describe("Prng", () => {
+  test("the same seed gives the same numbers, and different seeds or streams give different ones", () => {
     const draw = (seed: number): number[] => Array.from({ length: 5 }, () => 0).map(() => new Prng(seed).bits());
     const first = new Prng(7);
     const second = new Prng(7);
@@ -35,7 +35,7 @@ describe("chance", () => {
 });
 
 describe("clocks", () => {
-  test("boot time counts sleep and monotonic time does not", () => {
+  test("boot time includes suspension and monotonic time does not", () => {
     const clock = new HostClock(1, 0, 100);
     clock.freeze(1000);
     expect(clock.monotonicMs(1500)).toBe(1100);
@@ -44,7 +44,7 @@ describe("clocks", () => {
     expect(clock.monotonicMs(4000)).toBe(2100);
   });
 
-  test("a host that an outer hypervisor paused blindly has lost the time on both clocks", () => {
+  test("both clocks lose the time for which an outer hypervisor paused the host", () => {
     const clock = new HostClock(1, 0, 0);
     clock.freeze(1000);
     clock.thaw(3000, true);
@@ -52,7 +52,7 @@ describe("clocks", () => {
     expect(clock.monotonicMs(3000)).toBe(1000);
   });
 
-  test("a rate changes without a jump, and true time can be found again", () => {
+  test("the rate changes without a jump, and boot time converts back to true time", () => {
     const clock = new HostClock(1.001, 0, 50);
     clock.setRate(10_000, 0.999);
     expect(clock.bootMs(10_000)).toBeCloseTo(10_060, 6);
@@ -70,7 +70,7 @@ describe("the network", () => {
     return { queue, net, got };
   }
 
-  test("two partitions that overlap heal one after the other", () => {
+  test("overlapping partitions heal independently", () => {
     const { net } = network(3);
     net.partition([0], 1);
     net.partition([0, 1], 1);
@@ -81,7 +81,7 @@ describe("the network", () => {
     expect(net.reaches(0, 2)).toBe(true);
   });
 
-  test("what is under way when the cable is pulled does not arrive", () => {
+  test("a message in flight is lost when its link is cut", () => {
     const { queue, net, got } = network(2);
     net.send(0, 1, "a");
     net.cut(0, 1, 1);
@@ -89,7 +89,7 @@ describe("the network", () => {
     expect(got).toEqual([]);
   });
 
-  test("a doubled message arrives twice and a lost one never", () => {
+  test("a duplicated message arrives twice and a lost one never", () => {
     const { queue, net, got } = network(2);
     net.weather = { ...net.weather, duplicate: 1 };
     net.send(0, 1, "twice");
@@ -101,7 +101,7 @@ describe("the network", () => {
 });
 
 describe("a disk", () => {
-  test("tells of a write when it is durable, in the order of the writes", () => {
+  test("reports writes as durable in the order they were issued", () => {
     const queue = new EventQueue();
     const disk = new Disk(queue, new Prng(5), { written: () => {} });
     const order: string[] = [];
@@ -111,7 +111,7 @@ describe("a disk", () => {
     expect(disk.records.get("k")).toBe("c");
   });
 
-  test("keeps what it called synced through a power loss, unless it lies", () => {
+  test("keeps synced data through a power loss, unless it has the lying fault", () => {
     const queue = new EventQueue();
     const disk = new Disk(queue, new Prng(5), { written: () => {} });
     disk.write([{ key: "k", value: 1 }], () => {});
@@ -175,7 +175,7 @@ describe("a hypervisor", () => {
     expect(running()).toBe(0);
   });
 
-  test("guests live on while libvirtd restarts, and its calls fail", () => {
+  test("guests keep running while libvirtd restarts, and calls to it fail", () => {
     const { queue, host, running } = hypervisor();
     host.plant("web1", 0);
     host.stopLibvirtd();
@@ -188,7 +188,7 @@ describe("a hypervisor", () => {
     expect(running()).toBe(1);
   });
 
-  test("power loss ends everything without an answer", () => {
+  test("a power loss ends all processes, and pending calls never return", () => {
     const { queue, host, running } = hypervisor();
     host.plant("web1", 0);
     let answered = false;
@@ -201,7 +201,7 @@ describe("a hypervisor", () => {
     expect(running()).toBe(0);
   });
 
-  test("an unkillable process survives a kill and a destroy, and falls with the host's power", () => {
+  test("an unkillable process survives a kill and a destroy, but not a power loss", () => {
     const { queue, host, running } = hypervisor();
     const process = host.plant("web1", 0);
     process.unkillable = true;
