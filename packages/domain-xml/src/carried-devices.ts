@@ -1,7 +1,6 @@
-/** Devices as they are carried from one definition into another, and whether they fit where they are. */
 import { attributeOf, childNamed, withoutChildren, type XmlElement } from "./xml-tree.ts";
 
-/** Whether a device stays of its kind, so that it fits where it is. */
+/** Whether two devices have the same type, model and bus, so that one fits at the other's address. */
 export function sameShape(left: XmlElement, right: XmlElement): boolean {
   const parts = ([part, names]: readonly [string, readonly string[]]) => {
     const [one, other] = [childNamed(left, part), childNamed(right, part)];
@@ -21,7 +20,10 @@ function sameValue(name: string, left: XmlElement, right: XmlElement): boolean {
   return one === undefined || other === undefined || one === other;
 }
 
-/** A device as it comes into another definition: libvirt finds a free place for it, unless policy states one. */
+/**
+ * Prepares a device for another definition: removes its address, so that libvirt picks a free one, unless policy states
+ * the address.
+ */
 export function deviceIn(device: XmlElement, stated: XmlElement | undefined): XmlElement {
   const states = stated !== undefined && childNamed(stated, "address") !== undefined;
   return states ? device : withoutChildren(device, "address");

@@ -1,12 +1,15 @@
 /**
- * A guest's cloud-init seed as its definition states it: a read-only disk, and the disk's content in the metadata. Any host that has
- * the definition can therefore build the seed.
+ * A guest's cloud-init seed in its definition: a read-only disk, with the disk's content in the metadata. Any host that
+ * has the definition can therefore build the seed.
  */
 import type { CloudLogin } from "@berth/model";
 import { guestDisks } from "./guest-disks.ts";
 import { childNamed, descend, newElement, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** Each host's own, whatever storage is shared, and writable under the agent's unit. */
+/**
+ * Directory of seed images. It is local to each host, whatever storage is shared, and writable under the agent's
+ * systemd unit.
+ */
 export const seedDirectory = "/run/libvirt/berth/seeds";
 
 const userDataName = "seed:user-data";
@@ -25,7 +28,7 @@ export function seedDisk(guest: string): XmlElement {
   ]);
 }
 
-/** JSON, which cloud-init reads as YAML. */
+/** Returns the cloud-init user data as a metadata element. The content is JSON, which cloud-init reads as YAML. */
 export function userDataElement({ user, keys }: CloudLogin): XmlElement {
   const account = { name: user, shell: "/bin/bash", sudo: "ALL=(ALL) NOPASSWD:ALL", ssh_authorized_keys: keys };
   const config = { users: [account], ...(user === "root" && { disable_root: false }) };
@@ -34,17 +37,17 @@ export function userDataElement({ user, keys }: CloudLogin): XmlElement {
 
 export interface CloudSeed {
   readonly path: string;
-  /** By name, as cloud-init's NoCloud data source expects them. */
+  /** File contents by name, as cloud-init's NoCloud data source expects them. */
   readonly files: Readonly<Record<string, string>>;
 }
 
-/** Undefined for a guest without a seed disk. */
+/** Returns the seed's path and files, or undefined for a guest without a seed disk. */
 export function cloudSeedOf(domain: XmlElement): CloudSeed | undefined {
   const path = guestDisks(domain).find(({ place }) => isSeedPath(place))?.place;
   if (path === undefined) return undefined;
   const text = (element: XmlElement | undefined) => element && textOf(element);
   const name = text(descend(domain, "metadata", "berth:guest", "berth:hostname")) ?? text(childNamed(domain, "name"));
-  // With another instance id cloud-init would set the guest up again, with new host keys.
+  // The instance ID must be stable, or cloud-init would set the guest up again with new host keys.
   const identity = { "instance-id": text(childNamed(domain, "uuid")), "local-hostname": name };
   const userData = text(descend(domain, "metadata", userDataName)) ?? "{}";
   return { path, files: { "meta-data": `${JSON.stringify(identity)}\n`, "user-data": `#cloud-config\n${userData}\n` } };

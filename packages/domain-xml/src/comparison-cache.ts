@@ -1,7 +1,7 @@
 /**
- * Most passes find what the last one found. A cache remembers, for each thing that was looked at, the texts that went
- * in and the answer that came out, and hands the answer back while the texts are the same. Two strings that are the
- * same object are compared by identity, so a caller that keeps the texts pays next to nothing.
+ * Memoizes comparisons, because most convergence runs see the same XML as the previous one. Each entry stores its input
+ * strings and its result, and is reused while the inputs are unchanged. Identical string objects compare in constant
+ * time, so a hit costs almost nothing if the caller keeps its strings.
  */
 
 interface Remembered {
@@ -9,11 +9,16 @@ interface Remembered {
   readonly answer: unknown;
 }
 
-/** Answers by key. One entry for each key, so it grows with the number of guests and not with time. */
+/**
+ * Cached results by key. There is one entry per key, so the cache grows with the number of guests and not with time.
+ */
 export class ComparisonCache {
   readonly #entries = new Map<string, Remembered>();
 
-  /** The remembered answer for `key` where it came from the same `texts`; otherwise that of `compute`, remembered. */
+  /**
+   * Returns the cached result for `key` if it was computed from the same `texts`. Otherwise calls `compute` and caches
+   * its result.
+   */
   remember<Answer>(key: string, texts: readonly string[], compute: () => Answer): Answer {
     const entry = this.#entries.get(key);
     if (entry !== undefined && sameTexts(entry.texts, texts)) return entry.answer as Answer;
@@ -22,7 +27,6 @@ export class ComparisonCache {
     return answer;
   }
 
-  /** Forgets every key that `isWanted` does not want: guests that are gone. */
   retain(isWanted: (key: string) => boolean): void {
     for (const key of this.#entries.keys()) {
       if (!isWanted(key)) this.#entries.delete(key);

@@ -1,9 +1,9 @@
 /**
- * One definition changed by what two others say.
+ * A three-way merge of definitions.
  *
- * Three texts of the same guest are walked side by side: what there was, what there is to be, and the one that is changed. What is
- * the same in the first two is left alone in the third, whatever it says there. So nothing that libvirt filled in, and nothing that
- * the operator added, is ever compared with the words of policy.
+ * Three versions of the same guest are walked together: the previous version (`from`), the desired version (`to`) and
+ * the definition to edit (`onto`). Whatever is equal in the first two is left alone in the third. Defaults that libvirt
+ * filled in and additions by the operator are therefore never compared with policy.
  */
 import { deviceIn, sameShape } from "./carried-devices.ts";
 import {
@@ -35,9 +35,10 @@ import {
   type XmlNode,
 } from "./xml-tree.ts";
 
-/** Changes `onto`, a whole definition. In the scopes `stated` and `owned` there is no `from`. */
+/** Applies the merge to `onto`, a complete definition. The scopes `stated` and `owned` ignore `from`. */
 export function editDefinition(texts: EditTexts, scope: EditScope): DefinitionEdit {
-  // Where the hypervisor was not asked how it reads policy, what it adds by itself looks like what others added.
+  // If the hypervisor has not normalized the policy's XML, its defaults cannot be distinguished from additions by
+  // others.
   const edit = new Edit(scope, scope === "changes" && texts.to !== texts.stated);
   const given = scope === "running" ? withContainers(texts) : texts;
   const definition = edit.element(texts.to.name, "", carries(scope) ? given : { ...given, from: undefined });
@@ -46,19 +47,21 @@ export function editDefinition(texts: EditTexts, scope: EditScope): DefinitionEd
 
 const carries = (scope: EditScope) => scope === "changes" || scope === "running";
 
-/** One walk. It carries the scope and collects what it changes. */
 class Edit {
   readonly differences: Difference[] = [];
   readonly #scope: EditScope;
   readonly #tellsOthers: boolean;
 
-  /** @param tellsOthers - whether a device that others added can be told from one that the hypervisor did */
+  /**
+   * @param detectsForeignDevices - whether devices that others added can be distinguished from the hypervisor's
+   * defaults
+   */
   constructor(scope: EditScope, tellsOthers = false) {
     this.#scope = scope;
     this.#tellsOthers = tellsOthers;
   }
 
-  /** `path` names the kind of element for the rules, `label` this very element for a person. */
+  /** Merges one element. `path` selects the rules for its kind, and `label` names this particular element in output. */
   element(path: string, label: string, texts: EditTexts): XmlElement {
     let edited = texts.onto;
     for (const name of new Set([...texts.to.attributes.keys(), ...(texts.from?.attributes.keys() ?? []), "current"])) {
@@ -75,7 +78,7 @@ class Edit {
     if (name === "unit" || name.startsWith("xmlns") || (path === "domain" && name === "id")) return false;
     if (isNumbered(path, name)) return false;
     if ((from !== undefined && sameValue(name, to, from)) || sameValue(name, to, onto)) return false;
-    // Where policy says how many processors there are and no more, all of them are there from the start.
+    // If policy states a vCPU count without `current`, all vCPUs are online at boot.
     const isStated = stated?.attributes.has(name) === true || (path === "domain/vcpu" && stated !== undefined);
     if (!carries(this.#scope)) return isStated && (to.attributes.has(name) || path === "domain/vcpu");
     return (
@@ -95,7 +98,8 @@ class Edit {
       shownAttribute(name, attributeOf(onto, name), "another one"),
     );
     const changed = withAttribute(edited, name, value);
-    // A size without its unit is another size; netmask and prefix are one fact, and libvirt accepts one of them.
+    // A size must be copied together with its unit. Netmask and prefix express the same thing, and libvirt accepts only
+    // one of them.
     if (formOf(`@${name}`) === "size") return withAttribute(changed, "unit", attributeOf(to, "unit"));
     if (value === undefined) return changed;
     if (name === "netmask") return withAttribute(changed, "prefix", undefined);
@@ -141,7 +145,7 @@ class Edit {
     return this.#ordered(path, label, texts, { ...edited, children: withNewcomers(kept, added, replaced) });
   }
 
-  /** An element that is there. */
+  /** Merges a child element that exists in `onto`. */
   #child(parent: string, label: string, texts: EditTexts): XmlElement {
     const { from, to, onto, stated } = texts;
     const path = `${parent}/${to.name}`;
@@ -150,7 +154,7 @@ class Edit {
     const call = this.#callFor(parent, to.name);
     if (call !== undefined) return this.#running(path, label, texts, call);
     if (parent === "domain/devices") return this.#device(path, label, texts);
-    // libvirt chose the place, and chooses another one where the device does not fit there any more.
+    // An address that libvirt chose is kept; libvirt picks a new one if the device no longer fits there.
     if (
       to.name === "address" &&
       (stated === undefined || this.#scope === "running") &&
@@ -163,7 +167,10 @@ class Edit {
     return to;
   }
 
-  /** A device of a running guest: one that is new in the definition and there is the one that was plugged in. */
+  /**
+   * Merges an element of a running guest. A device that is new in the definition but already present has been
+   * hot-plugged, and is left alone.
+   */
   #running(path: string, label: string, texts: EditTexts, call: LiveCall): XmlElement {
     if (texts.from === undefined && call === "device") return texts.onto;
     const own = new Edit("running");
@@ -181,24 +188,24 @@ class Edit {
     if (!isPolicys || sameShape(to, onto)) {
       return this.element(path, label, texts);
     }
-    // It becomes another kind of device, which does not fit where it was.
+    // The device changes its type, model or bus, so it no longer fits at its old address.
     const before = this.differences.length;
     this.element(path, label, texts);
     if (this.differences.length === before) this.#add(label, summaryOf(to), summaryOf(onto));
     return deviceIn(to, stated);
   }
 
-  /** Whether something that is not there is to come. What libvirt adds by itself, it adds again. */
+  /** Whether to add a child that `onto` lacks. libvirt's own defaults are not added, since libvirt adds them again. */
   #adds(path: string, child: Omit<EditTexts, "onto">, parent: XmlElement | undefined): boolean {
     const { from, to, stated } = child;
     if (kindOf(path, to.name).filledIn === true && stated === undefined) return false;
     if (carries(this.#scope)) return from === undefined || !isEqual(from, to);
     if (stated !== undefined) return true;
-    // libvirt may write in several elements what policy says in one.
+    // libvirt may expand one element of the policy into several.
     return path !== "domain/devices" && parent !== undefined && childNamed(parent, to.name) !== undefined;
   }
 
-  /** What is there and is to go: what policy took out, with what libvirt had added to it. */
+  /** Returns the children to remove: those that policy removed, and the defaults that libvirt had added for them. */
   #dropped(
     path: string,
     extra: readonly XmlElement[],
@@ -222,7 +229,7 @@ class Edit {
     );
   }
 
-  /** Lists whose order is their meaning, each as a whole. */
+  /** Merges lists whose order is significant, each as a single value. */
   #ordered(path: string, label: string, { from, to, onto, stated }: EditTexts, edited: XmlElement): XmlElement {
     const names = new Set([to, onto].flatMap(elementsOf).map(({ name }) => name));
     let result = edited;
@@ -244,7 +251,10 @@ class Edit {
     return call === undefined ? undefined : { call, how, element };
   }
 
-  /** The call for an element of what runs that changes by itself. Sizes are numbers of the whole guest. */
+  /**
+   * Returns the call that changes this element in a running guest. Sizes have none here, because they are changed for
+   * the guest as a whole.
+   */
   #callFor(parent: string, name: string): LiveCall | undefined {
     const call = this.#scope === "running" ? kindOf(parent, name).live : undefined;
     return call === undefined || sizes.has(call) ? undefined : call;
@@ -262,7 +272,7 @@ class Edit {
 
 const sizes: ReadonlySet<LiveCall> = new Set(["vcpus", "memory", "iothreads"]);
 
-/** Neither compared nor changed one by one. */
+/** Whether elements of this kind are exempt from element-by-element merging. */
 const isSettled = ({ unit }: ElementKind) => unit === "identity" || unit === "list";
 
 function join(label: string, child: string): string {

@@ -1,26 +1,25 @@
 /**
- * The few facts of a definition that libvirt can change in a running guest, as numbers, and the mismatch that no merge
- * may paper over: another UUID.
+ * Reads facts from a definition: the sizes that libvirt can change in a running guest, the disks and networks that it
+ * uses, and a conflicting UUID, which no merge may hide.
  */
 import { sizeKib } from "./memory-size.ts";
 import { normalUuid, uuidElement } from "./uuid.ts";
 import { attributeOf, childNamed, childrenNamed, descend, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** Processors and memory that a domain definition states. */
 export interface DomainSize {
   readonly vcpusMaximum: number;
-  /** Processors that are there without being plugged in. At most `vcpusMaximum`. */
+  /** vCPUs that are online at boot. At most `vcpusMaximum`. */
   readonly vcpusCurrent: number;
   readonly memoryKib: number;
-  /** What the balloon leaves to the guest. At most `memoryKib`. */
+  /** The memory that the balloon leaves to the guest. At most `memoryKib`. */
   readonly currentMemoryKib: number;
-  /** Up to which memory can be plugged in; `memoryKib` where none can. */
+  /** Limit for memory hot-plug. Equal to `memoryKib` if hot-plug is not configured. */
   readonly memoryMaximumKib: number;
   /** Whether the guest has a balloon, without which its memory cannot change while it runs. */
   readonly balloon: boolean;
 }
 
-/** The size of a domain as libvirt wrote it down. */
+/** Reads the size from a definition that libvirt has normalized. */
 export function domainSize(domain: XmlElement): DomainSize {
   const vcpu = childNamed(domain, "vcpu");
   const vcpusMaximum = vcpu === undefined ? 1 : Number.parseInt(textOf(vcpu), 10);
@@ -42,7 +41,7 @@ function kibOf(domain: XmlElement, name: string): number | undefined {
   return element === undefined ? undefined : sizeKib(element);
 }
 
-/** Numbers of the I/O threads: those that are stated, and the lowest free ones up to their count. */
+/** Returns the IDs of the I/O threads: the stated IDs, filled up with the lowest free IDs to the thread count. */
 export function ioThreads(domain: XmlElement): ReadonlySet<number> {
   const ids = childNamed(domain, "iothreadids");
   const threads = new Set(
@@ -53,7 +52,6 @@ export function ioThreads(domain: XmlElement): ReadonlySet<number> {
   return threads;
 }
 
-/** Whether a domain has a disk in that file. */
 export function usesDisk(domain: XmlElement, path: string): boolean {
   const devices = childNamed(domain, "devices");
   return (devices === undefined ? [] : childrenNamed(devices, "disk")).some((disk) => {
@@ -63,8 +61,8 @@ export function usesDisk(domain: XmlElement, path: string): boolean {
 }
 
 /**
- * Where a guest keeps what cannot be made again, in words: its disks, and the UEFI variables and TPM state without which those may be
- * useless. Media that are only read belong to others.
+ * Describes where a guest keeps irreplaceable data: its writable disks, and the UEFI variables and TPM state without
+ * which they may be useless. Read-only media are omitted.
  */
 export function filesOf(domain: XmlElement): string[] {
   const devices = childNamed(domain, "devices");
@@ -85,7 +83,6 @@ export function filesOf(domain: XmlElement): string[] {
   ];
 }
 
-/** Names of the virtual networks that a domain's interfaces are on. */
 export function networksOf(domain: XmlElement): string[] {
   const devices = childNamed(domain, "devices");
   return (devices?.children ?? []).flatMap((node) => {
@@ -96,7 +93,7 @@ export function networksOf(domain: XmlElement): string[] {
   });
 }
 
-/** The UUID that policy states where it is another than the observed one; else `undefined`. */
+/** Returns the UUID that policy states if it differs from the observed UUID, and otherwise `undefined`. */
 export function conflictingUuid(wanted: XmlElement, observedUuid: string): string | undefined {
   const element = uuidElement(wanted);
   if (element === undefined) return undefined;

@@ -1,7 +1,7 @@
 /**
- * How a hypervisor reads a definition: what it makes of it is asked for under another name and UUID, and told as if it were the guest's.
- * What a definition leaves to chance (MACs, a generation id, a bridge) is filled in first from what the guest has, so that the
- * same text is read the same way each time.
+ * Helpers for having a hypervisor normalize a definition. The definition is submitted under a temporary name and UUID,
+ * and the guest's identity is restored in the result. Values that the hypervisor would generate (MACs, a generation ID,
+ * a bridge name) are first copied from the existing guest, so that the same XML always normalizes to the same result.
  */
 import { pairChildren } from "./element-identity.ts";
 import { parseXml } from "./xml-reader.ts";
@@ -17,15 +17,15 @@ import {
 } from "./xml-tree.ts";
 import { writeXml } from "./xml-writer.ts";
 
-/** Who a definition is of. */
 export interface DefinitionIdentity {
   readonly name: string;
   readonly uuid: string;
 }
 
 /**
- * `stated` with what it leaves to chance as `observed` has it.
- * @param before what policy stated when `observed` was made of it: with it, a card that is new does not take the MAC of an old one
+ * Returns `stated` with the values that libvirt would generate copied from `observed`.
+ * @param before the policy XML from which `observed` was defined; it prevents a new NIC from taking the MAC of a
+ * removed one
  */
 export function withChosenParts(stated: XmlElement, observed: XmlElement, before?: XmlElement): XmlElement {
   const names = stated.name === "network" ? ["uuid", "mac", "bridge"] : ["uuid"];
@@ -63,7 +63,7 @@ function withMacs(devices: XmlElement, observed: XmlElement, before: XmlElement 
   return { ...devices, children };
 }
 
-/** The text that is to be read under another identity. */
+/** Returns the definition as XML with a temporary name, UUID and bridge name. */
 export function disguised(definition: XmlElement, as: DefinitionIdentity): string {
   let root = withChild(definition, newElement("name", {}, [as.name]));
   root = withChild(root, newElement("uuid", {}, [as.uuid]));
@@ -73,14 +73,14 @@ export function disguised(definition: XmlElement, as: DefinitionIdentity): strin
   const sysinfo = childNamed(root, "sysinfo");
   const system = sysinfo && childNamed(sysinfo, "system");
   if (sysinfo === undefined || system === undefined) return writeXml(root);
-  // libvirt takes no other UUID there than the guest's own.
+  // libvirt requires the sysinfo UUID to equal the guest's.
   const children = system.children.map((node) => {
     return typeof node !== "string" && attributeOf(node, "name") === "uuid" ? withText(node, as.uuid) : node;
   });
   return writeXml(withChild(root, withChild(sysinfo, { ...system, children })));
 }
 
-/** What the hypervisor made of {@link disguised}, as if it were of `definition`. Names also stand in paths. */
+/** Reverses {@link withTemporaryIdentity} in the hypervisor's output, including where the name is part of a path. */
 export function undisguised(xml: string, as: DefinitionIdentity, definition: XmlElement): string {
   const parse = parseXml(xml);
   if (!parse.ok) return xml;
@@ -102,7 +102,7 @@ function renamed(element: XmlElement, name: (text: string) => string): XmlElemen
   return { ...element, attributes, children };
 }
 
-/** Names of network devices have 15 letters at most. */
+/** Derives a temporary bridge name. Network device names are limited to 15 characters. */
 function bridgeOf({ uuid }: DefinitionIdentity): string {
   return `rd${uuid.replaceAll("-", "").slice(0, 12)}`;
 }

@@ -1,12 +1,13 @@
 /**
- * What a disk on the network does when its server does not answer. libvirt's default hands the guest an I/O error, and most guests then make their
- * file system read-only. With `stop` QEMU pauses the guest and keeps the request, which is repeated when the guest goes on.
+ * Sets the error policy of network disks. By default libvirt passes an I/O error to the guest when the server does not
+ * respond, and most guests then make their file system read-only. With `stop`, QEMU pauses the guest and retries the
+ * request when the guest resumes.
  */
 import { attributeOf, childNamed, newElement, withAttribute, withChild, type XmlElement } from "./xml-tree.ts";
 
 const ofQemu: ReadonlySet<string> = new Set(["kvm", "qemu", "hvf"]);
 
-/** The definition in which each disk that QEMU reaches over the network waits for its server, unless policy states what it does. */
+/** Sets the error policy `stop` on each network disk of a QEMU guest, unless policy states an error policy. */
 export function withStopOnError(domain: XmlElement): XmlElement {
   const devices = childNamed(domain, "devices");
   if (devices === undefined || !ofQemu.has(attributeOf(domain, "type") ?? "")) return domain;

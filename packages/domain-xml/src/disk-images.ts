@@ -1,4 +1,3 @@
-/** Which image a disk is on: its source, format and backing chain, as opposed to how the guest sees the disk. */
 import { isEqual } from "./element-outline.ts";
 import { readDisk } from "./guest-disks.ts";
 import {
@@ -12,13 +11,12 @@ import {
   type XmlElement,
 } from "./xml-tree.ts";
 
-/** The disks of a definition that have a source, by target such as `vda`. */
+/** Returns the definition's disks that have a source, by target such as `vda`. */
 export function disksByTarget(domain: XmlElement): ReadonlyMap<string, XmlElement> {
   const disks = childrenNamed(childNamed(domain, "devices") ?? domain, "disk").filter((disk) => readDisk(disk));
   return new Map(disks.map((disk) => [targetOf(disk), disk]));
 }
 
-/** The definition with each disk replaced by what `change` returns for it. */
 export function mapDisks(domain: XmlElement, change: (disk: XmlElement, target: string) => XmlElement): XmlElement {
   const devices = childNamed(domain, "devices");
   if (devices === undefined) return domain;
@@ -40,13 +38,13 @@ export function imageFormat(disk: XmlElement): string | undefined {
   return childNamed(disk, "driver")?.attributes.get("type");
 }
 
-/** The images below a disk's own, topmost first. */
+/** Returns a disk's backing images, topmost first. */
 export function backingChain(disk: XmlElement): readonly XmlElement[] {
   const store = childNamed(disk, "backingStore");
   return store === undefined || readDisk(store) === undefined ? [] : [store, ...backingChain(store)];
 }
 
-/** A path, `pool/volume`, or `protocol://server/name`. */
+/** Describes a disk's source as a path, `pool/volume` or `protocol://server/name`. */
 export function describeSource(disk: XmlElement): string {
   const { place = "no image", protocol, servers = [] } = readDisk(disk) ?? {};
   return protocol === undefined ? place : `${protocol}://${servers.join(",")}/${place === "-" ? "" : place}`;
@@ -55,7 +53,10 @@ export function describeSource(disk: XmlElement): string {
 /** Protocols whose servers are interchangeable entry points to one cluster. */
 const clustered: ReadonlySet<string | undefined> = new Set(["rbd", "gluster"]);
 
-/** Whether two disks or backing stores name the same source. A port that only one states is libvirt's default. */
+/**
+ * Whether two disks or backing stores name the same source. A port that only one of them states is assumed to be
+ * libvirt's default.
+ */
 export function sameSource(left: XmlElement, right: XmlElement): boolean {
   const [one = [], other = []] = [left, right].map((disk) => readDisk(disk)?.servers);
   const matches = (a: string, b: string) => a === b || a.startsWith(`${b}:`) || b.startsWith(`${a}:`);
@@ -83,7 +84,7 @@ export function sameImage(left: XmlElement, right: XmlElement): boolean {
   return sameChain && sameSource(left, right) && imageFormat(left) === imageFormat(right);
 }
 
-/** `disk` with the format and backing chain of `current`. */
+/** Returns `disk` with the format and backing chain of `current`. */
 export function withLayoutOf(disk: XmlElement, current: XmlElement): XmlElement {
   const chained = withPartOf(disk, current, "backingStore");
   if (imageFormat(disk) === imageFormat(current)) return chained;
@@ -92,7 +93,7 @@ export function withLayoutOf(disk: XmlElement, current: XmlElement): XmlElement 
   return withChild(chained, withAttribute(driver, "type", imageFormat(current)));
 }
 
-/** `disk` on the image of `current`. Credentials and encryption belong to the image. */
+/** Returns `disk` with the image of `current`, including the image's credentials and encryption. */
 export function withImageOf(disk: XmlElement, current: XmlElement): XmlElement {
   const typed = withAttribute(withLayoutOf(disk, current), "type", attributeOf(current, "type"));
   return ["source", "auth", "encryption"].reduce((result, name) => withPartOf(result, current, name), typed);
@@ -103,7 +104,9 @@ function withPartOf(disk: XmlElement, current: XmlElement, name: string): XmlEle
   return part === undefined ? withoutChildren(disk, name) : withChild(disk, part);
 }
 
-/** `definition` with each disk on the overlay that `running` has on top of its image, where there is one. */
+/**
+ * Returns `definition` with each disk switched to the overlay that `running` has on top of its image, if there is one.
+ */
 export function onOverlays(definition: XmlElement, running: XmlElement): XmlElement {
   const disks = disksByTarget(running);
   return mapDisks(definition, (disk, target) => {

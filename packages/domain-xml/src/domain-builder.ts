@@ -1,8 +1,8 @@
 /**
- * A definition for a guest of which policy states only resources: so many processors, so much memory, a disk. The rest
- * is what a person would choose today: the host's own kind of processor, its current machine type, paravirtual devices,
- * a serial console, a channel for a guest agent, ACPI so that the guest hears a request to power off, no display.
- * Everything that a guest keeps for life (UUID, MAC) comes from its name, so any host builds the same guest.
+ * Builds a definition for a guest whose policy states only resources: vCPUs, memory and a disk. The rest are modern
+ * defaults: the host's CPU model, its current machine type, paravirtual devices, a serial console, a guest agent
+ * channel, ACPI for graceful shutdown, and no display. The UUID and MAC address are derived from the guest's name, so
+ * every host builds the same guest.
  */
 import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
 import { seedDisk, userDataElement } from "./cloud-seed.ts";
@@ -11,32 +11,30 @@ import { guestMac, guestUuid } from "./uuid.ts";
 import { builtMachine } from "./vmware/machine-building.ts";
 import { newElement, type XmlElement } from "./xml-tree.ts";
 
-/** What policy says of a guest without XML. */
 export interface BuildRequest {
   readonly name: string;
   readonly type: GuestType;
   /** @default 1 */
   readonly cpus?: number;
-  /** @default 1 GiB, with which the installers and cloud images of today start */
+  /** @default 1 GiB, which is enough for current installers and cloud images */
   readonly memoryKib?: number;
   /** Absolute path of the qcow2 disk. @default none: the guest boots from its network */
   readonly diskPath?: string;
-  /** Absolute path of an image that tells the guest who it is at its first boot, as cloud-init reads it. @default none */
+  /** Absolute path of a cloud-init seed image for the guest's first boot. @default none */
   readonly seedPath?: string;
-  /** Gives the guest a seed that its host builds, in place of `seedPath`, and a display. @default none */
+  /** Gives the guest a display, and a cloud-init seed that its host builds in place of `seedPath`. @default none */
   readonly login?: CloudLogin;
-  /** What the disk's image boots from. @default "bios", where the processor has one */
+  /** The firmware that the disk image needs. @default "bios" on architectures that have one */
   readonly firmware?: "bios" | "efi";
-  /** The virtual network of its interface. @default none: the guest has no interface */
+  /** The virtual network of the guest's interface. @default none: the guest has no interface */
   readonly network?: string;
   /** Addresses and host name that policy states; they are recorded in the metadata. */
   readonly interface?: EnvironmentInterface;
   readonly capabilities: HostCapabilities;
-  /** Keeps two fleets' UUIDs and MACs apart. */
+  /** Keeps the UUIDs and MAC addresses of different fleets distinct. */
   readonly identitySeed: string;
 }
 
-/** A definition with what the user should know of it, or why there is none. */
 export type BuildResult =
   | { readonly ok: true; readonly domain: XmlElement; readonly warnings: readonly string[] }
   | { readonly ok: false; readonly code: "NEEDS_SPEC" | "CAPABILITIES_UNUSABLE"; readonly message: string };
@@ -46,14 +44,14 @@ export const metadataNamespace = "urn:berth:guest:1";
 
 const memoryKibDefault = 1 << 20;
 
-/** `<domain type=...>` in order of preference, for the guest types that can be built. */
+/** `<domain type=...>` values in order of preference, for the guest types that can be built. */
 const buildable: Partial<Record<GuestType, readonly string[]>> = {
   kvm: ["kvm", "qemu"],
   test: ["test"],
   xen: ["xen"],
 };
 
-/** The definition of a guest that libvirt can start as it stands. */
+/** Builds a complete definition that libvirt can start. */
 export function buildDomain(request: BuildRequest): BuildResult {
   if (request.type === "esx")
     return { ok: true, domain: builtMachine(request), warnings: buildWarnings(request, "vmware") };
@@ -78,7 +76,7 @@ function buildWarnings(request: BuildRequest, type: string): string[] {
   return warnings;
 }
 
-/** The host's own processor before others, full virtualisation before paravirtual. */
+/** Prefers the host's own architecture, and then full virtualization over paravirtualization. */
 function chooseKind(capabilities: HostCapabilities, type: string): GuestKind | undefined {
   const fitting = capabilities.guests.filter((guest) => guest.domains.some((domain) => domain.type === type));
   const own = fitting.filter((guest) => guest.arch === capabilities.arch);
@@ -98,7 +96,7 @@ function domainElement(request: BuildRequest, type: string, kind: GuestKind): Xm
     isHvm ? undefined : newElement("bootloader", {}, ["pygrub"]),
     osElement(request, kind),
     isHvm ? featuresElement(kind) : undefined,
-    // The same model on every start and on every host that has it, unlike the processor passed through.
+    // Unlike host-passthrough, host-model gives the guest the same CPU on every host that supports the model.
     type === "kvm" || room !== undefined
       ? newElement("cpu", { mode: type === "kvm" ? "host-model" : undefined }, [room?.numa])
       : undefined,
@@ -113,18 +111,21 @@ function domainElement(request: BuildRequest, type: string, kind: GuestKind): Xm
 const isX86 = ({ arch }: GuestKind) => arch === "x86_64" || arch === "i686";
 const isQemu = (type: string) => type === "kvm" || type === "qemu";
 
-/** With ACPI a guest hears a request to power off, and devices can be plugged in. */
+/** Enables ACPI, which the guest needs for shutdown requests and hot-plug. */
 function featuresElement(kind: GuestKind): XmlElement | undefined {
   if (isX86(kind)) return newElement("features", {}, [newElement("acpi"), newElement("apic")]);
   return needsEfi(kind) ? newElement("features", {}, [newElement("acpi")]) : undefined;
 }
 
-/** How much larger than it starts a guest can become while it runs. @default 4 times: what is not used costs some KiB */
+/** Factor by which a running guest's vCPUs and memory can grow. Unused headroom costs only a few KiB. */
 const growthMax = 4;
-/** Above it QEMU needs an IOMMU in the guest. */
+/** With more vCPUs, QEMU needs an IOMMU in the guest. */
 const vcpusMax = 240;
 
-/** Processors are plugged in one by one, memory as DIMMs, which need a NUMA cell to belong to. */
+/**
+ * Returns the elements that allow hot-plug. vCPUs are added one by one; memory is added as DIMMs, which need a NUMA
+ * cell.
+ */
 function roomToGrow({ cpus = 1, memoryKib = memoryKibDefault }: BuildRequest) {
   const most = Math.max(cpus, Math.min(vcpusMax, cpus * growthMax));
   const cell = { id: "0", cpus: most === 1 ? "0" : `0-${most - 1}`, memory: String(memoryKib), unit: "KiB" };
@@ -135,7 +136,10 @@ function roomToGrow({ cpus = 1, memoryKib = memoryKibDefault }: BuildRequest) {
   };
 }
 
-/** Those with which a PC keeps time while its host is busy: missed ticks are made up for, and the timer that costs most is off. */
+/**
+ * Timers that keep an x86 guest's time accurate on a busy host: missed ticks are made up, and the expensive HPET is
+ * off.
+ */
 function timers(): XmlElement[] {
   return [
     newElement("timer", { name: "rtc", tickpolicy: "catchup" }),
@@ -144,7 +148,10 @@ function timers(): XmlElement[] {
   ];
 }
 
-/** On `q35` and `virt` each device that is plugged in needs a port that was there at the start. @default 14: half of them stay free */
+/**
+ * Number of PCIe root ports. On `q35` and `virt`, each hot-plugged device needs a port that existed at boot; half of
+ * these stay free.
+ */
 const portsCount = 14;
 
 function ports(machine: string | undefined): XmlElement[] {
@@ -171,18 +178,18 @@ function osElement(request: BuildRequest, kind: GuestKind): XmlElement {
   ]);
 }
 
-/** The machine `virt` has no other firmware that boots from a disk. */
+/** On the machine type `virt`, only UEFI can boot from a disk. */
 function needsEfi(kind: GuestKind): boolean {
   return kind.osType === "hvm" && machineOf(kind) === "virt";
 }
 
-/** A new disk is empty, so the network comes after it and not instead of it. */
+/** The network comes after the disk as a fallback, because a new disk is empty. */
 function bootOrder(request: BuildRequest): string[] {
   const disk = request.diskPath === undefined ? [] : ["hd"];
   return request.network === undefined ? disk : [...disk, "network"];
 }
 
-/** What policy says of addresses, host name and login; undefined if it says nothing. */
+/** Returns the metadata element with the policy's addresses, hostname and login, or undefined if policy states none. */
 export function metadataElement(guest: Pick<BuildRequest, "interface" | "login">): XmlElement | undefined {
   if (guest.interface === undefined && guest.login === undefined) return undefined;
   return newElement("metadata", {}, [
@@ -201,7 +208,7 @@ function cloudDevices({ name, login, seedPath }: BuildRequest, kind: GuestKind):
   if (login === undefined) return seedPath === undefined ? [] : [seedElement(seedPath)];
   return [
     seedDisk(name),
-    // The display has no password, so it is not on a port that every local user can reach.
+    // The display has no password, so it listens on a socket instead of a port that every local user can reach.
     newElement("graphics", { type: "vnc" }, [newElement("listen", { type: "socket" })]),
     newElement("video", {}, [newElement("model", { type: isX86(kind) ? "vga" : "virtio" })]),
   ];
@@ -232,7 +239,7 @@ function devices(request: BuildRequest, type: string, kind: GuestKind): (XmlElem
 function diskElement(path: string, type: string): XmlElement {
   const target = type === "xen" ? { dev: "xvda", bus: "xen" } : { dev: "vda", bus: "virtio" };
   return newElement("disk", { type: "file", device: "disk" }, [
-    // What the guest frees, the host gets back.
+    // With `unmap`, blocks that the guest discards are freed on the host.
     newElement("driver", {
       name: "qemu",
       type: "qcow2",

@@ -1,54 +1,58 @@
-/** The texts that take part in an edit of a definition, what comes out of it, and how they are made ready to be compared. */
 import { type LiveCall, liveContainers, sameAttribute } from "./element-kinds.ts";
 import { attributeOf, childNamed, newElement, withAttribute, withoutChildren, type XmlElement } from "./xml-tree.ts";
 
-/** One thing that was changed. */
 export interface Difference {
-  /** Such as `devices/disk[vda]/source@file`; `@type` is an attribute of the root. */
+  /** The changed element or attribute, such as `devices/disk[vda]/source@file`. `@type` is an attribute of the root. */
   readonly path: string;
-  /** `undefined`: it goes. */
+  /** The new value, or `undefined` if it is removed. */
   readonly wanted: string | undefined;
-  /** `undefined`: it was not there. */
+  /** The old value, or `undefined` if there was none. */
   readonly observed: string | undefined;
-  /** What is to be done to what runs, where there may be a call for it. The same object for all differences of one device. */
+  /** The live change that may apply this difference. All differences of one device share the same object. */
   readonly part?: PartChange;
 }
 
-/** What is to be done to a part of what runs that changes by itself: a device, a title, an entry of a network. */
+/** A live change of one part of a running guest or network, such as a device, a title or a DHCP entry. */
 export interface PartChange {
   readonly call: LiveCall;
   readonly how: "attach" | "detach" | "update";
-  /** What is to come, or what is there, changed where it is an update. */
+  /** The element to attach, the element to detach, or the updated element. */
   readonly element: XmlElement;
 }
 
-/** The changed definition, and in what it differs from the one before. */
+/** The merged definition, and its differences from the original. */
 export interface DefinitionEdit {
   readonly definition: XmlElement;
   readonly differences: readonly Difference[];
 }
 
-/** The same element in the texts that take part. */
+/** The same element in each version that takes part in a merge. */
 export interface EditTexts {
-  /** What there was; `undefined` for all that is new. */
+  /** The previous version; `undefined` for a new element. */
   readonly from: XmlElement | undefined;
-  /** What there is to be. */
+  /** The desired version. */
   readonly to: XmlElement;
-  /** What is changed. */
+  /** The version to which the changes are applied. */
   readonly onto: XmlElement;
-  /** What policy says of it in its own words, and what it said before. */
+  /** The element as policy states it, before normalization. `statedBefore` is the same for the previous policy. */
   readonly stated: XmlElement | undefined;
   readonly statedBefore?: XmlElement | undefined;
 }
 
 /**
- * `changes`: all that differs between `from` and `to`. `stated`: what policy states, wherever the definition has it otherwise; the
- * rest is the operator's. `owned`: moreover the lists of a network are complete. `running`: as `changes`, but
- * `onto` is what runs, in which libvirt calls many things otherwise: whatever it does not have yet counts.
+ * Which differences a merge applies:
+ * - `changes`: everything that differs between `from` and `to`.
+ * - `stated`: everything that policy states and the definition has differently; the rest belongs to the operator.
+ * - `owned`: as `stated`, and a network's lists lose the entries that policy does not state.
+ * - `running`: as `changes`, but `onto` is the live definition. libvirt rewrites many values there, so every change
+ *   that it does not have yet counts.
  */
 export type EditScope = "changes" | "stated" | "owned" | "running";
 
-/** The texts with all containers that one of them has, so that what is in them is compared and not the container. */
+/**
+ * Adds each container element to the versions that lack it, so that the merge compares the contents and not the
+ * container.
+ */
 export function withContainers(texts: EditTexts): EditTexts {
   const all = [texts.from, texts.to, texts.onto];
   const names = [...liveContainers].filter((name) => all.some((text) => text !== undefined && childNamed(text, name)));
@@ -61,13 +65,13 @@ export function withContainers(texts: EditTexts): EditTexts {
   return { ...texts, from: texts.from && fill(texts.from), to: fill(texts.to), onto: fill(texts.onto) };
 }
 
-/** Whether an attribute says the same in both, absent in both included. */
+/** Whether an attribute has an equivalent value in both elements, or is absent from both. */
 export function sameValue(name: string, left: XmlElement, right: XmlElement): boolean {
   const value = attributeOf(left, name);
   return value === undefined ? attributeOf(right, name) === undefined : sameAttribute(name, left, right);
 }
 
-/** A processor of another kind has no use for the model of the one before, nor for what was switched on or off in it. */
+/** If the CPU mode changes, removes the model and features of the previous mode from `onto`. */
 export function forProcessor(path: string, texts: EditTexts, scope: EditScope): EditTexts {
   const isSameKind = !texts.to.attributes.has("mode") || sameValue("mode", texts.to, texts.onto);
   if (path !== "domain/cpu" || scope === "changes" || isSameKind) return texts;
@@ -76,7 +80,6 @@ export function forProcessor(path: string, texts: EditTexts, scope: EditScope): 
   return { ...texts, onto };
 }
 
-/** An element that only holds these. */
 export const listOf = (children: readonly XmlElement[]): XmlElement => ({
   name: "",
   attributes: new Map(),

@@ -1,13 +1,12 @@
 /**
- * Which wanted element is which observed one. libvirt puts devices in its own order, so a disk is known by where the
- * guest sees it (`vda`), an interface by its MAC where policy states one, a serial port by its number. What has no
- * name of its own is matched by position among what is left of its kind.
+ * Matches wanted elements with observed ones. libvirt reorders devices, so a disk is identified by its target (`vda`),
+ * an interface by its MAC address if policy states one, and a serial port by its number. Elements without a key are
+ * matched by position among the remaining elements of their kind.
  */
 import { kindOf } from "./element-kinds.ts";
 import { outlineOf } from "./element-outline.ts";
 import { attributeOf, descend, elementsOf, type XmlElement } from "./xml-tree.ts";
 
-/** A wanted element and its observed counterpart, `undefined` where there is none. */
 export interface ElementPair {
   readonly wanted: XmlElement;
   readonly observed: XmlElement | undefined;
@@ -16,13 +15,14 @@ export interface ElementPair {
 /** The children of two matched elements, paired. */
 export interface Pairing {
   readonly pairs: readonly ElementPair[];
-  /** Observed elements that no wanted one is about. */
+  /** Observed elements that match no wanted element. */
   readonly extra: readonly XmlElement[];
 }
 
 /**
- * Pairs the child elements of two matched elements; `path` is that of the parents, such as `domain/devices`. First those that say the
- * very same, so that two of a kind without a name are not mistaken for each other, then by identity, then in order.
+ * Pairs the children of two matched elements; `path` is the parents' path, such as `domain/devices`. Identical children
+ * are paired first, so that two keyless elements of one kind are not confused. The rest are paired by key, and then by
+ * order.
  */
 export function pairChildren(path: string, wanted: XmlElement, observed: XmlElement | undefined): Pairing {
   const left = new Set(observed === undefined ? [] : elementsOf(observed));
@@ -61,8 +61,8 @@ export function pairChildren(path: string, wanted: XmlElement, observed: XmlElem
 }
 
 /**
- * As {@link pairChildren}, by way of what there was before: a device that is new to policy and has no name is not taken for one that others
- * plugged in.
+ * Like {@link pairChildren}, but matches through the previous version, so that a keyless device that is new in policy
+ * is not confused with one that others attached.
  */
 export function pairByWayOf(path: string, before: XmlElement, wanted: XmlElement, observed: XmlElement): Pairing {
   const earlier = pairChildren(path, wanted, before).pairs;
@@ -86,7 +86,7 @@ function isTheSame(path: string, { wanted, observed }: ElementPair): boolean {
   return observed !== undefined && outlineOf(wanted) === outlineOf(observed);
 }
 
-/** The next unmatched element of the kind; for kinds with several sorts, the next of that sort. */
+/** Returns the next unmatched element of the same kind, and with the same `sort` attribute if the kind has one. */
 function firstOf(path: string, left: ReadonlySet<XmlElement>, wanted: XmlElement): XmlElement | undefined {
   const { sort } = kindOf(path, wanted.name);
   for (const candidate of left) {
@@ -97,17 +97,20 @@ function firstOf(path: string, left: ReadonlySet<XmlElement>, wanted: XmlElement
   return undefined;
 }
 
-/** What a stated identity is not found under is absent, and not any other of its kind; but an address may just change. */
+/**
+ * Whether the element may be matched only by its key. Kinds whose key can change, such as IP addresses, may also be
+ * matched by order.
+ */
 function hasStrictIdentity(path: string, element: XmlElement): boolean {
   return kindOf(path, element.name).rekeys !== true && identityOf(path, element) !== undefined;
 }
 
-/** A text that is the same for the same thing, or `undefined` for what has no name of its own. */
+/** Returns the element's key, or `undefined` if it has none. */
 function identityOf(path: string, element: XmlElement): string | undefined {
   return kindOf(path, element.name).key?.(element);
 }
 
-/** How a person calls the element in a path: `disk[vda]`, `interface[52:54:00:00:00:01]`, or its kind alone. */
+/** Returns the element's label in a difference path: `disk[vda]`, `interface[52:54:00:00:00:01]`, or just its name. */
 export function labelOf(path: string, element: XmlElement): string {
   if (element.name === "hostdev") return hostDeviceLabel(element);
   if (kindOf(path, element.name).rekeys === true) return element.name;

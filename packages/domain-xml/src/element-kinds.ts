@@ -1,16 +1,21 @@
 /**
- * All that is particular about a kind of element, one row each: how one is told from others of its kind, what is changed as one value, which
- * spellings of it mean the same, what libvirt adds by itself, and by which call it changes in what runs. What has no row is an element like any other: it is known by its place
- * among its kind, changed part by part, and taken by the next start.
+ * A table of rules for each kind of element: how it is identified, whether it changes as a single value, which
+ * spellings are equivalent, whether libvirt adds it by default, and which call changes it live. An element without a
+ * row is identified by its position among its kind, is merged part by part, and takes effect at the next start.
  */
 import { normalAddress } from "./ip-address.ts";
 import { isSameAttribute, isSameText, type ValueForm } from "./value-forms.ts";
 import { attributeOf, childNamed, elementsOf, textOf, withoutChildren, type XmlElement } from "./xml-tree.ts";
 
 /**
- * The call with which an element comes, goes or changes while the guest or network runs. `device`: attach, detach and update device.
- * `title`, `description`, `note`: set metadata. `vcpus`, `memory`: set vCPUs and memory. `iothreads`: add and delete I/O threads. The pins: on which
- * processors of the host a thread runs. The limits: set scheduler and memory parameters. The others are sections of a network, called as virsh does.
+ * The libvirt call that adds, removes or changes an element while the guest or network runs:
+ * - `device`: attach, detach and update device.
+ * - `title`, `description`, `note`: set metadata.
+ * - `vcpus`, `memory`: set vCPUs and memory.
+ * - `iothreads`: add and delete I/O threads.
+ * - `pin-*`: pin a thread to host CPUs.
+ * - `cpu-limit`, `memory-limits`: set scheduler and memory parameters.
+ * - The others are network sections, named as in virsh.
  */
 export type LiveCall =
   | "device"
@@ -27,33 +32,44 @@ export type LiveCall =
   | "memory-limits"
   | NetworkSection;
 
-/** What of an active network can be changed by itself. */
+/** The sections of an active network that can be updated live. */
 export type NetworkSection = "ip-dhcp-host" | "ip-dhcp-range" | "dns-host" | "dns-txt" | "dns-srv" | "portgroup";
 
-/** One row. */
 export interface ElementKind {
-  /** The same text for the same thing, `undefined` for one that has no name of its own. @default none has */
+  /** Returns the key that identifies an element, or `undefined` if it has none. @default no element has a key */
   readonly key?: (element: XmlElement) => string | undefined;
-  /** It is the same thing still when its key changes. @default another key is another thing */
+  /** An element keeps its identity when its key changes. @default another key means another element */
   readonly rekeys?: true;
-  /** What has no key is matched in order only with one that has the same value here. @default with any of the kind */
+  /**
+   * An attribute whose value must be equal for keyless elements to be matched by order. @default any element of the
+   * kind matches
+   */
   readonly sort?: string;
-  /** There may be several without a name. @default false: what others added is what policy adds later */
+  /**
+   * There may be several keyless elements of this kind. @default false: an element that others added matches the one
+   * that policy adds later
+   */
   readonly several?: true;
   /**
-   * `value`: changed as a whole. `list`: all of the kind together are one value, whose order counts. `identity`: never changed.
-   * @default part by part
+   * `value`: replaced as a whole. `list`: all elements of the kind form one ordered value. `identity`: never changed.
+   * @default merged part by part
    */
   readonly unit?: "value" | "list" | "identity";
-  /** libvirt adds such elements, and chooses what is in them, where policy states none. @default false */
+  /** libvirt adds such elements by default if policy states none. @default false */
   readonly filledIn?: true;
-  /** Attributes that libvirt numbers anew whenever it reads the definition, whatever is stated. @default none */
+  /** Attributes that libvirt renumbers whenever it parses the definition, whatever their stated value. @default none */
   readonly numbered?: readonly string[];
-  /** libvirt adds none, so a complete definition of a network has all of them. Of a guest the rest is the operator's. @default false */
+  /**
+   * libvirt never adds such elements, so a network's policy lists all of them and others are removed. In a guest, extra
+   * elements belong to the operator. @default false
+   */
   readonly complete?: true;
-  /** @default none: the next start takes it */
+  /** The call that changes the element live. @default none: a change takes effect at the next start */
   readonly live?: LiveCall;
-  /** Stands in the row of the name alone: a value is read the same way wherever it is. @default `word` */
+  /**
+   * How values are compared. Set only in rows keyed by a bare name, because a value is compared the same way
+   * everywhere. @default `word`
+   */
   readonly form?: ValueForm;
 }
 
@@ -73,7 +89,10 @@ const byChild =
 
 const byAddress: Identify = (element) => normalAddress(attributeOf(element, "address") ?? "");
 
-/** By path from the root; `*` stands for any name, a name alone for that element wherever it is, and one with `@` for an attribute. */
+/**
+ * Rules by path from the root. `*` matches any name, a bare name matches that element anywhere, and `@name` matches an
+ * attribute.
+ */
 const elementKinds: Readonly<Record<string, ElementKind>> = {
   "domain/name": { unit: "identity" },
   "domain/uuid": { unit: "identity" },
@@ -198,32 +217,33 @@ const elementKinds: Readonly<Record<string, ElementKind>> = {
 
 const ordinary: ElementKind = {};
 
-/** Whether libvirt numbers this attribute of the element at `path` by itself. */
+/** Whether libvirt renumbers this attribute of the element at `path`. */
 export function isNumbered(path: string, attribute: string): boolean {
   return elementKinds[path]?.numbered?.includes(attribute) === true;
 }
 
-/** How the text of an element with this name is read, or the value of an attribute, whose name begins with `@`. */
+/** Returns the value form of an element's text, or of an attribute if `name` begins with `@`. */
 export function formOf(name: string): ValueForm {
   return elementKinds[name]?.form ?? "word";
 }
 
-/** Whether the own texts of two elements mean the same. */
 export function sameText(left: XmlElement, right: XmlElement): boolean {
   return isSameText(formOf(left.name), left, right);
 }
 
-/** Whether an attribute that `left` states means the same in `right`. */
 export function sameAttribute(name: string, left: XmlElement, right: XmlElement): boolean {
   return isSameAttribute(formOf(`@${name}`), name, left, right);
 }
 
-/** The row of an element with this name among the children of `parent`, a path such as `domain/devices`. */
+/** Returns the rules for the child `name` of `parent`, which is a path such as `domain/devices`. */
 export function kindOf(parent: string, name: string): ElementKind {
   return elementKinds[`${parent}/${name}`] ?? elementKinds[`${parent}/*`] ?? elementKinds[name] ?? ordinary;
 }
 
-/** Elements of the root that hold what changes while it runs: whether one is there at all says nothing by itself. */
+/**
+ * Children of the root that contain live-changeable elements. The presence of such a container is not itself a
+ * difference.
+ */
 export const liveContainers: ReadonlySet<string> = new Set(
   Object.entries(elementKinds).flatMap(([path, { live }]) => {
     const [root, container, element] = path.split("/");
@@ -236,14 +256,17 @@ function controller(element: XmlElement): string | undefined {
   return index === undefined ? undefined : `${attributeOf(element, "type")} ${index}`;
 }
 
-/** By all that is stated of the device on the host. One that is known by vendor and product gets the address at which it was found, while it runs. */
+/**
+ * Identifies a host device by its source. For a device selected by vendor and product, the address is ignored, because
+ * libvirt adds it to the live definition.
+ */
 function hostDevice(element: XmlElement): string | undefined {
   const source = childNamed(element, "source");
   if (source === undefined) return undefined;
   return outline(childNamed(source, "vendor") === undefined ? source : withoutChildren(source, "address"));
 }
 
-/** With numbers in one spelling. */
+/** Serializes an element with its numbers in canonical form. */
 function outline(element: XmlElement): string {
   const attributes = [...element.attributes]
     .filter(([name]) => name !== "startupPolicy")

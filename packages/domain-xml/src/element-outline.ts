@@ -1,9 +1,9 @@
-/** All that an element says as one text, so that two elements can be compared, and found, in one step. */
+/** Cache of element outlines: canonical strings by which elements are compared and looked up. */
 import { elementsOf, type XmlElement } from "./xml-tree.ts";
 
 const texts = new WeakMap<XmlElement, string>();
 
-/** All that an element says, whatever the order of its attributes: the same text for the same meaning. */
+/** Serializes an element canonically, independently of the order of its attributes. */
 export function outlineOf(element: XmlElement): string {
   const known = texts.get(element);
   if (known !== undefined) return known;
@@ -17,7 +17,10 @@ export function outlineOf(element: XmlElement): string {
   return `(${text})`;
 }
 
-/** Whether two elements say the same in the same words. */
+/**
+ * Whether two elements are literally equal, apart from attribute order, namespace declarations and surrounding
+ * whitespace.
+ */
 export function isEqual(left: XmlElement | undefined, right: XmlElement | undefined): boolean {
   return left === right || (left !== undefined && right !== undefined && outlineOf(left) === outlineOf(right));
 }

@@ -1,22 +1,22 @@
-/** Elements and values in a few words, for a person who reads a plan. No secret stands in them. */
+/** Short descriptions of elements and values for plan output. Secrets are masked. */
 import { hiddenSecret } from "@berth/model";
 import { formOf } from "./element-kinds.ts";
 import { isSecretAttribute, isSecretElement } from "./secrets.ts";
 import { attributeOf, childNamed, elementsOf, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** The value, or `hidden` in place of a secret. */
+/** Returns the value, or `hidden` in place of a secret. */
 export function shownAttribute(name: string, value: string | undefined, hidden = hiddenSecret): string | undefined {
   return value !== undefined && isSecretAttribute(name) ? hidden : value;
 }
 
-/** The element's text, with its unit where it has one. */
+/** Returns the element's text, with its unit if it has one. */
 export function shownText(element: XmlElement, hidden = hiddenSecret): string {
   if (isSecretElement(element.name)) return hidden;
   const unit = attributeOf(element, "unit") ?? (formOf(element.name) === "size" ? "KiB" : undefined);
   return unit === undefined || textOf(element) === "" ? textOf(element) : `${textOf(element)} ${unit}`;
 }
 
-/** An element in a few words: its text, or what it is made of. */
+/** Summarizes an element by its text, its attributes or the names of its children. */
 export function summaryOf(element: XmlElement): string {
   const text = isSecretElement(element.name) ? hiddenSecret : textOf(element);
   if (text !== "") return text;

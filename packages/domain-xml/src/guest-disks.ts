@@ -1,31 +1,34 @@
 /**
- * The disks of a guest as its definition states them: where each lies, whether the guest alone may write there, and how writes are cached.
+ * Reads a guest's disks from its definition: their location, whether the guest has exclusive write access, and their
+ * cache mode.
  */
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** One disk that is backed by something. */
 export interface GuestDisk {
   /** `<disk type=...>`: file, block, dir, network, volume, nvme, vhostuser, vhostvdpa. */
   readonly type: string;
-  /** Path, device, `pool/volume`, PCI address, or the name that a server has for it. */
+  /** The disk's location: a path, a device, `pool/volume`, a PCI address, or its name on a server. */
   readonly place: string;
-  /** Of a disk that QEMU reaches over the network by itself, such as rbd, iscsi, nbd. */
+  /** The protocol of a disk that QEMU itself reaches over the network, such as rbd, iscsi or nbd. */
   readonly protocol?: string;
-  /** Servers as `name:port` (or `name`), in the order of the text; a socket of this host begins with a slash. */
+  /** Servers as `name:port` or `name`, in definition order. A local socket begins with a slash. */
   readonly servers: readonly string[];
-  /** `<auth>`: the user, and the libvirt secret by its UUID or by the name of its usage. */
+  /** From `<auth>`: the user, and the libvirt secret's UUID or usage name. */
   readonly auth?: { readonly user: string; readonly type: string; readonly uuid?: string; readonly usage?: string };
   /** `<config file=...>` of a Ceph disk. */
   readonly configFile?: string;
-  /** The guest writes, and no other guest may: neither `<readonly/>` nor `<shareable/>`, nor a medium that is only read. */
+  /**
+   * Whether the guest writes to the disk and no other guest may: it is not `<readonly/>`, `<shareable/>` or a read-only
+   * medium.
+   */
   readonly exclusive: boolean;
-  /** `<driver cache=...>`. @default undefined, which QEMU takes for `writeback` */
+  /** `<driver cache=...>`. @default undefined, which QEMU treats as `writeback` */
   readonly cache?: string;
-  /** Where `<disk` stands in the XML; -1 where that is not known. */
+  /** Offset of `<disk` in the XML, or -1 if unknown. */
   readonly offset: number;
 }
 
-/** Every disk with a source, in the order of the definition. An empty drive is none. */
+/** Returns every disk that has a source, in definition order. Empty drives are omitted. */
 export function guestDisks(domain: XmlElement): readonly GuestDisk[] {
   const devices = childNamed(domain, "devices");
   return (devices === undefined ? [] : childrenNamed(devices, "disk")).flatMap((disk) => readDisk(disk) ?? []);
@@ -67,7 +70,7 @@ function placeOf(source: XmlElement): string | undefined {
   if (address !== undefined) return [...address.attributes.values()].join(":");
   const named = ["file", "dev", "dir", "name", "path"].map((name) => attributeOf(source, name));
   const place = named.find((each) => each !== undefined);
-  // An export of an NBD server needs no name.
+  // An NBD export may have no name.
   return place ?? (attributeOf(source, "protocol") === undefined ? undefined : "-");
 }
 
@@ -75,7 +78,8 @@ function serverOf(host: XmlElement, protocol: string | undefined): string {
   const socket = attributeOf(host, "socket");
   if (socket !== undefined) return socket;
   const [name = "localhost", port] = [attributeOf(host, "name")?.toLowerCase(), attributeOf(host, "port")];
-  // Other protocols have the server in their disks' identities, which must not change.
+  // IPv6 addresses are bracketed only for rbd: with other protocols the server is part of the disk's identity, which
+  // must not change.
   const address = protocol === "rbd" && name.includes(":") && !name.startsWith("[") ? `[${name}]` : name;
   return port === undefined ? address : `${address}:${port}`;
 }

@@ -1,12 +1,12 @@
 /**
- * A definition from policy often states no UUID and no MAC. libvirt would draw them by lot on each host, and a guest that
- * moves would come back as another machine. So before a guest is defined for the first time, what is missing is filled in
- * from its name.
+ * Policy often states no UUID or MAC address. libvirt would generate random ones on each host, so a guest would become
+ * a different machine whenever it changed hosts. They are therefore derived from the guest's name before it is first
+ * defined.
  */
 import { guestMac, guestUuid, uuidElement } from "./uuid.ts";
 import { attributeOf, childNamed, newElement, withChild, type XmlElement } from "./xml-tree.ts";
 
-/** The definition with a UUID and with a MAC on each interface, those that policy states unchanged. */
+/** Adds a UUID, and a MAC address to each interface, unless policy states them. */
 export function withGuestIdentity(domain: XmlElement, name: string, identitySeed: string): XmlElement {
   const uuid = newElement("uuid", {}, [guestUuid(name, identitySeed)]);
   const named = uuidElement(domain) === undefined ? withChild(domain, uuid) : domain;
@@ -18,7 +18,7 @@ export function withGuestIdentity(domain: XmlElement, name: string, identitySeed
     if (typeof node === "string" || node.name !== "interface") return node;
     index += 1;
     if (macOf(node) !== undefined) return node;
-    // A card that was taken out of policy leaves a gap, and the next one keeps the MAC that it has.
+    // Skip addresses in use: when a NIC is removed from policy, later NICs keep their MAC addresses.
     while (taken.has(guestMac(name, index, identitySeed))) index += 1;
     return withChild(node, newElement("mac", { address: guestMac(name, index, identitySeed) }));
   });

@@ -16,7 +16,7 @@ import {
 export interface WrittenDisk {
   readonly target: string;
   readonly source: Pick<GuestDisk, "type" | "place" | "protocol" | "servers">;
-  /** The places of its backing images, nearest first, as far as the definition lists them. */
+  /** The locations of the disk's backing images, topmost first, as far as the definition lists them. */
   readonly backing: readonly string[];
 }
 
@@ -30,7 +30,9 @@ export interface FirmwarePlace {
 const targetOf = (disk: XmlElement) => childNamed(disk, "target")?.attributes.get("dev") ?? "";
 const devicesOf = (domain: XmlElement, name: string) => childrenNamed(childNamed(domain, "devices") ?? domain, name);
 
-/** Disks whose contents outlast the guest's run: not read-only, and not `<transient/>`. */
+/**
+ * Returns the disks whose contents persist after the guest stops: those that are neither read-only nor `<transient/>`.
+ */
 export function writtenDisks(domain: XmlElement): readonly WrittenDisk[] {
   return devicesOf(domain, "disk").flatMap((element) => {
     const disk = readDisk(element);
@@ -48,7 +50,7 @@ function backingOf(element: XmlElement): string[] {
   return store === undefined || image === undefined ? [] : [image.place, ...backingOf(store)];
 }
 
-/** The definition with the disk `target` on a qcow2 overlay, whose chain libvirt then reads from the images. */
+/** Switches the disk `target` to a qcow2 overlay. libvirt then reads the backing chain from the images. */
 export function withOverlay(domain: XmlElement, target: string, path: string): XmlElement {
   const devices = childNamed(domain, "devices");
   if (devices === undefined) return domain;
@@ -61,7 +63,10 @@ export function withOverlay(domain: XmlElement, target: string, path: string): X
   return withChild(domain, { ...devices, children });
 }
 
-/** libvirt's defaults (formatdomain, "BIOS bootloader" and "TPM device") apply where the definition names no place. */
+/**
+ * Returns the locations of the UEFI variables and TPM state. libvirt's defaults (formatdomain, "BIOS bootloader" and
+ * "TPM device") apply if the definition names none.
+ */
 export function firmwarePlaces(domain: XmlElement): readonly FirmwarePlace[] {
   const text = (name: string) => textOf(childNamed(domain, name) ?? newElement(name));
   const nvram = descend(domain, "os", "nvram");

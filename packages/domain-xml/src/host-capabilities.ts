@@ -1,31 +1,29 @@
 /**
- * What a hypervisor can run, out of libvirt's capabilities: for each kind of guest its processor, its emulator and its
- * machine types. Asked once per connection; only a guest that Berth builds itself needs it.
+ * Parses libvirt's capabilities: the architecture, emulator and machine types for each kind of guest. They are queried
+ * once per connection, and needed only for guests whose definition Berth builds.
  *
  * Source: https://libvirt.org/formatcaps.html
  */
 import { parseXml } from "./xml-reader.ts";
 import { attributeOf, childNamed, childrenNamed, descend, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** One kind of guest on one kind of processor. */
 export interface GuestKind {
-  /** `hvm` for full virtualisation, `xen` for a paravirtual guest, `exe` for a container. */
+  /** `hvm` for full virtualization, `xen` for a paravirtual guest, `exe` for a container. */
   readonly osType: string;
-  /** Such as `x86_64`. */
+  /** The CPU architecture, such as `x86_64`. */
   readonly arch: string;
-  /** `<domain type=...>` values, such as `qemu` and `kvm`, each with the emulator that serves it where one is stated. */
+  /** `<domain type=...>` values, such as `qemu` and `kvm`, each with its emulator if one is stated. */
   readonly domains: readonly { readonly type: string; readonly emulator?: string }[];
-  /** Machine types by the names that libvirt takes, the hypervisor's order. */
+  /** Machine type names, in the hypervisor's order. */
   readonly machines: readonly string[];
 }
 
-/** What a host can run. `arch` is that of its own processor. */
 export interface HostCapabilities {
   readonly arch: string;
   readonly guests: readonly GuestKind[];
 }
 
-/** Reads a capabilities document; `undefined` for a text that is none. */
+/** Parses a capabilities document. Returns `undefined` for any other input. */
 export function parseCapabilities(xml: string): HostCapabilities | undefined {
   const parse = parseXml(xml);
   if (!parse.ok || parse.root.name !== "capabilities") return undefined;

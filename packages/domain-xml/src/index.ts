@@ -1,4 +1,4 @@
-/** libvirt XML: read, check, change one by what others say, build. Nothing here acts. */
+/** Parses, validates, merges and builds libvirt XML. This package has no side effects. */
 
 export { cloudSeedOf, isSeedPath, seedDirectory, seedDisk } from "./cloud-seed.ts";
 export * from "./comparison-cache.ts";

@@ -1,10 +1,12 @@
 /**
- * IP addresses in one spelling, so that `2001:DB8:0::1` and `2001:db8::1` are the same address.
+ * Normalizes IP addresses, so that `2001:DB8:0::1` equals `2001:db8::1`.
  *
- * Source: RFC 4291 section 2.2 (the spellings of an IPv6 address).
+ * Source: RFC 4291 section 2.2 (text representation of IPv6 addresses).
  */
 
-/** The address with eight groups of hexadecimal digits for IPv6, unchanged for IPv4; `undefined` for other texts. */
+/**
+ * Returns an IPv6 address as eight hexadecimal groups, an IPv4 address unchanged, and `undefined` for other strings.
+ */
 export function normalAddress(text: string): string | undefined {
   if (bitsOfIpv4(text) !== undefined) return text;
   if (!/^[0-9A-Fa-f:]{2,39}$/.test(text) || !text.includes(":")) return undefined;
@@ -19,7 +21,7 @@ export function normalAddress(text: string): string | undefined {
   return groups.map((group) => Number.parseInt(group, 16).toString(16)).join(":");
 }
 
-/** How many leading bits `255.255.255.0` sets; `undefined` for a text that is no netmask. */
+/** Returns the prefix length of a netmask such as `255.255.255.0`, or `undefined` if the string is not a netmask. */
 export function prefixOfNetmask(netmask: string): number | undefined {
   const bits = bitsOfIpv4(netmask);
   if (bits === undefined) return undefined;
@@ -28,7 +30,6 @@ export function prefixOfNetmask(netmask: string): number | undefined {
   return bits.slice(ones).includes("1") ? undefined : ones;
 }
 
-/** 32 binary digits of an IPv4 address. */
 function bitsOfIpv4(text: string): string | undefined {
   const parts = text.split(".");
   if (parts.length !== 4 || parts.some((part) => !/^[0-9]{1,3}$/.test(part) || Number(part) > 255)) return undefined;

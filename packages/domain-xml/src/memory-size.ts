@@ -1,6 +1,6 @@
 /**
- * Sizes in libvirt's XML: a whole number and a unit, in KiB where no unit is stated. `k`, `KiB` are 1024, `KB` is 1000,
- * in any case. Two sizes are the same when they are the same number of KiB, rounded up as libvirt does.
+ * Sizes in libvirt's XML: an integer and a case-insensitive unit, which defaults to KiB. `k` and `KiB` are 1024 bytes,
+ * and `KB` is 1000. Sizes are compared in KiB, rounded up as libvirt does.
  *
  * Source: https://libvirt.org/formatdomain.html#memory-allocation
  */
@@ -9,7 +9,7 @@ import { attributeOf, textOf } from "./xml-tree.ts";
 
 const powers = ["k", "m", "g", "t", "p", "e"];
 
-/** Bytes in one `unit`, or `undefined` for a word that is no unit. */
+/** Returns the number of bytes in one `unit`, or `undefined` for an unknown unit. */
 export function bytesPerUnit(unit: string): bigint | undefined {
   const word = unit.toLowerCase();
   if (word === "b" || word === "byte" || word === "bytes") return 1n;
@@ -20,7 +20,9 @@ export function bytesPerUnit(unit: string): bigint | undefined {
   return rest === "b" ? 1000n ** BigInt(power) : undefined;
 }
 
-/** The size that an element such as `<memory unit='MiB'>512</memory>` states, or `undefined` where it is none. */
+/**
+ * Returns the size of an element such as `<memory unit='MiB'>512</memory>`, or `undefined` if it is not a valid size.
+ */
 export function sizeKib(element: XmlElement): number | undefined {
   const text = textOf(element);
   const unit = bytesPerUnit(attributeOf(element, "unit") ?? "KiB");

@@ -1,22 +1,23 @@
-/** How elements that are new in a definition come into it: in the order that policy has, and with the namespaces of their names. */
+/** Inserts new elements into a definition, in policy order and with the namespace declarations that they need. */
 import type { ElementPair } from "./element-identity.ts";
 import type { XmlElement, XmlNode } from "./xml-tree.ts";
 
-/** An element that is new among the children of another. */
 export interface Newcomer {
   readonly element: XmlElement;
-  /** The child that it comes before; `undefined`: the last. */
+  /** The existing child before which the element is inserted; `undefined` appends it. */
   readonly before: XmlElement | undefined;
 }
 
-/** What is there of the same kind and comes later in policy. The order may count: the first serial port is the guest's console. */
+/**
+ * Returns the next existing element of the same kind in policy order. Order can matter: the first serial port is the
+ * guest's console.
+ */
 export function nextOfKind(pairs: readonly ElementPair[], index: number): XmlElement | undefined {
   const name = pairs[index]?.wanted.name;
   const later = pairs.slice(index + 1);
   return later.find(({ wanted, observed }) => wanted.name === name && observed !== undefined)?.observed;
 }
 
-/** The children with the new ones among them, and with `replaced` ones in their places. */
 export function withNewcomers(
   children: readonly XmlNode[],
   added: readonly Newcomer[],
@@ -28,7 +29,10 @@ export function withNewcomers(
   return [...all, ...comingBefore(undefined)];
 }
 
-/** A new element's prefix may stand for a namespace that is named at the root. libvirt leaves out what has none. */
+/**
+ * Copies missing namespace declarations to the root. A new element's prefix may need them, and libvirt drops elements
+ * without a namespace.
+ */
 export function withNamespaces(definition: XmlElement, from: XmlElement): XmlElement {
   const missing = [...from.attributes].filter(
     ([name]) => name.startsWith("xmlns:") && !definition.attributes.has(name),

@@ -1,24 +1,22 @@
 /**
- * What libvirt shows only to those who may change things: passwords of displays, and cookies with which a disk is fetched. They
- * belong into definitions and nowhere else: no plan, report, journal or page shows one.
+ * Secrets that libvirt reveals only on a read-write connection: display passwords, and cookies for network disks. They
+ * belong only in definitions; no plan, report, log or page shows them.
  */
 
 import type { XmlElement, XmlNode } from "./xml-tree.ts";
 
-/** Attributes that are secrets, or say how long one holds. */
+/** Attributes that hold a secret or its expiry time. */
 const secretAttributes: ReadonlySet<string> = new Set(["passwd", "passwdValidTo"]);
 
-/** Whether a value of this attribute is never told. */
 export function isSecretAttribute(name: string): boolean {
   return secretAttributes.has(name);
 }
 
-/** Whether this element's text is never told. */
 export function isSecretElement(name: string): boolean {
   return name === "cookie";
 }
 
-/** A definition as libvirt tells it to those who may only read: without passwords and cookies. */
+/** Returns a definition without passwords and cookies, as libvirt reports it on a read-only connection. */
 export function withoutSecretParts(element: XmlElement): XmlElement {
   const attributes = new Map([...element.attributes].filter(([name]) => !secretAttributes.has(name)));
   const children = element.children.flatMap((node): readonly XmlNode[] => {
@@ -28,7 +26,10 @@ export function withoutSecretParts(element: XmlElement): XmlElement {
   return { ...element, attributes, children };
 }
 
-/** Whether a definition as it is told to readers may have secrets that were left out. May be true where there are none. */
+/**
+ * Whether libvirt may have omitted secrets from XML that was read on a read-only connection. May return false
+ * positives.
+ */
 export function mayHaveSecrets(xml: string): boolean {
   return xml.includes("<graphics") || /protocol=['"](?:https?|ftps?)['"]/.test(xml);
 }

@@ -1,6 +1,6 @@
 /**
- * Mistakes that a person can make in the XML of a promise, found before libvirt is asked: so that they show at
- * `berth check` with their line, and not at three in the morning on the host that takes the guest over.
+ * Validates the XML of a promise without libvirt, so that errors appear in `berth check` with their line, and not
+ * during a failover.
  */
 import {
   type CloudType,
@@ -21,7 +21,7 @@ import { readSwitch } from "./vmware/virtual-switch.ts";
 import { parseXml, parseXmlWithPlaces } from "./xml-reader.ts";
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** `<domain type=...>` values that serve each `environment_type` of libvirt's. */
+/** The valid `<domain type=...>` values for each `environment_type` that is defined by XML. */
 export const domainTypesOf: Readonly<Record<Exclude<GuestType, CloudType>, readonly string[]>> = {
   kvm: ["kvm", "qemu"],
   xen: ["xen"],
@@ -31,14 +31,14 @@ export const domainTypesOf: Readonly<Record<Exclude<GuestType, CloudType>, reado
   zone: ["lxc"],
 };
 
-/** Less than this is hardly ever meant: CFEngine's `env_memory` is in KiB and often taken for MiB. */
+/** Less memory than this is probably an error: CFEngine's `env_memory` is in KiB, and is often mistaken for MiB. */
 const memoryKibLow = 16 * 1024;
 
 /**
- * Everything wrong with the promise's name and XML. Never throws.
- * @param source policy texts by file name, so that a mistake in inline XML shows at its own line. @default none: it
- * shows at the attribute
- * @param parse what `parseXml` made of the XML, where the caller has read it already
+ * Returns all diagnostics for the promise's name and XML. Never throws.
+ * @param source policy source by file name, so that an error in inline XML is reported at its own line. @default none:
+ * errors are reported at the attribute
+ * @param parse the result of `parseXml`, if the caller has already parsed the XML
  */
 export function checkSpec(
   promise: EnvironmentPromise,
@@ -53,13 +53,13 @@ export function checkSpec(
     return [...names, finding(spec, { severity: "error", code, message, offset }, source)];
   }
   if (rootMistakes(promise, parse.root).length === 0) return names;
-  // Only now that something is wrong does it matter where things stand.
+  // Positions are needed only for errors, so the XML is parsed again with offsets only here.
   const placed = parseXmlWithPlaces(spec.xml);
   const mistakes = placed.ok ? rootMistakes(promise, placed.root) : [];
   return [...names, ...mistakes.map((mistake) => finding(spec, mistake, source))];
 }
 
-/** libvirt makes file names of it, and lets `..` lead out of its folders. */
+/** Validates the promiser. libvirt builds file names from it, and `..` would escape libvirt's directories. */
 function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnostic[] {
   if (type === "xen" && name === "Domain-0") {
     const message = '"Domain-0" is the host itself, not a guest.';
@@ -142,7 +142,7 @@ function memoryMistakes(root: XmlElement): SpecError[] {
   return sizes.flatMap(sizeMistakes);
 }
 
-/** The nodes of a NUMA guest say how much each has, and libvirt adds them up. */
+/** Whether the guest's NUMA cells state their memory, which libvirt then adds up. */
 function hasMemoryInCells(root: XmlElement): boolean {
   const processor = childNamed(root, "cpu");
   const numa = processor === undefined ? undefined : childNamed(processor, "numa");

@@ -1,8 +1,6 @@
-/** A mistake at a place in the XML of a promise. */
 import type { Severity } from "@berth/model";
 import type { XmlElement } from "./xml-tree.ts";
 
-/** What is wrong, and where it starts. */
 export interface SpecError {
   readonly severity: Severity;
   readonly code: string;
@@ -12,7 +10,7 @@ export interface SpecError {
   readonly length?: number;
 }
 
-/** An error that is shown at the element's tag. */
+/** Returns an error that is reported at the element's tag. */
 export function mistakeAt(code: string, message: string, at: XmlElement, hint?: string): SpecError {
   const length = at.name.length + 1;
   return { severity: "error", code, message, offset: at.offset, length, ...(hint === undefined ? {} : { hint }) };

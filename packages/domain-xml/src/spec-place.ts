@@ -1,15 +1,18 @@
 /**
- * Where a place in a promise's XML is in the user's files. XML from a file is easy. XML inside the policy was unquoted
- * and had its variables expanded, so the string is looked up again in the policy text: its lines are the XML's lines,
- * and a column holds where nothing before it on that line was expanded.
+ * Maps an offset in a promise's XML to a position in the user's files. For XML from a file this is direct. Inline XML
+ * was unquoted and had its variables expanded, so its string literal is located in the policy source again: the lines
+ * correspond, and a column is exact if nothing before it on that line was expanded.
  */
 import type { EnvironmentSpec, SourcePosition } from "@berth/model";
 import { offsetOf, placeOf } from "./xml-problem.ts";
 
-/** The text of a policy file by name, where the caller has it. */
+/** Returns the source of a policy file by name, if the caller has it. */
 export type SourceLookup = (file: string) => string | undefined;
 
-/** The place of the XML's `offset`; the attribute's place where the XML does not stand in the policy. */
+/**
+ * Returns the source position of the XML's `offset`, or the attribute's position if the XML is not a literal in the
+ * policy.
+ */
 export function placeInSpec(spec: EnvironmentSpec, offset: number, source?: SourceLookup): SourcePosition {
   const { line, column } = placeOf(spec.xml, offset);
   if (spec.path !== undefined) return { file: spec.path, line, column };
@@ -31,12 +34,11 @@ export function placeInSpec(spec: EnvironmentSpec, offset: number, source?: Sour
   };
 }
 
-/** Whether policy and XML have the same characters before `column`. */
 function sameUntil(written: string, expanded: string, column: number): boolean {
   return written.slice(0, column - 1) === expanded.slice(0, column - 1);
 }
 
-/** Offset of the first character inside the string that is the attribute's value, where that string is a definition. */
+/** Returns the offset of the first character inside the attribute's string literal, if that literal is a definition. */
 function literalStart(policy: string, from: SourcePosition): number | undefined {
   const offset = offsetOf(policy, from.line, from.column);
   const before = /^(?:env_spec(?:_file)?)?(?:\s|=>|#[^\n]*\n)*(["'`])\s*[<{]/.exec(policy.slice(offset, offset + 4096));

@@ -1,8 +1,8 @@
 /**
- * UUIDs and MAC addresses that are derived from a guest's name, so that every host that defines the guest gives it the
- * same identity: a guest that moves keeps its licence, its DHCP lease and its name in every monitoring tool.
- * No clock and no random number takes part. The hash is FNV-1a with 128 bits, followed by rounds that spread the last
- * characters; it only has to be even, since nothing secret depends on it.
+ * Derives UUIDs and MAC addresses from a guest's name, so that every host gives the guest the same identity. A guest
+ * that changes hosts thus keeps its license, its DHCP lease and its identity in monitoring tools. No clock or
+ * randomness is involved. The hash is 128-bit FNV-1a, followed by rounds that mix in the last characters; it only has
+ * to be uniform, since nothing secret depends on it.
  *
  * Sources: RFC 9562 (version 8: vendor-specific UUIDs), IEEE 802c (locally administered addresses),
  * http://www.isthe.com/chongo/tech/comp/fnv/
@@ -10,20 +10,26 @@
 
 import { childNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
-/** The `<uuid>` of a definition. An empty one is none, as for libvirt: some tools write it where they have no UUID. */
+/**
+ * Returns a definition's `<uuid>`. As in libvirt, an empty element counts as absent; some tools write one if they have
+ * no UUID.
+ */
 export function uuidElement(definition: XmlElement): XmlElement | undefined {
   const uuid = childNamed(definition, "uuid");
   return uuid === undefined || textOf(uuid) === "" ? undefined : uuid;
 }
 
-/** Lower case with dashes, or `undefined` for a text that is no UUID. libvirt accepts dashes anywhere, and none. */
+/**
+ * Returns a UUID in lower case with dashes, or `undefined` if the string is not a UUID. libvirt accepts dashes
+ * anywhere, or none.
+ */
 export function normalUuid(text: string): string | undefined {
   const digits = text.trim().replaceAll("-", "").toLowerCase();
   if (!/^[0-9a-f]{32}$/.test(digits)) return undefined;
   return `${digits.slice(0, 8)}-${digits.slice(8, 12)}-${digits.slice(12, 16)}-${digits.slice(16, 20)}-${digits.slice(20)}`;
 }
 
-/** The UUID (version 8) of the guest with this name. `seed` keeps two fleets apart. */
+/** Derives the UUID (version 8) of the named guest. `seed` keeps the UUIDs of different fleets distinct. */
 export function guestUuid(name: string, seed: string): string {
   const digits = [...hash(`uuid\n${seed}\n${name}`).toString(16).padStart(32, "0")];
   digits[12] = "8";
@@ -32,8 +38,9 @@ export function guestUuid(name: string, seed: string): string {
 }
 
 /**
- * The MAC address of the guest's interface `index`, from 0. 40 of its 48 bits come from the name: with 10,000 guests
- * the chance that any two share an address is 1 in 20,000; with QEMU's own prefix, 24 bits, it would be certain.
+ * Derives the MAC address of the guest's interface `index`, counted from 0. 40 of its 48 bits come from the hash: with
+ * 10,000 guests the chance of any collision is 1 in 20,000. With QEMU's prefix, which leaves 24 bits, a collision would
+ * be almost certain.
  */
 export function guestMac(name: string, index: number, seed: string): string {
   const wide = hash(`mac\n${seed}\n${name}\n${index}`);

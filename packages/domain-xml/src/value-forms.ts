@@ -1,7 +1,7 @@
 /**
- * The forms that values have, and when two texts in one form say the same. libvirt rewrites what it reads: sizes to KiB, hexadecimal numbers
- * to its own width, MACs to lower case, `pc` to `pc-i440fx-7.2`, processor lists to ranges. Which value has which form stands in the
- * table of element kinds.
+ * Decides whether two spellings of a value are equivalent. libvirt normalizes its input: sizes to KiB, hexadecimal
+ * numbers to a fixed width, MACs to lower case, `pc` to `pc-i440fx-7.2`, and CPU lists to ranges. The table of element
+ * kinds assigns each value its form.
  */
 import { normalAddress, prefixOfNetmask } from "./ip-address.ts";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
@@ -9,8 +9,9 @@ import { normalUuid } from "./uuid.ts";
 import { attributeOf, textOf, type XmlElement } from "./xml-tree.ts";
 
 /**
- * `word`: a name, or a number, MAC, IP address or UUID in any spelling. `exact`: one that may look like a number and is none. `size`: in the unit
- * that stands beside it. `prefix`: the size of a network, stated in one of two ways.
+ * `word`: a name, or any spelling of a number, MAC address, IP address or UUID. `exact`: compared literally, even if it
+ * looks like a number. `size`: scaled by the `unit` attribute. `prefix`: a network size, given as a netmask or a prefix
+ * length.
  */
 export type ValueForm =
   | "word"
@@ -23,7 +24,7 @@ export type ValueForm =
   | "os-type"
   | "uuid";
 
-/** Two texts in this form that are not the same. */
+/** Whether two different strings are equivalent in one form. */
 type Same = (left: string, right: string) => boolean;
 
 const sameTexts: Readonly<Record<Exclude<ValueForm, "size" | "prefix">, Same>> = {
@@ -33,12 +34,11 @@ const sameTexts: Readonly<Record<Exclude<ValueForm, "size" | "prefix">, Same>> =
   machine: sameMachine,
   // QEMU takes only powers of two here, and libvirt rounds up.
   "video-memory": (left, right) => number.test(left) && number.test(right) && roundedUp(left) === roundedUp(right),
-  // libvirt takes the old word "linux" for a paravirtual Xen guest and calls it either name.
+  // libvirt accepts the old name "linux" for a paravirtual Xen guest, and may report either name.
   "os-type": (left, right) => [left, right].every((word) => word === "linux" || word === "xen"),
   uuid: (left, right) => normalUuid(left) === normalUuid(right),
 };
 
-/** Whether the own texts of two elements say the same. */
 export function isSameText(form: ValueForm, left: XmlElement, right: XmlElement): boolean {
   const [one, other] = [textOf(left), textOf(right)];
   const size =
@@ -47,7 +47,6 @@ export function isSameText(form: ValueForm, left: XmlElement, right: XmlElement)
   return one === other || (form !== "size" && form !== "prefix" && form !== "word" && sameTexts[form](one, other));
 }
 
-/** Whether an attribute that `left` states says the same in `right`. */
 export function isSameAttribute(form: ValueForm, name: string, left: XmlElement, right: XmlElement): boolean {
   const [one = "", other] = [attributeOf(left, name), attributeOf(right, name)];
   const size = form === "size" && other !== undefined ? sizeOfAttribute(name, left) : undefined;
@@ -69,7 +68,7 @@ function sameWord(left: string, right: string): boolean {
 
 const number = /^(?:0x[0-9A-Fa-f]{1,12}|[0-9]{1,15})$/;
 const mac = /^[0-9A-Fa-f]{2}(?::[0-9A-Fa-f]{2}){5}$/;
-/** `virbr%d`: libvirt chooses the number. */
+/** A name template such as `virbr%d`, in which libvirt chooses the number. */
 const interfaceTemplate = /^[A-Za-z0-9_-]+%d$/;
 
 function roundedUp(text: string): number {
@@ -77,7 +76,7 @@ function roundedUp(text: string): number {
   return kib <= 1 ? kib : 2 ** Math.ceil(Math.log2(kib));
 }
 
-/** `pc` stands for the newest `pc-i440fx-*` of the host, `q35` for `pc-q35-*`, `virt` for `virt-*`. */
+/** `pc` is an alias for the host's newest `pc-i440fx-*`, `q35` for `pc-q35-*`, and `virt` for `virt-*`. */
 function sameMachine(left: string, right: string): boolean {
   const family = machineFamilies[left] ?? `${left}-`;
   return right.startsWith(family) && !/-[0-9]+\.[0-9]+$/.test(left);
@@ -85,7 +84,7 @@ function sameMachine(left: string, right: string): boolean {
 
 const machineFamilies: Readonly<Record<string, string>> = { pc: "pc-i440fx-", q35: "pc-q35-" };
 
-/** A size that stands in an attribute, in KiB; `undefined` where it is none. */
+/** Returns a size attribute in KiB, or `undefined` if it is not a valid size. */
 export function sizeOfAttributeKib(name: string, element: XmlElement): number | undefined {
   const bytes = sizeOfAttribute(name, element);
   return bytes === undefined ? undefined : Number(bytes / 1024n);
@@ -102,7 +101,7 @@ function prefixOf(element: XmlElement): number | undefined {
   return prefix === undefined ? prefixOfNetmask(attributeOf(element, "netmask") ?? "") : Number(prefix);
 }
 
-/** `0-3,^1` and `0,2,3` are the same processors. */
+/** Compares CPU lists as sets, so that `0-3,^1` equals `0,2,3`. */
 function sameProcessors(left: string, right: string): boolean {
   const members = readProcessors(left);
   const others = readProcessors(right);
@@ -110,7 +109,7 @@ function sameProcessors(left: string, right: string): boolean {
   return [...members].every((processor) => others.has(processor));
 }
 
-/** The processors of a list such as `0-3,^1`; `undefined` for a text that is none. */
+/** Parses a CPU list such as `0-3,^1`. Returns `undefined` if the string is not one. */
 export function readProcessors(text: string): ReadonlySet<number> | undefined {
   const members = new Set<number>();
   for (const part of text.split(",")) {

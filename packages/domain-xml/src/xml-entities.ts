@@ -1,7 +1,7 @@
 /**
- * The five entities of XML and character references, decoded. Others do not exist without a document type.
- * The parsing library is told to leave entities alone: decoded by it, `&#10;` in an attribute would come back as a line
- * feed that the next reader takes for a blank.
+ * Decodes XML's five predefined entities and character references; without a document type there are no others. The
+ * parsing library's own decoding is disabled, because it would turn `&#10;` in an attribute into a line feed that the
+ * next reader normalizes to a space.
  *
  * Source: https://www.w3.org/TR/xml/ (sections 2.2 characters, 3.3.3 attribute values, 4.6 entities).
  */
@@ -10,14 +10,14 @@ import { XmlError } from "./xml-problem.ts";
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the characters that XML forbids
 const forbiddenCharacter = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]/;
 
-/** Where a text holds a character that XML does not allow, -1 where it holds none. */
+/** Returns the offset of the first character that XML forbids, or -1. */
 export function forbiddenCharacterAt(text: string): number {
   return text.search(forbiddenCharacter);
 }
 
 /**
- * The text between tags: line ends are line feeds, entities are decoded.
- * @throws XmlMistake with the offset in `raw`
+ * Decodes element text: normalizes line endings to line feeds and decodes entities.
+ * @throws XmlError with the offset in `raw`
  */
 export function decodeText(raw: string): string {
   const end = raw.indexOf("]]>");
@@ -27,8 +27,9 @@ export function decodeText(raw: string): string {
 }
 
 /**
- * An attribute's value: blanks of any kind are spaces, as XML says; a line feed that is meant is written `&#10;`.
- * @throws XmlMistake with the offset in `raw`
+ * Decodes an attribute value. As XML specifies, literal whitespace becomes a space; an intended line feed is written
+ * `&#10;`.
+ * @throws XmlError with the offset in `raw`
  */
 export function decodeAttribute(raw: string): string {
   const tag = raw.indexOf("<");
@@ -49,7 +50,7 @@ function decodeEntities(raw: string): string {
   });
 }
 
-/** `#10` and `#xA`, where XML allows the character. */
+/** Decodes a character reference such as `#10` or `#xA`, if XML allows the character. */
 function decodeCharacter(name: string): string | undefined {
   const match = /^#(?:x([0-9A-Fa-f]+)|([0-9]+))$/.exec(name);
   if (match === null) return undefined;

@@ -1,26 +1,26 @@
 /**
- * fast-xml-parser behind the guards it needs, its result as elements.
+ * Wraps fast-xml-parser with the checks that it lacks, and converts its result to elements.
  *
- * The library accepts two roots, text behind the root and broken markup, so its validator goes first and what is behind the
- * root is looked at here. It is told to keep order, to parse no values and to leave entities alone.
- * This is the slow way, milliseconds for a definition: `xml-reader.ts` comes here once for each shape of text.
+ * The library accepts two roots, text after the root and broken markup, so its validator runs first and trailing
+ * content is checked here. It is configured to keep order, and to parse neither values nor entities. Parsing takes
+ * milliseconds per definition, so `xml-reader.ts` calls this module only once per document shape.
  */
 import { XMLParser, XMLValidator } from "fast-xml-parser";
 import { decodeAttribute, decodeText, forbiddenCharacterAt } from "./xml-entities.ts";
 import { offsetOf, XmlError } from "./xml-problem.ts";
 import { type XmlElement, type XmlNode, xmlDepthMax } from "./xml-tree.ts";
 
-/** A node as the library hands it over: one key is the element's name, or tells what else it is. */
+/** A node as the library returns it. One key is the element's name, or marks another node type. */
 type RawNode = Readonly<Record<string, unknown>>;
 
-/** Told of all text that is no part of the tree: comments and processing instructions. */
+/** Receives all text that is not part of the tree: comments and processing instructions. */
 export type AsideVisitor = (text: string) => void;
 
 const attributesKey = ":@";
 const textKey = "#text";
 const cdataKey = "#cdata";
 const commentKey = "#comment";
-// The declaration says Symbol, the object; it is the primitive.
+// The library declares the wrapper type `Symbol`, but returns the primitive.
 const metadata = XMLParser.getMetaDataSymbol() as symbol;
 
 const parser = new XMLParser({
@@ -35,7 +35,7 @@ const parser = new XMLParser({
   cdataPropName: cdataKey,
   commentPropName: commentKey,
   captureMetaData: true,
-  // It counts the elements around one.
+  // The library counts an element's ancestors, not the element itself.
   maxNestedTags: xmlDepthMax - 1,
   onDangerousProperty: (name: string): string => {
     throw new XmlError("XML_MALFORMED", `The name ${name} is not accepted.`, 0);
@@ -43,8 +43,8 @@ const parser = new XMLParser({
 });
 
 /**
- * Reads one document with one root element.
- * @throws XmlMistake at the first mistake
+ * Parses a document with exactly one root element.
+ * @throws XmlError at the first error
  */
 export function parseDocument(text: string, onAside: AsideVisitor = () => {}): XmlElement {
   guard(text);
@@ -91,7 +91,7 @@ function parseNodes(text: string): readonly RawNode[] {
   }
 }
 
-/** The validator's finding, with the place of an element that is never closed, which it does not tell. */
+/** Converts the validator's error, adding the position of an unclosed element, which the validator does not report. */
 function asMistake(text: string, error: { msg: string; line: number; col?: number }): XmlError {
   const open = error.msg.includes("found") ? lastOpen(parseNodes(text)) : undefined;
   if (open !== undefined) return new XmlError("XML_MALFORMED", `<${nameOf(open)}> is never closed.`, startOf(open));
@@ -101,13 +101,16 @@ function asMistake(text: string, error: { msg: string; line: number; col?: numbe
   return new XmlError("XML_BAD_ENTITY", '"&" must be written "&amp;".', text.indexOf("&", offset - 2));
 }
 
-/** The innermost element without an end. */
+/** Returns the innermost unclosed element. */
 function lastOpen(nodes: readonly RawNode[]): RawNode | undefined {
   const open = nodes.findLast((node) => kindOf(node) === "element" && placeIn(node).endIndex === undefined);
   return open === undefined ? undefined : (lastOpen(childrenOf(open)) ?? open);
 }
 
-/** Behind the root only blanks, comments and processing instructions may stand; the library drops all else. */
+/**
+ * Only whitespace, comments and processing instructions may follow the root. The library would silently drop anything
+ * else.
+ */
 function checkBehind(text: string, root: RawNode): void {
   const end = placeIn(root).endIndex ?? text.length;
   const rest = text.slice(end).replace(/<!--[\s\S]*?-->|<\?[\s\S]*?\?>/g, (aside) => " ".repeat(aside.length));
@@ -115,11 +118,11 @@ function checkBehind(text: string, root: RawNode): void {
   if (at >= 0) throw new XmlError("XML_MALFORMED", `Unexpected text after </${nameOf(root)}>.`, end + at);
 }
 
-/** What stands before an attribute's value, and before a text; the same, or its mirror image, stands behind. */
+/** Opening delimiters of attribute values and of text. The closing delimiter is the same character, or `<` for `>`. */
 const valueMarks = ["'", '"'];
 const textMarks = [">"];
 
-/** Turns the library's nodes into elements. It knows the text, to show where a mistake is. */
+/** Converts the library's nodes to elements. It keeps the source to compute error offsets. */
 class TreeWalk {
   readonly #text: string;
   readonly #onAside: AsideVisitor;
@@ -153,7 +156,10 @@ class TreeWalk {
     }
   }
 
-  /** The library does not tell where a value stands: it is looked up behind the start of its element. */
+  /**
+   * Decodes a value. The library gives no offset for values, so for an error the value is searched from the start of
+   * its element.
+   */
   #decoded(raw: string, from: number, decode: (raw: string) => string, marks: readonly string[]): string {
     try {
       return decode(raw);
@@ -166,7 +172,10 @@ class TreeWalk {
   }
 }
 
-/** Blanks beside elements are layout, and so is a line break alone; other blanks in a leaf may be its value. */
+/**
+ * Removes formatting whitespace: whitespace next to elements, or with a line break. Other whitespace in a leaf may be
+ * its value.
+ */
 function withoutLayout(children: readonly XmlNode[]): readonly XmlNode[] {
   const hasElements = children.some((node) => typeof node !== "string");
   return children.filter((node) => {

@@ -1,11 +1,8 @@
-/** What can be wrong with an XML text, and where. */
-
-/** The first mistake in an XML text. */
+/** The first error in an XML document, and its position. */
 export interface XmlProblem {
   readonly code: XmlProblemCode;
-  /** One sentence. */
   readonly message: string;
-  /** Where, in UTF-16 code units from the start. */
+  /** Offset in UTF-16 code units. */
   readonly offset: number;
   /** Line, counted from 1. */
   readonly line: number;
@@ -14,8 +11,8 @@ export interface XmlProblem {
 }
 
 /**
- * Stable codes. `XML_MALFORMED` is everything that is not well-formed and has no code of its own; `XML_DOCUMENT_TYPE` is
- * a DOCTYPE or another declaration, which libvirt's XML never needs.
+ * Stable error codes. `XML_MALFORMED` covers every well-formedness error without a code of its own. `XML_DOCUMENT_TYPE`
+ * is a DOCTYPE or another declaration, which libvirt's XML never needs.
  */
 export type XmlProblemCode =
   | "XML_EMPTY"
@@ -26,7 +23,7 @@ export type XmlProblemCode =
   | "XML_DOCUMENT_TYPE"
   | "XML_SECOND_ROOT";
 
-/** Ends the reading of a text at its first mistake. It never leaves the reader. */
+/** Thrown to abort parsing at the first error. The reader always catches it. */
 export class XmlError {
   readonly code: XmlProblemCode;
   readonly message: string;
@@ -39,7 +36,7 @@ export class XmlError {
   }
 }
 
-/** Line and column of an offset, both counted from 1. */
+/** Returns the line and column of an offset, both counted from 1. */
 export function placeOf(text: string, offset: number): { readonly line: number; readonly column: number } {
   let line = 1;
   let lineStart = 0;
@@ -50,7 +47,7 @@ export function placeOf(text: string, offset: number): { readonly line: number; 
   return { line, column: offset - lineStart + 1 };
 }
 
-/** The offset of a line and column, both counted from 1. */
+/** Returns the offset of a line and column, both counted from 1. */
 export function offsetOf(text: string, line: number, column: number): number {
   let offset = 0;
   for (let at = 1; at < line; at += 1) offset = text.indexOf("\n", offset) + 1;

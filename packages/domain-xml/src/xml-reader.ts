@@ -1,26 +1,24 @@
 /**
- * Reads XML texts by the thousand with a parser that takes milliseconds for each.
+ * Parses thousands of XML documents quickly, although the underlying parser takes milliseconds for each.
  *
- * The definitions of a host are much alike: guests made from one template differ in their names, addresses and paths, and
- * not in their markup. So a text is taken apart into its *shape*, in which each plain attribute value and each plain run
- * of text is replaced by a numbered placeholder, and the values. Each shape is parsed once, by fast-xml-parser; the tree
- * that comes back is filled with the values of each text that has the shape. It is only used where every placeholder
- * came back exactly once, as a whole attribute or a whole text: a shape of which that is not so (values inside a comment
- * or a CDATA section) says that the text was taken apart wrongly, and the text itself is parsed.
+ * A host's definitions are similar: guests from one template differ in names, addresses and paths, but not in markup. A
+ * document is therefore split into its values and its *shape*, in which each plain attribute value and plain text run
+ * is replaced by a numbered placeholder. fast-xml-parser parses each shape once, and the resulting tree is filled with
+ * each document's values. A shape is used only if every placeholder appears exactly once in the parse result, as a
+ * whole attribute or text, or in a comment. Otherwise the split was wrong, and the document is parsed directly.
  *
- * A text that is not well-formed is always parsed itself, so that its mistake is shown at its own place.
+ * A malformed document is always parsed directly, so that its error has the right position.
  */
 import { forbiddenCharacterAt } from "./xml-entities.ts";
 import { parseDocument } from "./xml-parser.ts";
 import { placeOf, XmlError, type XmlProblem } from "./xml-problem.ts";
 import { type XmlElement, type XmlNode, xmlLengthMax } from "./xml-tree.ts";
 
-/** A document's root, or the first mistake in its text. */
 export type XmlParse =
   | { readonly ok: true; readonly root: XmlElement }
   | { readonly ok: false; readonly problem: XmlProblem };
 
-/** Reads one document with one root element; offsets in the tree are -1. Never throws. */
+/** Parses a document with one root element. Offsets in the tree are -1. Never throws. */
 export function parseXml(text: string): XmlParse {
   if (text.length <= xmlLengthMax) {
     const root = readByShape(text);
@@ -29,7 +27,7 @@ export function parseXml(text: string): XmlParse {
   return parseXmlWithPlaces(text);
 }
 
-/** The same, without the memory of shapes: slower, and each element knows where it stands. Never throws. */
+/** Like {@link parseXml}, but without the shape cache: slower, and each element has its offset. Never throws. */
 export function parseXmlWithPlaces(text: string): XmlParse {
   try {
     if (text.length > xmlLengthMax) {
@@ -44,10 +42,9 @@ export function parseXmlWithPlaces(text: string): XmlParse {
   }
 }
 
-/** An attribute value or text in a shape: itself, or the number of the value that stands there. */
+/** An attribute value or text in a shape: a literal string, or the index of a value. */
 type Slot = string | number;
 
-/** An element of a shape, ready to be filled. */
 interface ShapeElement {
   readonly name: string;
   readonly attributeNames: readonly string[];
@@ -55,16 +52,16 @@ interface ShapeElement {
   readonly children: readonly (ShapeElement | Slot)[];
 }
 
-/** `undefined`: a text of this shape has to be parsed itself. */
+/** `undefined` means that documents of this shape must be parsed directly. */
 type Shape = ShapeElement | undefined;
 
-// Placeholders are single characters from the private-use area, which no libvirt text has.
+// Placeholders are single characters from the Unicode private use area, which libvirt XML does not contain.
 const placeholderFirst = 0xe000;
 const placeholdersMax = 0xf8ff - placeholderFirst + 1;
 const privateUse = /[\ue000-\uf8ff]/;
 const plainValue = /='([^'<&\t\r\n]*)'|="([^"<&\t\r\n]*)"|>([^<>&\r]*[^<>&\s][^<>&\r]*)(?=<)/g;
 
-/** Shapes by their text. A host has a few dozen; when there are many more, the memory starts afresh. */
+/** Cache of parsed shapes. A host has a few dozen; the cache is cleared when it reaches `shapesMax`. */
 const shapes = new Map<string, Shape>();
 const shapesMax = 1024;
 const shapeLengthMax = 64 * 1024;
@@ -125,13 +122,13 @@ function slotOf(value: string, back: number[]): Slot {
 const noAttributes: ReadonlyMap<string, string> = new Map();
 const noChildren: readonly XmlNode[] = [];
 
-/** The shape's tree with the values of one text. */
+/** Returns the shape's tree filled with one document's values. */
 function filled(shape: ShapeElement, values: readonly string[]): XmlElement {
   const { name, attributeNames, attributeSlots, children } = shape;
   let attributes = noAttributes;
   if (attributeNames.length > 0) {
     const stated = new Map<string, string>();
-    // This runs for each element of each guest: no pair is made for each attribute.
+    // This runs for every element of every guest, so it avoids allocating a pair per attribute.
     attributeNames.forEach((attribute, index) => {
       stated.set(attribute, slotValue(attributeSlots[index], values));
     });

@@ -1,10 +1,10 @@
 /**
- * Writes elements as XML text, indented, so that a person can read the definition in a plan. Characters that a reader
- * would change or misread are written as entities: a line feed in an attribute comes back as a line feed.
+ * Writes elements as indented XML, so that a definition is readable in a plan. Characters that a parser would change or
+ * misread, such as a line feed in an attribute, are written as entities.
  */
 import type { XmlElement } from "./xml-tree.ts";
 
-/** The document without an XML declaration, as libvirt writes it. Ends with a line feed. */
+/** Serializes a document as libvirt does: without an XML declaration, and with a final line feed. */
 export function writeXml(root: XmlElement): string {
   const lines: string[] = [];
   writeElement(root, "", lines);
@@ -26,7 +26,7 @@ function writeElement(element: XmlElement, indent: string, lines: string[]): voi
   }
 }
 
-/** Without layout: beside text, a blank would be part of the text. */
+/** Writes an element without indentation, which would become part of its text. */
 function writeInline(element: XmlElement): string {
   const inside = element.children.map((node) => (typeof node === "string" ? encodeText(node) : writeInline(node)));
   const tag = startTag(element);

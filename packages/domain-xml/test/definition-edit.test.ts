@@ -1,4 +1,3 @@
-/** What one definition takes over from the difference of two others, and what it keeps. */
 import { type EditScope, type EditTexts, editDefinition, writeXml } from "@berth/domain-xml";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -7,7 +6,7 @@ import { definitionPairs, root } from "./support/definition-pairs.ts";
 const domain = (inside: string) => root(`<domain type='kvm'><name>g</name>${inside}</domain>`);
 const flat = (xml: string) => xml.replaceAll(/>\s+</g, "><").trim();
 
-/** Puts the change from `from` to `to` into `onto`; policy states what it says in `to`. */
+/** Merges the change from `from` to `to` into `onto`, with policy stating exactly `to`. */
 function changed(from: string, to: string, onto: string, scope: EditScope = "changes") {
   const [before, after, now] = [from, to, onto].map(domain);
   if (before === undefined || after === undefined || now === undefined) throw new Error("no texts");
@@ -20,8 +19,8 @@ const disk = (dev: string, file: string, more = "") =>
   `<disk type='file' device='disk'><source file='${file}'/>${more}<target dev='${dev}' bus='virtio'/></disk>`;
 const devices = (...list: readonly string[]) => `<devices>${list.join("")}</devices>`;
 
-describe("a change of policy", () => {
-  test("reaches the definition, and what the operator changed beside it stays", () => {
+describe("merging a policy change", () => {
+  test("applies the change and keeps the operator's other changes", () => {
     const { xml, paths } = changed(
       `<title>a</title><memory>1024</memory>${devices(disk("vda", "/a"))}`,
       `<title>b</title><memory>1024</memory>${devices(disk("vda", "/a"))}`,
@@ -33,7 +32,7 @@ describe("a change of policy", () => {
     expect(xml).toContain("/own");
   });
 
-  test("takes out what policy took out, and nothing that it never had", () => {
+  test("removes a device that policy removed, but not one that policy never had", () => {
     const { xml, paths } = changed(
       devices(disk("vda", "/a"), disk("vdb", "/b")),
       devices(disk("vda", "/a")),
@@ -44,13 +43,13 @@ describe("a change of policy", () => {
     expect(xml).toContain("vdc");
   });
 
-  test("empties a drive whose medium was taken out", () => {
+  test("empties a drive whose medium was removed from policy", () => {
     const drive = (medium: string) => devices(`<disk type='file' device='cdrom'>${medium}<target dev='hdc'/></disk>`);
     const { xml } = changed(drive("<source file='/1.iso'/>"), drive(""), drive("<source file='/1.iso'/>"));
     expect(xml).not.toContain("1.iso");
   });
 
-  test("lets libvirt find a place for a new device, and leaves the others where the guest knows them", () => {
+  test("lets libvirt pick the address of a new device, and keeps the addresses of the others", () => {
     const card = (mac: string, slot = "") => {
       const address = slot === "" ? "" : `<address type='pci' slot='${slot}'/>`;
       return `<interface type='user'><mac address='52:54:00:00:00:0${mac}'/>${address}</interface>`;
@@ -67,13 +66,13 @@ describe("a change of policy", () => {
     expect(flat(writeXml(definition))).toContain(devices(card("2"), card("1", "0x03")));
   });
 
-  test("puts a serial port back where it was among the others, for the first one is the console", () => {
+  test("inserts serial ports in policy order, because the first one is the console", () => {
     const port = (number: number) => `<serial type='pty'><target port='${number}'/></serial>`;
     const all = devices(port(0), port(1), port(2));
     expect(changed(devices(port(1)), all, devices(port(1))).xml).toContain(all);
   });
 
-  test("brings the namespace of what it adds", () => {
+  test("adds the namespace declaration of a new element", () => {
     const named =
       "<domain xmlns:qemu='urn:q'><name>g</name><qemu:commandline><qemu:arg value='-S'/></qemu:commandline></domain>";
     const [from, to] = [root("<domain><name>g</name></domain>"), root(named)];
@@ -82,21 +81,21 @@ describe("a change of policy", () => {
     expect(editDefinition({ from, to, onto: definition, stated: to }, "changes").differences).toEqual([]);
   });
 
-  test("changes a list whose order is its meaning as a whole", () => {
+  test("replaces an ordered list as a whole", () => {
     const boot = (...order: readonly string[]) => `<os>${order.map((dev) => `<boot dev='${dev}'/>`).join("")}</os>`;
     const { xml, paths } = changed(boot("hd", "cdrom"), boot("cdrom", "hd"), boot("hd", "cdrom"));
     expect(paths).toEqual(["os/boot"]);
     expect(xml).toContain("<boot dev='cdrom'/><boot dev='hd'/>");
   });
 
-  test("does not mix what a tool keeps in the metadata with what it kept before", () => {
+  test("replaces a metadata element as a whole", () => {
     const note = (value: string) => `<metadata><a:note xmlns:a='urn:a'><a:item>${value}</a:item></a:note></metadata>`;
     expect(changed(note("1"), note("2"), note("3")).xml).toContain("<a:item>2</a:item>");
   });
 });
 
-describe("a first look", () => {
-  test("takes what policy states and keeps the rest, disks too", () => {
+describe("adopting an existing definition", () => {
+  test("applies what policy states and keeps the rest, including extra disks", () => {
     const { xml, paths } = changed(
       "",
       `<title>b</title>${devices(disk("vda", "/a"))}`,
@@ -110,7 +109,7 @@ describe("a first look", () => {
   });
 });
 
-test("two devices of a kind without a name are not mistaken for each other, in whatever order they come", () => {
+test("does not confuse two keyless devices of one kind, in any order", () => {
   const [one, two] = [
     "<console type='pty'><target type='serial'/></console>",
     "<console type='pty'><target type='virtio'/></console>",
@@ -129,11 +128,11 @@ test.each([
   ],
   ["<vcpu cpuset='0-3,^1'>4</vcpu>", "<vcpu cpuset='0,2,3'>4</vcpu>", []],
   ["<vcpu cpuset='0-3'>4</vcpu>", "<vcpu cpuset='0,2,3'>4</vcpu>", ["vcpu@cpuset"]],
-])("a value counts, and not its spelling: %s and %s", (from, to, paths) => {
+])("compares values and not their spelling: %s and %s", (from, to, paths) => {
   expect(changed(from, to, from).paths).toEqual(paths);
 });
 
-test("a secret stands in no difference", () => {
+test("differences contain no secrets", () => {
   const display = (passwd: string) => devices(`<graphics type='vnc' port='5901' passwd='${passwd}'/>`);
   const { xml, differences } = changed(display("0ld"), display("n3w"), display("0ld"));
   expect(xml).toContain("n3w");
@@ -141,11 +140,11 @@ test("a secret stands in no difference", () => {
   expect(JSON.stringify(differences)).not.toMatch(/n3w|0ld/);
 });
 
-describe("any definition of libvirt's", () => {
+describe("any captured libvirt definition", () => {
   const texts = (["qemu", "test", "network"] as const).flatMap(definitionPairs).map(({ inactive }) => root(inactive));
   const some = fc.constantFrom(...texts);
 
-  test("put onto itself changes nothing, in any scope and in any order of its elements", () => {
+  test("yields no differences when merged onto itself, in any scope and element order", () => {
     for (const text of texts) {
       for (const scope of ["changes", "stated", "owned", "running"] as const) {
         const onto = { ...text, children: text.children.toReversed() };
@@ -154,7 +153,7 @@ describe("any definition of libvirt's", () => {
     }
   });
 
-  test("changed into any other one is that one, and then there is nothing left to change", () => {
+  test("has no differences left after a change into any other definition is merged", () => {
     fc.assert(
       fc.property(some, some, (from, to) => {
         fc.pre(from.name === to.name);

@@ -1,5 +1,3 @@
-/** Who a guest is, what it is built from, and how large it is. */
-
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -19,7 +17,7 @@ import { fixturesDirectory, root } from "./support/definition-pairs.ts";
 
 const domain = (inside: string) => root(`<domain type='kvm'><name>g</name>${inside}</domain>`);
 
-describe("identity", () => {
+describe("a guest's derived identity", () => {
   test("is the same for the same name and seed, and differs otherwise", () => {
     expect(guestUuid("web1", "")).toBe(guestUuid("web1", ""));
     const uuids = new Set(["web1", "web2", "1web"].flatMap((name) => [guestUuid(name, ""), guestUuid(name, "lab")]));
@@ -27,7 +25,7 @@ describe("identity", () => {
     expect(new Set([guestMac("web1", 0, ""), guestMac("web1", 1, ""), guestMac("web1", 0, "lab")]).size).toBe(3);
   });
 
-  test("is a version 8 UUID and a unicast address of the local kind", () => {
+  test("is a version 8 UUID and a locally administered unicast MAC address", () => {
     for (let index = 0; index < 200; index += 1) {
       expect(guestUuid(`g${index}`, "")).toMatch(
         /^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/,
@@ -36,12 +34,12 @@ describe("identity", () => {
     }
   });
 
-  test("meets no other in a fleet of 10,000 guests", () => {
+  test("has no MAC address collision among 10,000 guests", () => {
     const names = Array.from({ length: 10_000 }, (_, index) => `guest-${index}`);
     expect(new Set(names.map((name) => guestMac(name, 0, ""))).size).toBe(10_000);
   });
 
-  test("is filled in only where policy states none", () => {
+  test("is added only where policy states none", () => {
     const devices = "<devices><interface/><interface><mac address='02:00:00:00:00:01'/></interface></devices>";
     const text = writeXml(withGuestIdentity(domain(devices), "g", ""));
     expect(text).toContain(`<uuid>${guestUuid("g", "")}</uuid>`);
@@ -57,33 +55,33 @@ describe("identity", () => {
   );
 });
 
-describe("a disk on the network", () => {
+describe("a network disk", () => {
   const served = (driver: string, more = "type='network'") =>
     `<disk ${more}>${driver}<source protocol='rbd' name='pool/g'/><target dev='vda' bus='virtio'/></disk>`;
   const patient = (disk: string, of = "kvm") =>
     writeXml(withStopOnError(root(`<domain type='${of}'><devices>${disk}</devices></domain>`)));
 
-  test("pauses its guest where its server does not answer, and keeps the request", () => {
+  test("gets the error policy stop, which pauses the guest on an I/O error", () => {
     const policy = "error_policy='stop' rerror_policy='stop'";
     expect(patient(served("<driver name='qemu' type='raw'/>"))).toContain(`<driver name='qemu' type='raw' ${policy}/>`);
     expect(patient(served(""))).toContain(`<driver name='qemu' ${policy}/>`);
   });
 
   test.each([
-    ["policy says what it does", served("<driver name='qemu' error_policy='report'/>"), "kvm"],
-    ["it is no disk of the network", served("<driver name='qemu'/>", "type='block'"), "kvm"],
+    ["policy states an error policy", served("<driver name='qemu' error_policy='report'/>"), "kvm"],
+    ["its type is block instead", served("<driver name='qemu'/>", "type='block'"), "kvm"],
     [
-      "its commands go to the device as they are",
+      "it is a passed-through LUN",
       served("<driver name='qemu'/>", "type='network' device='lun'"),
       "kvm",
     ],
-    ["the hypervisor is another one", served("<driver name='qemu'/>"), "xen"],
-  ])("is left as it is where %s", (_title, disk, of) => {
+    ["the hypervisor is not QEMU", served("<driver name='qemu'/>"), "xen"],
+  ])("is left unchanged if %s", (_title, disk, of) => {
     expect(patient(disk, of)).not.toContain("'stop'");
   });
 });
 
-describe("a guest that is built", () => {
+describe("a built guest", () => {
   const capabilities = (driver: string) => {
     const read = parseCapabilities(readFileSync(join(fixturesDirectory, driver, "capabilities.xml"), "utf8"));
     if (read === undefined) throw new Error("no capabilities");
@@ -100,7 +98,7 @@ describe("a guest that is built", () => {
       identitySeed: "",
     });
 
-  test("uses KVM where the host has it, else emulation with a warning", () => {
+  test("uses KVM if the host has it, and otherwise emulation with a warning", () => {
     const host = capabilities("qemu");
     const built = build("kvm", host);
     expect(built.ok && writeXml(built.domain)).toContain("<domain type='kvm'>");
@@ -110,12 +108,12 @@ describe("a guest that is built", () => {
     expect(slow.ok && slow.warnings).toEqual(["the host has no KVM: the guest is emulated, slowly"]);
   });
 
-  test("is what a person would write", async () => {
+  test("matches the golden definition", async () => {
     const built = build("kvm");
     await expect(built.ok ? writeXml(built.domain) : "").toMatchFileSnapshot("golden/built-kvm.xml");
   });
 
-  test("is plainer for the test driver, and refused where the host or the type cannot have it", () => {
+  test("is simpler for the test driver, and is rejected if the host or type does not support it", () => {
     const built = build("test", capabilities("test"));
     expect(built.ok && writeXml(built.domain)).toContain("<type arch='i686'>hvm</type>");
     expect(build("xen")).toMatchObject({ ok: false, code: "CAPABILITIES_UNUSABLE" });
@@ -123,7 +121,7 @@ describe("a guest that is built", () => {
   });
 });
 
-test("the size of a domain is what libvirt means by its elements", () => {
+test("reads a domain's vCPUs and memory with libvirt's defaults", () => {
   expect(
     domainSize(
       domain("<memory unit='MiB'>512</memory><vcpu current='2'>4</vcpu><devices><memballoon model='none'/></devices>"),
@@ -138,7 +136,7 @@ test("the size of a domain is what libvirt means by its elements", () => {
   });
 });
 
-test("a cache answers from the texts it saw, and computes again for others", () => {
+test("the comparison cache reuses a result for the same inputs, and recomputes for others", () => {
   const cache = new ComparisonCache();
   let computed = 0;
   const ask = (...texts: string[]) => cache.remember("domain g", texts, () => ++computed);

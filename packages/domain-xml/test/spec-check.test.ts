@@ -1,4 +1,3 @@
-/** Each mistake in a promise's XML: its code, and its place in the file that the user can open. */
 import { checkSpec } from "@berth/domain-xml";
 import type { EnvironmentPromise, EnvironmentSpec, GuestType } from "@berth/model";
 import { describe, expect, test } from "vitest";
@@ -31,7 +30,7 @@ const domain = (inside: string, type = "kvm") =>
   `<domain type='${type}'><name>g</name><memory unit='MiB'>64</memory>${inside}</domain>`;
 const codes = (one: EnvironmentPromise) => checkSpec(one).map((diagnostic) => diagnostic.code);
 
-describe("XML without a mistake", () => {
+describe("valid XML", () => {
   test.each<[string, GuestType]>([
     ["kvm", "kvm"],
     ["qemu", "kvm"],
@@ -43,30 +42,30 @@ describe("XML without a mistake", () => {
     expect(codes(promise(domain("", type), { type: guestType }))).toEqual([]);
   });
 
-  test("needs no <memory> where the nodes of a NUMA guest say how much each has", () => {
+  test("needs no <memory> if its NUMA cells state their sizes", () => {
     const cell = "<cpu><numa><cell id='0' cpus='0' memory='65536'/></numa></cpu>";
     expect(codes(promise(`<domain type='kvm'><name>g</name>${cell}</domain>`))).toEqual([]);
   });
 
-  test("passes for a network, and a promise without XML has none to check", () => {
+  test("passes for a network, as does a promise without XML", () => {
     expect(codes(promise("<network><name>g</name></network>", { kind: "network" }))).toEqual([]);
     expect(checkSpec({ ...promise(""), resources: {} })).toEqual([]);
   });
 });
 
-describe("a mistake in the XML", () => {
+describe("an error in the XML", () => {
   test.each<[string, EnvironmentPromise, string[]]>([
     ["malformed", promise("<domain>"), ["XML_MALFORMED"]],
     ["two roots", promise("<domain/><domain/>"), ["XML_SECOND_ROOT"]],
     ["a network for a guest", promise("<network><name>g</name></network>"), ["SPEC_WRONG_ROOT"]],
     ["a guest for a network", promise(domain(""), { kind: "network" }), ["SPEC_WRONG_ROOT"]],
     ["no name", promise("<domain type='kvm'><memory unit='MiB'>64</memory></domain>"), ["SPEC_NAME_MISSING"]],
-    ["another name than the promiser", promise(domain(""), { name: "h" }), ["SPEC_NAME_DIFFERS"]],
+    ["a name that differs from the promiser", promise(domain(""), { name: "h" }), ["SPEC_NAME_DIFFERS"]],
     ["no type", promise("<domain><name>g</name><memory unit='MiB'>64</memory></domain>"), ["SPEC_TYPE_MISSING"]],
     ["a xen domain for kvm", promise(domain("", "xen")), ["SPEC_TYPE_DIFFERS"]],
     ["a kvm domain for test", promise(domain(""), { type: "test" }), ["SPEC_TYPE_DIFFERS"]],
     [
-      "a machine of QEMU for xen",
+      "a QEMU machine type for xen",
       promise(domain("<os><type machine='q35'>hvm</type></os>", "xen"), { type: "xen" }),
       ["SPEC_TYPE_LACKS"],
     ],
@@ -76,24 +75,24 @@ describe("a mistake in the XML", () => {
       ["SPEC_TYPE_LACKS"],
     ],
     [
-      "a whole machine for zone",
+      "OS type hvm for zone",
       promise(domain("<os><type>hvm</type></os>", "lxc"), { type: "zone" }),
       ["SPEC_TYPE_LACKS"],
     ],
     [
-      "Xen's host as a guest",
+      "Xen's Domain-0 as a guest",
       { ...promise("", { type: "xen", name: "Domain-0" }), resources: {} },
       ["PROMISER_NAME_UNUSABLE"],
     ],
-    ["a UUID that is none", promise(domain("<uuid>12-34</uuid>")), ["SPEC_UUID_INVALID"]],
+    ["an invalid UUID", promise(domain("<uuid>12-34</uuid>")), ["SPEC_UUID_INVALID"]],
     ["no memory", promise("<domain type='kvm'><name>g</name></domain>"), ["SPEC_MEMORY_MISSING"]],
-    ["a unit that is none", promise(domain("<currentMemory unit='MegaByte'>1</currentMemory>")), ["SPEC_MEMORY_UNIT"]],
-    ["memory that is no number", promise(domain("<currentMemory>512M</currentMemory>")), ["SPEC_MEMORY_SIZE"]],
+    ["an unknown unit", promise(domain("<currentMemory unit='MegaByte'>1</currentMemory>")), ["SPEC_MEMORY_UNIT"]],
+    ["a memory size that is not a number", promise(domain("<currentMemory>512M</currentMemory>")), ["SPEC_MEMORY_SIZE"]],
     ["512 KiB, meant as MiB", promise(domain("<currentMemory>512</currentMemory>")), ["SPEC_MEMORY_LOW"]],
-    ["no processor", promise(domain("<vcpu>0</vcpu>")), ["SPEC_VCPU_COUNT"]],
-    ["more processors now than ever", promise(domain("<vcpu current='4'>2</vcpu>")), ["SPEC_VCPU_COUNT"]],
+    ["zero vCPUs", promise(domain("<vcpu>0</vcpu>")), ["SPEC_VCPU_COUNT"]],
+    ["more current vCPUs than the maximum", promise(domain("<vcpu current='4'>2</vcpu>")), ["SPEC_VCPU_COUNT"]],
     [
-      "a name that leads elsewhere",
+      "the name ..",
       promise(domain("").replace("g<", "..<"), { name: ".." }),
       ["PROMISER_NAME_UNUSABLE"],
     ],
@@ -101,7 +100,7 @@ describe("a mistake in the XML", () => {
     expect(codes(one)).toEqual(expected);
   });
 
-  test("is shown in the file the XML was read from", () => {
+  test("is reported at its position in the XML file", () => {
     const [diagnostic] = checkSpec(
       promise("<domain type='kvm'>\n  <name>h</name>\n  <memory>65536</memory>\n</domain>"),
     );
@@ -114,7 +113,7 @@ describe("a mistake in the XML", () => {
   });
 });
 
-describe("a mistake in XML that stands in the policy", () => {
+describe("an error in inline XML", () => {
   const policy = [
     "body environment_resources r(name)",
     "{",
@@ -130,17 +129,17 @@ describe("a mistake in XML that stands in the policy", () => {
   const at = (position: EnvironmentSpec["position"], text = xml) =>
     checkSpec(promise({ xml: text, position }, { name: "guest1" }), source)[0]?.position;
 
-  test("is shown at its own line, whether the position is the attribute's or the string's", () => {
+  test("is reported at its own line, given the position of either the attribute or the string", () => {
     expect(at({ file: "p.cf", line: 3, column: 3 })).toEqual({ file: "p.cf", line: 6, column: 3 });
     expect(at({ file: "p.cf", line: 4, column: 5 })).toEqual({ file: "p.cf", line: 6, column: 3 });
   });
 
-  test("counts the first line from behind the quote", () => {
+  test("on the first line has its column counted from the opening quote", () => {
     const wrong = xml.replace("'kvm'", "'xen'").replace("Mega", "MiB");
     expect(at({ file: "p.cf", line: 3, column: 3 }, wrong)).toEqual({ file: "p.cf", line: 4, column: 6 });
   });
 
-  test("is shown at the attribute where the XML is not written there, or the text is not at hand", () => {
+  test("is reported at the attribute if the XML is not a literal there or the source is unavailable", () => {
     const elsewhere = { file: "p.cf", line: 1, column: 1 };
     expect(at(elsewhere)).toEqual(elsewhere);
     const unknown = { file: "other.cf", line: 3, column: 3 };
@@ -148,7 +147,7 @@ describe("a mistake in XML that stands in the policy", () => {
   });
 });
 
-test("refuses the name of doctor's domain, which no host would observe", () => {
+test("rejects the name of the doctor's probe domain, which polls do not report", () => {
   const reserved = { ...promise("", { name: "berth-doctor-socket" }), resources: {} };
   expect(checkSpec(reserved)).toMatchObject([{ severity: "error", code: "PROMISER_NAME_UNUSABLE" }]);
 });

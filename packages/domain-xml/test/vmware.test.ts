@@ -1,4 +1,3 @@
-/** libvirt's form for guests and switches of vSphere: what is read comes back, and what vSphere has no place for is shown at its line. */
 import {
   machineElement,
   parseXmlWithPlaces,
@@ -20,8 +19,8 @@ const guest = (parts: string, devices = "") =>
 const disk = (dev: string, bus: string, file = "[ds] g/g.vmdk") =>
   `<disk type='file' device='disk'><source file='${file}'/><target dev='${dev}' bus='${bus}'/></disk>`;
 
-describe("a guest of vSphere", () => {
-  test("is written as it was read, with memory in pieces of 4 MiB", () => {
+describe("a vSphere guest", () => {
+  test("round-trips through XML, with memory rounded up to 4 MiB", () => {
     const devices = `${disk("sdh", "scsi")}${disk("sdp", "scsi")}${disk("hdc", "ide")}${disk("sata31", "sata")}
       <interface type='bridge'><source bridge='VM Network'/></interface>`;
     const { machine, mistakes } = readMachine(
@@ -59,8 +58,8 @@ describe("a guest of vSphere", () => {
   });
 });
 
-describe("a switch of vSphere", () => {
-  test("is written as it was read", () => {
+describe("a vSphere switch", () => {
+  test("round-trips through XML", () => {
     const xml = `<network><name>n</name><forward mode='bridge'><interface dev='vmnic1'/></forward>
       <portgroup name='a'/><portgroup name='b'><vlan><tag id='7'/></vlan></portgroup></network>`;
     const { virtualSwitch, mistakes } = readSwitch(rootOf(xml));

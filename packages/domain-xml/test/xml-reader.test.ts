@@ -1,13 +1,12 @@
-/** What the reader refuses and accepts, and that its memory of shapes never changes an answer. */
 import { parseXml, parseXmlWithPlaces, writeXml, type XmlElement, xmlDepthMax, xmlLengthMax } from "@berth/domain-xml";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { definitionPairs, root } from "./support/definition-pairs.ts";
 
-describe("the reader refuses, with line and column,", () => {
+describe("the reader rejects, with line and column,", () => {
   test.each([
     ["nothing", "", "XML_EMPTY", 1, 1],
-    ["blanks and a comment", " \n<!-- x -->", "XML_EMPTY", 1, 1],
+    ["only whitespace and a comment", " \n<!-- x -->", "XML_EMPTY", 1, 1],
     ["two roots", "<a/>\n<b/>", "XML_SECOND_ROOT", 2, 1],
     ["text before the root", "x<a/>", "XML_MALFORMED", 1, 1],
     ["text after the root", "<a/>\nx", "XML_MALFORMED", 2, 1],
@@ -16,18 +15,18 @@ describe("the reader refuses, with line and column,", () => {
     ["an end tag alone", "</a>", "XML_MALFORMED", 1, 1],
     ["an attribute without quotes", "<a b=1/>", "XML_MALFORMED", 1, 4],
     ["an attribute without value", "<a b/>", "XML_MALFORMED", 1, 4],
-    ["an attribute twice", "<a b='1' b='2'/>", "XML_MALFORMED", 1, 10],
-    ["attributes without a blank", "<a b='1'c='2'/>", "XML_MALFORMED", 1, 9],
+    ["a duplicate attribute", "<a b='1' b='2'/>", "XML_MALFORMED", 1, 10],
+    ["attributes without a separating space", "<a b='1'c='2'/>", "XML_MALFORMED", 1, 9],
     ["a < in a value", "<a b='<'/>", "XML_MALFORMED", 1, 7],
     ["a value that is never closed", "<a b='x/>", "XML_MALFORMED", 1, 3],
     ["a tag that is never closed", "<a b='x'", "XML_MALFORMED", 1, 1],
     ["a comment that is never closed", "<a><!-- ", "XML_MALFORMED", 1, 1],
     ["a document type", "<!DOCTYPE a [<!ENTITY x 'y'>]><a>&x;</a>", "XML_DOCUMENT_TYPE", 1, 1],
-    ["a document type inside", "<a><!DOCTYPE b></a>", "XML_DOCUMENT_TYPE", 1, 4],
+    ["a document type inside the root", "<a><!DOCTYPE b></a>", "XML_DOCUMENT_TYPE", 1, 4],
     ["an unknown entity", "<a>\n  &nbsp;</a>", "XML_BAD_ENTITY", 2, 3],
     ["a bare &", "<a b='x & y'/>", "XML_BAD_ENTITY", 1, 9],
     ["a character XML forbids", "<a>\u0001</a>", "XML_MALFORMED", 1, 4],
-    ["a reference to such a character", "<a>&#0;</a>", "XML_BAD_ENTITY", 1, 4],
+    ["a reference to a forbidden character", "<a>&#0;</a>", "XML_BAD_ENTITY", 1, 4],
     ["]]> in text", "<a>]]></a>", "XML_MALFORMED", 1, 4],
     ["a name that starts with a digit", "<1a/>", "XML_MALFORMED", 1, 4],
   ])("%s", (_title, text, code, line, column) => {
@@ -41,7 +40,7 @@ describe("the reader refuses, with line and column,", () => {
     });
   });
 
-  test("a text that is too long", () => {
+  test("a document that is too long", () => {
     expect(parseXml(`<a>${" ".repeat(xmlLengthMax)}</a>`)).toMatchObject({ problem: { code: "XML_TOO_LARGE" } });
   });
 
@@ -56,15 +55,15 @@ describe("the reader accepts", () => {
   test.each([
     ["an XML declaration and comments around the root", "<?xml version='1.0'?><!-- a --><a/><!-- b -->", "<a/>\n"],
     ["a byte order mark", "\ufeff<a/>", "<a/>\n"],
-    ["blanks in tags", "<a  b = 'c'  ></a >", "<a b='c'/>\n"],
-    ["character data", "<a><![CDATA[<b> & c]]></a>", "<a>&lt;b&gt; &amp; c</a>\n"],
+    ["whitespace in tags", "<a  b = 'c'  ></a >", "<a b='c'/>\n"],
+    ["a CDATA section", "<a><![CDATA[<b> & c]]></a>", "<a>&lt;b&gt; &amp; c</a>\n"],
     [
       "entities, which it decodes and the writer encodes",
       "<a b='&#10;&#x9;&quot;'>&lt;&amp;</a>",
       "<a b='&#10;&#9;&quot;'>&lt;&amp;</a>\n",
     ],
-    ["line feeds in values, which are blanks", "<a b='c\nd'/>", "<a b='c d'/>\n"],
-    ["names with prefixes and letters above ASCII", "<x:é a-b.c='1'/>", "<x:é a-b.c='1'/>\n"],
+    ["line feeds in attribute values, which become spaces", "<a b='c\nd'/>", "<a b='c d'/>\n"],
+    ["names with prefixes and non-ASCII letters", "<x:é a-b.c='1'/>", "<x:é a-b.c='1'/>\n"],
   ])("%s", (_title, text, written) => {
     expect(writeXml(root(text))).toBe(written);
   });
@@ -90,7 +89,7 @@ const tree: fc.Memo<XmlElement> = fc.memo((depth) =>
     .map((parts) => ({ ...parts, offset: -1 })),
 );
 
-/** Without offsets: a tree that was built has none. */
+/** Returns a tree without offsets, for comparison with a built tree. */
 function bare(element: XmlElement): unknown {
   return [
     element.name,
@@ -99,7 +98,7 @@ function bare(element: XmlElement): unknown {
   ];
 }
 
-test("what the writer wrote is read back as it was, every character of it", () => {
+test("any written tree is read back unchanged", () => {
   fc.assert(
     fc.property(tree(4), (element) => {
       expect(bare(root(writeXml(element)))).toEqual(bare(element));
@@ -108,7 +107,7 @@ test("what the writer wrote is read back as it was, every character of it", () =
   );
 });
 
-describe("the memory of shapes", () => {
+describe("the shape cache", () => {
   const pieces = fc.constantFrom(
     "<a>",
     "</a>",
@@ -142,7 +141,7 @@ describe("the memory of shapes", () => {
   );
   const outcome = (parse: ReturnType<typeof parseXml>) => (parse.ok ? bare(parse.root) : parse.problem);
 
-  test("changes no answer: any text read by its shape is what it is read by itself, and nothing is thrown", () => {
+  test("gives the same result as direct parsing for any input, and never throws", () => {
     fc.assert(
       fc.property(fc.array(pieces, { maxLength: 14 }), (list) => {
         for (const text of [list.join(""), `<a>${list.join("")}</a>`]) {
@@ -155,7 +154,7 @@ describe("the memory of shapes", () => {
     );
   });
 
-  test("changes no answer for trees with any values", () => {
+  test("gives the same result as direct parsing for trees with any values", () => {
     fc.assert(
       fc.property(tree(4), (element) => {
         const text = writeXml(element);
@@ -165,7 +164,7 @@ describe("the memory of shapes", () => {
     );
   });
 
-  test("fills a known shape with each text's own values", () => {
+  test("fills a cached shape with each document's own values", () => {
     const text = (one: string, two: string) => `<a x='${one}'><b>${two}</b></a>`;
     for (const [one, two] of [
       ["1", "2"],
@@ -177,11 +176,11 @@ describe("the memory of shapes", () => {
     }
   });
 
-  test("is not used where values stand in comments or character data", () => {
+  test("does not corrupt value-like text in comments or CDATA", () => {
     expect(bare(root("<a><!-- x='1' --><b><![CDATA[='1']]></b></a>"))).toEqual(["a", [], [["b", [], ["='1'"]]]]);
   });
 
-  test("reads a thousand definitions of one template several times as fast as without it", () => {
+  test("parses definitions from one template several times as fast as direct parsing", () => {
     const [pair] = definitionPairs("qemu").filter((one) => one.name === "rich");
     const texts = Array.from({ length: 100 }, (_, index) =>
       (pair?.inactive ?? "").replace("<name>rich<", `<name>g${index}<`),
@@ -198,7 +197,7 @@ describe("the memory of shapes", () => {
 });
 
 test.each((["qemu", "test", "network"] as const).flatMap(definitionPairs))(
-  "libvirt's own XML is written as it was read: $driver $name",
+  "libvirt's own XML round-trips: $driver $name",
   ({ inactive }) => {
     const words = (text: string) => text.replaceAll('"', "'").replace(/>\s+</g, "><").trim();
     expect(words(writeXml(root(inactive)))).toBe(

@@ -1,7 +1,7 @@
 import type { CallOutcome, DeadManObservation, ProcessIdentity } from "@berth/claims";
 import type { FenceDriver, GuestFreezer, NamedGuest, TrackedGuest } from "./fence-driver.ts";
 
-/** Routes each guest to the driver that has it now, and otherwise to the first one. */
+/** Routes each guest to the driver that currently has it, or to the first driver if no other does. */
 export class CombinedFenceDriver implements FenceDriver {
   readonly #first: FenceDriver;
   readonly #others: readonly FenceDriver[];
@@ -19,14 +19,14 @@ export class CombinedFenceDriver implements FenceDriver {
     return this.#all.flatMap(({ degraded }) => degraded);
   }
 
-  /** The first driver's, which finds no process for a guest of the others. */
+  /** The first driver's freezer. It finds no process for guests of the other drivers. */
   get freezer(): GuestFreezer | undefined {
     return this.#first.freezer;
   }
 
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
     const polls = [...this.#byDriver(guests)].map(([driver, own]) => driver.poll(own));
-    // A driver that cannot list its guests may have any of them.
+    // A driver that cannot list its guests might be running any guest, so "off" is not certain.
     const isComplete = this.#others.every(({ up }) => up);
     const seen = (await Promise.all(polls)).flat();
     return isComplete ? seen : seen.map((one) => (one.state === "off" ? { ...one, state: "unknown" } : one));

@@ -1,6 +1,6 @@
 /**
- * One driver for each `environment_type` of a guest; a type without a row does not compile.
- * Drivers are imported on first use, so that short commands and the dead-man start quickly.
+ * One driver for each `environment_type` of a guest; a type without an entry does not compile. Drivers are imported on
+ * first use, so that short commands and the dead-man start quickly.
  */
 
 import { join } from "node:path";
@@ -18,7 +18,10 @@ import type { MigrationDriver } from "./migration-driver.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
 import { isControlDomain, isOwnXen } from "./xen/control-domain.ts";
 
-/** @throws AgentError HYPERVISOR_UNREACHABLE */
+/**
+ * Opens a connection to the hypervisor at a URI.
+ * @throws AgentError HYPERVISOR_UNREACHABLE
+ */
 export type HypervisorOpener = (uri: string, config: BerthConfig) => Promise<Hypervisor>;
 
 export interface FenceDriverInit {
@@ -28,23 +31,29 @@ export interface FenceDriverInit {
   readonly places: ProcessPaths;
 }
 
-/** A hypervisor's capabilities. An absent member is not supported. */
+/** A driver's capabilities. An absent member means that the feature is not supported. */
 export interface HypervisorDriver {
   readonly open: HypervisorOpener;
   /** Returns the version of libvirt behind a URI, for hard classes. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly probe?: (uri: string) => Promise<string>;
   /**
-   * Stops guests when their host's lease expires. Without it they outlive the lease if the agent dies.
-   * @param rest the fencing driver of the preceding rows, to which it delegates other guests
+   * Opens the fence driver, which stops guests when their host's lease expires. Without a fence driver, guests outlive
+   * the lease if the agent dies.
+   * @param rest the fence driver of the preceding table entries, to which other guests are delegated
    */
   readonly fence?: (init: FenceDriverInit, rest: FenceDriver) => Promise<FenceDriver>;
   /** Whether `fence` covers the guests behind a URI. @default true */
   readonly fences?: (uri: string) => boolean;
-  /** Live migration. @throws AgentError HYPERVISOR_UNREACHABLE */
+  /**
+   * Opens the live migration driver for a guest.
+   * @throws AgentError HYPERVISOR_UNREACHABLE
+   */
   readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<MigrationDriver>;
-  /** Serial consoles and VNC displays. */
   readonly console?: ConsoleOpener;
-  /** Failover readiness, behind the URIs to which it applies. Without it a host counts as ready for every guest. */
+  /**
+   * Failover readiness checks, for the URIs that `applies` accepts. Without them a host counts as ready for every
+   * guest.
+   */
   readonly fit?: { readonly applies: (uri: string) => boolean; readonly open: (uri: string) => Promise<HostFit> };
 }
 
@@ -59,7 +68,7 @@ const cloud = (type: CloudType): HypervisorDriver => ({
   open: async (uri, config) => (await import("./ec2/open-cloud.ts")).openCloud(type, uri, config),
 });
 
-/** Serves every type if the configuration says `embedded`. */
+/** The embedded driver, which serves every guest type whose configured URI is `embedded:`. */
 const embedded = {
   open: async (_uri, { stateDir }) => {
     const { EmbeddedHypervisor } = await import("./embedded/embedded-hypervisor.ts");
@@ -163,7 +172,7 @@ export function isFenced(uri: string, config: BerthConfig): boolean {
   });
 }
 
-/** One fencing driver for all guests of this host. It connects in the background. */
+/** Opens a single fence driver for all guests of this host. The driver connects in the background. */
 export async function openFenceDriver(init: FenceDriverInit): Promise<FenceDriver> {
   if (isEmbedded(init.uri)) return embedded.fence(init);
   const { kvm, ...others } = drivers;
@@ -172,7 +181,7 @@ export async function openFenceDriver(init: FenceDriverInit): Promise<FenceDrive
   return driver;
 }
 
-/** The storage pools of the libvirtd that runs QEMU's guests. Empty until refreshed. */
+/** Returns a cache of the storage pools of the libvirtd that runs QEMU guests. The cache is empty until refreshed. */
 export function poolVolumes(config: BerthConfig): PoolVolumes {
   const uri = uriOf("kvm", config);
   return new PoolVolumes(async (signal) =>
@@ -182,7 +191,7 @@ export function poolVolumes(config: BerthConfig): PoolVolumes {
   );
 }
 
-/** A secret of the libvirtd that runs QEMU's guests. See `StorageHost.secret`. */
+/** Reads a secret from the libvirtd that runs QEMU guests. See `StorageHost.secret`. */
 export async function secretValue(config: BerthConfig, auth: DiskAuth): Promise<Uint8Array | undefined> {
   const uri = uriOf("kvm", config);
   if (uri === undefined || isEmbedded(uri)) return undefined;

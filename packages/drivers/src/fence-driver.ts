@@ -10,9 +10,11 @@ export interface TrackedGuest extends NamedGuest {
   readonly process?: ProcessIdentity;
 }
 
-/** Stops and continues a guest's process with its memory. Immediate, and independent of the hypervisor. */
+/**
+ * Freezes and thaws a guest's process, preserving its memory. Calls are immediate and independent of the hypervisor.
+ */
 export interface GuestFreezer {
-  /** @returns the process that was signalled; undefined if the guest must be killed instead */
+  /** @returns the process that was signaled, or undefined if the guest must be killed instead */
   freeze(guest: NamedGuest): ProcessIdentity | undefined;
   inspect(guest: GuestId, process: ProcessIdentity): FrozenState;
   thaw(guest: GuestId, process: ProcessIdentity): void;
@@ -23,30 +25,33 @@ export interface GuestFreezer {
  * repeated at the next poll.
  */
 export interface FenceDriver {
-  /** Whether the hypervisor answered the last call. If not, guests can only be killed. */
+  /** Whether the hypervisor answered the last call. If not, guests cannot be paused through it. */
   readonly up: boolean;
-  /** Messages about what this host cannot do for its guests. Empty until probed, shortly after start-up. */
+  /** Messages that describe the fencing features that this host lacks. Empty until the probe shortly after startup. */
   readonly degraded: readonly string[];
-  /** Without one, a guest that cannot be paused is killed. */
+  /** Fallback for a guest that cannot be paused. Without a freezer, such a guest is killed. */
   readonly freezer?: GuestFreezer | undefined;
   /** Whether the guest certainly belongs to this driver. A driver without this method is asked about every guest. */
   has?(guest: NamedGuest): boolean;
-  /** Returns each guest's state within a fraction of K1. */
+  /** Returns each guest's state, within a fraction of the timing parameter K1. */
   poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]>;
-  /** Done means that the guest is stopped and has no I/O in flight. */
+  /** Pauses a guest. "done" means that the guest is stopped and has no I/O in flight. */
   suspend(guest: NamedGuest): Promise<CallOutcome>;
-  /** Makes a suspended guest release its disk locks and stay in memory. Also done if it had none. */
+  /**
+   * Makes a paused guest release its disk locks while staying in memory. Also returns "done" if the guest held no
+   * locks.
+   */
   releaseDisks(guest: NamedGuest): Promise<CallOutcome>;
   /**
-   * Done once a guest that released its disks has them again. A resume reacquires them, and this fails until then; for a guest that
-   * `staysPaused`, this call does.
+   * Returns "done" once a guest that released its disks holds them again. Normally a resume reacquires the disks, and
+   * this call fails until then. With `staysPaused`, this call reacquires them itself.
    */
   reacquireDisks(guest: NamedGuest, staysPaused: boolean): Promise<CallOutcome>;
   /** Records how running guests reach their storage. Call it periodically while the lease is valid. */
   recordStorage(guests: readonly TrackedGuest[]): void;
-  /** Destroys its connections to storage, also those that a killed process has left to the kernel. */
+  /** Destroys the guest's connections to storage, including those that a killed process has left to the kernel. */
   sever(guest: NamedGuest): void;
-  /** Immediate, and independent of libvirt. `recorded` is the guest's last known process. */
+  /** Kills a guest immediately, independently of libvirt. `recorded` is the guest's last known process. */
   kill(guest: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed";
   close(): Promise<void>;
 }

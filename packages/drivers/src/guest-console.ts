@@ -4,12 +4,13 @@ import { AgentError } from "@berth/runtime/agent-error";
 export interface ConsoleRequest {
   readonly guest: string;
   readonly device: "serial" | "vnc";
-  /** Disconnects whoever has the serial console. */
+  /** Disconnects any other client of the serial console. */
   readonly force: boolean;
 }
 
 /**
- * The stream ends with the guest's run on this host. Destroying it detaches.
+ * Attaches to a guest's console. The stream ends when the guest stops running on this host; destroying the stream
+ * detaches.
  * @throws AgentError REFUSED if the console is in use; OPERATION_INVALID if the guest is off or lacks the device
  */
 export type ConsoleOpener = (uri: string, request: ConsoleRequest, stateDir: string) => Promise<Duplex>;

@@ -1,4 +1,4 @@
-/** What a hypervisor can tell about the inside of a running guest. Nothing here changes a guest. */
+/** Read-only probes of a running guest through its hypervisor. */
 
 export interface GuestWiring {
   readonly macs: readonly string[];
@@ -10,20 +10,29 @@ export interface GuestWiring {
 /** The guest rebooted, or its watchdog device expired and reset it or powered it off. */
 export type GuestSignal = "rebooted" | "watchdog-reset" | "watchdog-poweroff";
 
-/** `silent`: the hypervisor says that the guest agent does not respond. Every other failure is `unknown`. */
+/** `silent` means that the hypervisor reports the guest agent as unresponsive. Every other failure is `unknown`. */
 export type PingResult = "answered" | "silent" | "unknown";
 
 export interface GuestProbes {
   wiring(name: string): Promise<GuestWiring>;
-  /** Valid, routable addresses. With `agent` the call may hang until the guest stops, and holds one of libvirtd's workers so long. */
+  /**
+   * Returns the guest's valid, routable addresses. With source `agent`, the call may hang until the guest stops, and
+   * occupies a libvirtd worker for that long.
+   */
   addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]): Promise<readonly string[]>;
-  /** The guest agent's addresses with the time limit of `ping`, at the same price. */
+  /**
+   * Returns the addresses that the guest agent reports, with the same timeout as `ping`. Like `ping`, it taints the
+   * domain.
+   */
   addressesInTime(name: string, macs: readonly string[]): Promise<readonly string[]>;
-  /** Never rejects. libvirt waits five seconds for the guest agent, and marks the domain as tainted. */
+  /**
+   * Pings the guest agent; never rejects. libvirt waits five seconds for the guest agent, and marks the domain as
+   * tainted.
+   */
   ping(name: string): Promise<PingResult>;
-  /** Ends with the connection. */
+  /** Subscribes to guest signals until the connection closes. */
   onSignal(listener: (name: string, signal: GuestSignal) => void): Promise<void>;
 }
 
-/** Per guest. */
+/** Maximum number of addresses reported per guest. */
 export const addressesMax = 8;

@@ -1,9 +1,11 @@
 import type { DiskHost } from "@berth/storage";
 import type { Obstacle } from "./migration-driver.ts";
 
-/** Something that a host must have to start a guest. Plain data: equal requirements are checked once. */
+/**
+ * Something that a host must have to start a guest. Requirements are plain data, so equal ones are checked only once.
+ */
 export type Requirement =
-  /** @property unless another path whose presence makes this one unnecessary */
+  /** @property unless another path whose presence makes `path` unnecessary */
   | {
       readonly kind: "path";
       readonly what: string;
@@ -18,19 +20,22 @@ export type Requirement =
   | { readonly kind: "network-device"; readonly name: string }
   | { readonly kind: "secret"; readonly uuid?: string; readonly usage?: string }
   | { readonly kind: "host-device"; readonly bus: "pci" | "mdev" | "usb"; readonly id: string }
-  /** A device model that libvirt must know. @property xml the device with nothing but that model */
+  /**
+   * A device model that libvirt must support.
+   * @property xml a minimal device element that specifies only the model
+   */
   | { readonly kind: "device-model"; readonly device: string; readonly model: string; readonly xml: string }
   | {
       readonly kind: "machine";
       readonly machine: Readonly<Record<"emulator" | "arch" | "machine" | "type", string | undefined>>;
       /** Set where libvirt has to choose a UEFI firmware. */
       readonly needsEfi: boolean;
-      /** The `<cpu>` element, where libvirt would compare it with the host's. */
+      /** The `<cpu>` element, if libvirt would compare it with the host's CPU. */
       readonly cpu?: string;
     };
 
 export interface Shortfall extends Obstacle {
-  /** The host may have it, but the check got no answer. */
+  /** The check got no response, so the host may still meet the requirement. */
   readonly isUnknown?: true;
   /** The volume's pool is missing, so a live migration could not copy it here either. */
   readonly lacksPool?: true;
@@ -42,10 +47,16 @@ export interface FitContext {
   readonly promisedNetworks: ReadonlySet<string>;
 }
 
-/** Tells in advance whether a hypervisor could start a guest. Changes nothing, and never blocks on guest storage. */
+/** Checks in advance whether a hypervisor could start a guest. Changes nothing, and never blocks on guest storage. */
 export interface HostFit {
-  /** A requirement's `disk` is the target of the written disk that it belongs to. Empty for XML that cannot be read. */
+  /**
+   * Returns the requirements of a domain definition, or none if the XML cannot be parsed. A requirement's `disk` is the
+   * target name of the writable disk that it belongs to.
+   */
   requirementsOf(xml: string): readonly Requirement[];
-  /** Those that this host does not meet. @throws AgentError if the hypervisor does not answer */
+  /**
+   * Returns the requirements that this host does not meet.
+   * @throws AgentError if the hypervisor does not respond
+   */
   shortfalls(requirements: readonly Requirement[], context: FitContext): Promise<ReadonlyMap<Requirement, Shortfall>>;
 }

@@ -4,7 +4,7 @@ import { type BerthConfig, uriOf } from "@berth/runtime/config/berth-config";
 import { type HypervisorOpener, openHypervisor } from "./driver-table.ts";
 import type { Hypervisor } from "./hypervisor.ts";
 
-/** Opens connections on first use and keeps them. Types with the same URI share one; a lost one is reopened on its next use. */
+/** Opens hypervisor connections on first use and caches them by URI. A lost connection is reopened on its next use. */
 export class HypervisorConnections {
   readonly #config: BerthConfig;
   readonly #open: HypervisorOpener;
@@ -15,7 +15,10 @@ export class HypervisorConnections {
     this.#open = components.open ?? openHypervisor;
   }
 
-  /** The URI that serves a type. @throws AgentError HYPERVISOR_UNREACHABLE where the configuration names none */
+  /**
+   * Returns the URI that serves a guest type.
+   * @throws AgentError HYPERVISOR_UNREACHABLE if none is configured
+   */
   uriOf(type: GuestType): string {
     const uri = uriOf(type, this.#config);
     if (uri !== undefined) return uri;

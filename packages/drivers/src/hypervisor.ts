@@ -10,7 +10,7 @@ export interface XmlOptions {
   readonly fresh?: ReadonlySet<string>;
 }
 
-/** XML texts by name. A name that vanished meanwhile is in neither map. */
+/** XML documents by domain or network name. A name that no longer exists is in neither map. */
 export interface XmlResults {
   readonly texts: ReadonlyMap<string, string>;
   /** The hypervisor's error for each name that it refused. */
@@ -19,13 +19,16 @@ export interface XmlResults {
   readonly redacted?: ReadonlySet<string>;
 }
 
-/** A definition as the hypervisor normalises it, or its reason for rejecting it. */
+/** A definition as the hypervisor normalizes it, or the hypervisor's reason for rejecting it. */
 export type ReadDefinition = { readonly xml: string } | { readonly refused: string };
 
 export interface StepConcurrency {
-  /** Starts and all other changes, which are CPU-bound. */
+  /** Maximum number of concurrent starts and other changes, which are CPU-bound. */
   readonly changes: number;
-  /** Stops: they wait, for the guest or for libvirt's polling, and cost next to nothing. */
+  /**
+   * Maximum number of concurrent stops. A stop costs almost nothing: it mostly waits for the guest or for libvirt's
+   * polling.
+   */
   readonly stops: number;
 }
 
@@ -35,7 +38,7 @@ export interface PollOptions {
   readonly brief?: boolean;
 }
 
-/** Raised for changes by Berth and by others. */
+/** A change of a domain's state, whether Berth or something else caused it. */
 export interface LifecycleEvent {
   readonly domain: string;
   readonly uuid: string;
@@ -58,48 +61,60 @@ export interface Hypervisor {
   readonly concurrency: StepConcurrency;
   /** False once the connection is lost: every call then fails, and a new connection must be opened. */
   readonly alive: boolean;
-  /** Absent if the hypervisor cannot look into its guests. */
+  /** Absent if the hypervisor cannot inspect its guests. */
   readonly guestProbes?: GuestProbes;
   /**
-   * All domains and networks, promised or not, in a constant number of calls. Sizes that the bulk call lacks are 0, for unknown.
+   * Lists all domains and networks, promised or not, in a constant number of calls. Sizes that the bulk call does not
+   * return are 0, which means unknown.
    *
-   * `sizes` queries each domain for them. `skipMonitor` queries no guest's process, so that one which hangs cannot block the poll;
-   * sizes are then unknown. `brief` does the same, for frequent polls: only presence and state are current, the rest may be from the
-   * last full poll.
+   * `sizes` queries each domain for its sizes. `skipMonitor` queries no guest's process, so that a hung process cannot
+   * block the poll; sizes are then unknown. `brief` does the same and is meant for frequent polls: only presence and
+   * state are current, and the other fields may come from the last full poll.
    */
   observe(options?: PollOptions): Promise<Observation>;
   /**
-   * The XML of the named domains. A transient domain has one definition for both views. What is refused for one name
-   * does not concern the others.
+   * Returns the XML of the named domains. A transient domain has one definition for both views. An error for one name
+   * does not affect the others.
    */
   domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults>;
   networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults>;
-  /** The XML that the hypervisor would return for this domain or network if it were defined. Some drivers define it briefly to find out. */
+  /**
+   * Returns the XML that the hypervisor would report for this domain or network if it were defined. Some drivers define
+   * it briefly to find out.
+   */
   readDefinition(xml: string): Promise<ReadDefinition>;
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>>;
-  /** Virtual sizes of the disks at these absolute paths. Unknown ones are omitted. */
+  /** Returns the virtual sizes of the disks at these absolute paths. Disks of unknown size are omitted. */
   volumeBytes(paths: readonly string[]): Promise<ReadonlyMap<string, number>>;
-  /** Those of the disk images at these absolute paths that boot with UEFI only. One that cannot be read is not among them. */
+  /** Returns the absolute paths of the disk images that boot only with UEFI. Unreadable images are omitted. */
   efiImages(paths: readonly string[]): Promise<ReadonlySet<string>>;
   /** Describes the disks whose I/O errors have paused a domain. Absent if the hypervisor does not report them. */
   failedDisks?(name: string): Promise<readonly string[]>;
-  /** Advances the clock of a guest that is behind after a pause, if it has a guest agent. Returns at once, and delays no other call. */
+  /**
+   * Advances a guest's clock after a pause, if the guest has a guest agent. Returns immediately and delays no other
+   * call.
+   */
   correctClock?(name: string): void;
-  /** Asks a running guest to reboot, or resets it with `force`. It keeps its process, and a paused guest stays paused. */
+  /**
+   * Asks a running guest to reboot, or resets it with `force`. The guest keeps its process, and a paused guest stays
+   * paused.
+   */
   reboot?(name: string, force: boolean): Promise<void>;
   capabilitiesXml(): Promise<string>;
   /**
-   * Carries out exactly this step, and returns when its effect is there. A step whose effect is there already succeeds,
-   * so that a pass may be repeated after a crash. Apart from `reboot`, the only method that changes anything.
+   * Performs exactly this step, and resolves when it has taken effect. Steps are idempotent, so that a convergence run
+   * can be repeated after a crash. Apart from `reboot`, this is the only method that changes anything.
    *
-   * @param mayBegin - called in the last moment before a guest is resumed or woken, after everything that may take time; what
-   * it throws is thrown, and nothing was done
+   * @param mayBegin - called immediately before a guest is resumed or woken, after everything that may take time; if it
+   * throws, the error propagates and nothing has been done
    * @throws AgentError NOT_FOUND, OPERATION_INVALID, XML_INVALID, OPERATION_FAILED, HYPERVISOR_LOST, ABORTED
    */
   perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void>;
-  /** Returns a function that unsubscribes. */
   onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void>;
-  /** Calls back when a domain's definition may have changed without a lifecycle event, as in a snapshot or a block job. Ends with the connection. */
+  /**
+   * Calls `listener` when a domain's definition may have changed without a lifecycle event, as in a snapshot or a block
+   * job. The subscription ends with the connection.
+   */
   onDefinitionChange?(listener: (domain: string) => void): void;
   close(): Promise<void>;
 }

@@ -7,10 +7,10 @@ export interface Obstacle {
 export interface RunningDisk {
   /** The guest's device name, such as `vda`. */
   readonly target: string;
-  /** Of the file or device. Disks that the hypervisor reaches over the network are not listed. */
+  /** Path of the file or device. Disks that the hypervisor reaches over the network are not listed. */
   readonly path: string;
   readonly format: string;
-  /** `shared`: other guests write on it too. */
+  /** `shared` means that other guests also write to the disk. */
   readonly access: "read" | "write" | "shared";
   readonly encrypted: boolean;
   readonly capacityBytes: number;
@@ -20,28 +20,29 @@ export interface RunningDisk {
 
 export interface RunningGuest {
   readonly xml: string;
-  /** For its next start; absent where it is transient. */
+  /** The persistent definition, which the next start uses. Absent for a transient guest. */
   readonly definition?: string | undefined;
   readonly memoryBytes: number;
   readonly disks: readonly RunningDisk[];
 }
 
-/** What both ends of one migration must agree on. */
+/** Options on which both ends of a migration must agree. They are sent to the peer, so the field names are fixed. */
 export interface MigrationOptions {
   /** Targets of the disks that are copied. */
   readonly copied: readonly string[];
-  /** A disk is shared although the hypervisor considers it local (`VIR_MIGRATE_UNSAFE`). The name is part of the wire protocol. */
+  /** Confirms that a disk is shared although the hypervisor considers it local (`VIR_MIGRATE_UNSAFE`). */
   readonly vouched: boolean;
-  /** MiB/s; 0 is no limit. */
+  /** Bandwidth limit in MiB/s; 0 means unlimited. */
   readonly bandwidth: number;
   readonly maxPauseMs: number;
   readonly autoConverge: boolean;
   readonly postCopy: boolean;
-  /** Memory travels over this many TCP connections between the hypervisors, instead of through the unix socket. */
+  /**
+   * If set, memory is sent over `channels` TCP connections between the hypervisors instead of through the unix socket.
+   */
   readonly direct?: { readonly channels: number } | undefined;
 }
 
-/** Where the destination's hypervisor listens in a direct migration. */
 export interface DirectEndpoint {
   readonly address: string;
   readonly port: number;
@@ -50,7 +51,9 @@ export interface DirectEndpoint {
 /** Paths of the unix sockets that the source's hypervisor connects to, and the destination's listens on. */
 export type MigrationSockets = Readonly<Record<"memory" | "disks", string>>;
 
-/** Bytes of one kind. Memory that the guest changes is sent again, so `sent` may pass `total`. */
+/**
+ * Transfer counters for memory or for disks. Memory that the guest dirties is sent again, so `sent` may exceed `total`.
+ */
 export interface TransferBytes {
   readonly total: number;
   readonly left: number;
@@ -68,60 +71,60 @@ export interface MigrationProgress {
 export interface OutgoingMigration {
   readonly xml: string;
   readonly cookie: string;
-  /** Resolves when the guest is paused here. If it rejects, the guest keeps running. */
+  /**
+   * Transfers the guest, and resolves when it is paused on the source. If the call rejects, the guest keeps running.
+   */
   send(cookie: string, direct?: DirectEndpoint): Promise<{ readonly cookie: string; readonly postCopy: boolean }>;
   startPostCopy(): Promise<void>;
-  /** In post-copy: the link has failed, and the hypervisor would wait for another one for ever. */
+  /** Whether the link has failed during post-copy. The hypervisor would then wait forever for a new link. */
   isPostCopyBroken(): Promise<boolean>;
-  /** Ends the copy here. */
+  /** Completes the migration by destroying the source's copy of the guest. */
   confirm(cookie: string): Promise<void>;
-  /** Cancels after `send`: the guest resumes here. */
+  /** Cancels the migration after `send`; the guest resumes on the source. */
   cancel(): Promise<void>;
 }
 
 export interface IncomingMigration {
   readonly cookie: string;
-  /** Resolves when the copy is complete. It stays paused unless `run` is set, as post-copy requires. */
+  /** Resolves when the incoming copy is complete. The guest stays paused unless `run` is set, as post-copy requires. */
   finish(cookie: string, run: boolean): Promise<string>;
 }
 
 /** The metadata of a guest's backup checkpoints on one host. Their bitmaps are in the images and are never touched. */
 export interface GuestCheckpoints {
-  /** As XML, parents first. */
+  /** Returns the checkpoints as XML, parents first. */
   read(): Promise<readonly string[]>;
   forget(): Promise<void>;
-  /** @returns false where `validate` finds a bitmap missing or broken; the checkpoint is defined all the same */
+  /** @returns false if `validate` finds a bitmap missing or broken; the checkpoint is still defined */
   redefine(xml: string, validate: boolean): Promise<boolean>;
 }
 
 /** Live migration of one guest at one hypervisor. Methods throw the hypervisor's errors. */
 export interface MigrationDriver {
-  /** Absent where the hypervisor has none. */
   readonly checkpoints?: GuestCheckpoints;
   describe(): Promise<RunningGuest>;
   sourceObstacle(): Promise<Obstacle | undefined>;
-  /** What this host lacks for a guest that runs as `xml` says, disks aside. */
+  /** Returns what this host lacks to run a guest with the live definition `xml`. Disks are not checked. */
   destinationObstacle(xml: string): Promise<Obstacle | undefined>;
-  /** The hypervisor's version. Absent where it has no direct transport. */
+  /** Returns the hypervisor's version. Absent if the hypervisor does not support direct migration. */
   directVersion?(): Promise<number>;
-  /** Creates the sockets' directory. */
+  /** Returns the socket paths, and creates their directory. */
   sockets(): Promise<MigrationSockets>;
-  /** An empty disk of that size and format. Fails where the path is taken. */
+  /** Creates an empty disk with the size and format of `disk`. Fails if the path exists. */
   makeDisk(disk: RunningDisk): Promise<void>;
   begin(terms: MigrationOptions): Promise<OutgoingMigration>;
   prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration>;
-  /** Of any outgoing migration; undefined if there is none. */
+  /** Returns the progress of the guest's outgoing migration, whoever started it, or undefined if there is none. */
   progress(): Promise<MigrationProgress | undefined>;
-  /** Whether the guest's process here has ended because it migrated. */
+  /** Whether the guest's process on this host has exited because the guest migrated. */
   hasLeft(): Promise<boolean>;
   abort(): Promise<void>;
-  /** Ends the copy here, if there is one. */
+  /** Destroys this host's copy of the guest, if there is one. */
   destroy(): Promise<void>;
-  /** Also destroys an incomplete incoming copy. */
+  /** Releases the driver, and destroys an incomplete incoming copy. */
   close(): Promise<void>;
 }
 
-/** What the destination creates its copy from. */
 export interface MigrationOffer {
   readonly xml: string;
   readonly cookie: string;

@@ -2,13 +2,16 @@ import { isDeepStrictEqual } from "node:util";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { DiskSource, VolumeResolver } from "@berth/storage";
 
-/** Either every volume is `PARENT/NAME`, even one that the pool has not listed yet, or they are listed by name. */
+/**
+ * How a pool's volumes map to disk sources. With `parent`, every volume is `PARENT/NAME`, even if the pool has not
+ * listed it yet. Otherwise `volumes` lists them by name.
+ */
 export type PoolLayout = { readonly parent: DiskSource } | { readonly volumes: Readonly<Record<string, DiskSource>> };
 
-/** A local libvirtd answers in milliseconds. */
+/** Timeout of a refresh. A local libvirtd responds in milliseconds. */
 const waitMs = 2_000;
 
-/** A cache of the host's storage pools, for callers that cannot wait for libvirt, such as its own hook. */
+/** A cache of the host's storage pools, for callers that cannot wait for libvirt, such as the libvirt hook. */
 export class PoolVolumes {
   readonly #read: (signal: AbortSignal) => Promise<ReadonlyMap<string, PoolLayout>>;
   readonly #closing = new AbortController();
@@ -21,13 +24,14 @@ export class PoolVolumes {
     this.#read = read;
   }
 
-  /** A different function whenever the pools have changed. */
+  /** Resolves volume names to disk sources. The function's identity changes whenever the pools change. */
   get resolver(): VolumeResolver | undefined {
     return this.#resolver;
   }
 
   /**
-   * Waits at most 2 s, with one request in flight at a time. The cache is kept if the hypervisor does not answer.
+   * Reloads the pools. Waits at most 2 s, with one request in flight at a time, and keeps the cache if the hypervisor
+   * does not respond.
    * @returns whether the pools have changed since the previous call returned
    */
   async refresh(): Promise<boolean> {

@@ -1,42 +1,43 @@
-/** What is remembered of a definition that policy changed, and what else is known of it beside what the hypervisor has now. */
-
 /**
- * The policy's text that was put in force last, and what the hypervisor made of it. While both are still the same, nothing is to be done,
- * however differently the two are written.
+ * The policy XML that was last applied, and the hypervisor's resulting definition. While both are unchanged, nothing
+ * needs to be done, however differently they are written. The record is stored, so its field names are fixed.
  */
 export interface AppliedDefinition {
-  /** The text, as {@link statedText} gives it. */
+  /** The policy's definition, as {@link statedText} returns it. */
   readonly stated: string;
-  /** The definition for the next start, read back right after. */
+  /** The persistent definition, read back immediately after it was applied. */
   readonly applied: string;
-  /** The two texts were compared, and not even a disk's image differs. Absent where that is not known. */
+  /** Set if `stated` and `applied` were compared and nothing differs, not even a disk's image. Absent if unknown. */
   readonly inSync?: true;
-  /** Absent where the definition was not changed since the guest was started. */
+  /** Absent if the definition has not changed since the guest was started. */
   readonly running?: RunningDefinition;
 }
 
-/** The definition with which a guest was started that runs while a newer one waits. */
+/** The definition with which a guest was started, recorded while a newer one awaits the next start. It is stored. */
 export interface RunningDefinition {
-  /** The hypervisor's number of the run; -1 where it has none. */
+  /** The hypervisor's ID of the guest's run, or -1 if it has none. */
   readonly run: number;
   readonly definition: string;
-  /** What it was asked to take and did not, or not yet, each with the reason. None is asked for twice. */
+  /**
+   * Live changes that were attempted and rejected or not yet complete, each with the reason. No change is attempted
+   * twice.
+   */
   readonly tried: Readonly<Record<string, string>>;
 }
 
-/** How the hypervisor reads a text of policy: what it would write down if that were the definition. */
+/** The hypervisor's normalized form of the policy's XML: what it would store if that XML were defined. */
 export interface DefinitionReading {
-  /** The text of now. @default as it is written */
+  /** The normalized current policy. @default the XML as written */
   readonly now?: string;
-  /** The text that was applied last. @default as it is written */
+  /** The normalized policy that was last applied. @default the XML as written */
   readonly before?: string;
-  /** The hypervisor's reason why it takes no such definition. */
+  /** The hypervisor's reason for rejecting the definition. */
   readonly refused?: string;
 }
 
-/** What is known of the definitions of guests or networks, by name. */
+/** Applied and normalized definitions of guests or networks, by name. */
 export interface DefinitionKnowledge {
   readonly applied: ReadonlyMap<string, AppliedDefinition>;
-  /** None in a dry run, which changes nothing: then the user's words are compared with the user's words. */
+  /** Empty in a dry run, which must not define anything. The policy versions are then compared as written. */
   readonly readings: ReadonlyMap<string, DefinitionReading>;
 }

@@ -1,11 +1,11 @@
 /**
- * What is to be changed in a definition, so that it is what policy says.
+ * Computes the changes that make a definition match policy.
  *
- * Policy's words are never compared with the hypervisor's. What the user changed is the difference between two texts that the same
- * hypervisor has read, and it is put into the definition that is there; what others changed is the difference between what was read
- * back then and what is there now, and of that only what policy states is put back. The one exception is a definition that Berth
- * sees for the first time: there what policy states counts, as the hypervisor reads it, and what it does not name stays.
- * The image that a disk is on is never put back (disk-drift.ts).
+ * Policy XML is never compared directly with the hypervisor's. A policy change is the difference between two policy
+ * versions that the same hypervisor has normalized, and is merged into the existing definition. An external change is
+ * the difference between the definition as last applied and the current one; only the parts that policy states are
+ * restored. The exception is a definition that Berth sees for the first time: there the normalized policy applies, and
+ * whatever it does not mention stays. A disk's image is never restored (disk-drift.ts).
  */
 import {
   childNamed,
@@ -28,38 +28,38 @@ import type { AppliedDefinition, DefinitionReading } from "./applied-definition.
 import { type KeptImages, keptImages } from "./disk-drift.ts";
 import type { PolicyDrift } from "./plan-types.ts";
 
-/** What a comparison is made of. Texts are XML. */
 export interface ComparisonRequest {
-  /** The text of policy, by which it is remembered. */
+  /** The policy's definition as a string, as it is recorded in `AppliedDefinition`. */
   readonly stated: string;
-  /** The same as elements. */
+  /** The parsed form of `stated`. */
   readonly wanted: XmlElement;
-  /** `wanted` leaves out parts of `stated`. */
+  /** Set if `wanted` omits parts of `stated`. */
   readonly isRewritten?: boolean;
-  /** Whether it is all that policy wants, and not a few elements. */
+  /** Whether `wanted` is a complete definition rather than a few elements. */
   readonly complete: boolean;
-  /** The definition for the next start. */
+  /** The persistent definition. */
   readonly inactive: XmlElement;
   readonly inactiveXml: string;
-  /** What runs, where it does. */
+  /** The live definition, if the guest or network is active. */
   readonly active: XmlElement | undefined;
   readonly applied: AppliedDefinition | undefined;
   readonly reading: DefinitionReading | undefined;
-  /** Passwords and cookies are left out of what the hypervisor tells. */
+  /** Whether the hypervisor omitted passwords and cookies. */
   readonly redacted: boolean;
 }
 
-/** The definition with policy in it, and what that changes. */
+/** The definition with policy merged in, and the resulting differences. */
 export interface ComparedDefinition extends DefinitionEdit {
   /**
-   * The other way round: policy's own definition with what others changed in it. It is for a hypervisor that refuses the first one, because
-   * something is left in it that does not go with what is new. Devices may get other places.
+   * A fallback merged in the opposite direction: the policy's definition with the external changes applied. It is used
+   * if the hypervisor rejects the first result because a leftover element conflicts with the new ones. Device addresses
+   * may change.
    */
   readonly otherwise?: XmlElement;
   readonly drift?: readonly PolicyDrift[];
 }
 
-/** Compares as the table in docs/architecture.md has it. */
+/** Compares a definition with policy, following the table in docs/architecture.md. */
 export function compareDefinition(request: ComparisonRequest): ComparedDefinition {
   if (!request.redacted) return compare(request);
   const { wanted, inactive, active } = request;
@@ -74,7 +74,7 @@ export function compareDefinition(request: ComparisonRequest): ComparedDefinitio
 function compare(request: ComparisonRequest): ComparedDefinition {
   const { wanted, complete, inactive, applied } = request;
   if (!complete) return editDefinition({ from: undefined, to: wanted, onto: inactive, stated: wanted }, "stated");
-  // In most runs both texts are the remembered ones, and are not parsed a second time.
+  // In most runs the current XML equals the recorded XML, which then need not be parsed again.
   const isSamePolicy = applied?.stated === request.stated && request.isRewritten !== true;
   const before = isSamePolicy ? wanted : read(applied?.stated, request);
   const then = applied?.applied === request.inactiveXml ? inactive : read(applied?.applied, request);
@@ -84,7 +84,10 @@ function compare(request: ComparisonRequest): ComparedDefinition {
   return { ...compared, drift: images.drift };
 }
 
-/** @param statedBefore what policy stated when `appliedBefore` was read back */
+/**
+ * Restores what others changed, and then merges the policy's changes.
+ * @param statedBefore what policy stated when `appliedBefore` was read back
+ */
 function changedSince(
   request: ComparisonRequest,
   statedBefore: XmlElement,
@@ -111,7 +114,10 @@ function read(xml: string | undefined, { redacted }: ComparisonRequest): XmlElem
   return redacted ? withoutSecretParts(parse.root) : parse.root;
 }
 
-/** What the user changed, put into what is there. On another machine no device keeps its place: there the operator's changes are carried over instead. */
+/**
+ * Merges a policy change into the existing definition. If the machine type changes, no device keeps its address, so the
+ * operator's changes are merged into the policy's definition instead.
+ */
 function carriedOver(
   from: XmlElement,
   to: XmlElement,
@@ -123,19 +129,20 @@ function carriedOver(
   if (edit.differences.length === 0) return edit;
   const uuid = childNamed(onto, "uuid");
   const other = editDefinition({ from, to: onto, onto: to, stated: undefined }, "changes").definition;
-  // Policy may state none, and where the hypervisor was not asked how it reads policy it has added none.
+  // Keep the existing UUID: policy may state none, and XML that was not normalized has none added.
   const turned = uuid === undefined ? other : withChild(other, uuid);
   return isOtherMachine(to, from) ? { ...edit, definition: turned } : { ...edit, otherwise: turned };
 }
 
-/** The first look at a definition that another tool made, or of which nothing is remembered. */
+/** Compares a definition that another tool created, or of which Berth has no record. */
 function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): DefinitionEdit {
   const { inactive, active, reading } = request;
   const wanted = inPolicy(request.wanted);
   const asked = read(reading?.now, request);
   const to = asked === undefined ? wanted : inPolicy(asked);
   const edit = editDefinition({ from: undefined, to, onto: inactive, stated: wanted }, "owned");
-  // Not asked how it is read: what runs as policy says was most likely copied from there.
+  // Without normalization, differences that the live definition does not have are ignored: policy was probably copied
+  // from it.
   const differences =
     asked === undefined && active !== undefined ? alsoIn(active, wanted, edit.differences) : edit.differences;
   const isSame = differences.length === 0;
@@ -145,7 +152,10 @@ function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): Definiti
   return { definition: withBalloon(edit.definition, to, wanted, inactive), differences };
 }
 
-/** Devices that policy does not name go along into another machine, where libvirt finds a place for them. */
+/**
+ * Carries devices that policy does not name over to a new machine type, without their addresses, which libvirt
+ * reassigns.
+ */
 function withOthersDevices(definition: XmlElement, before: XmlElement): XmlElement {
   const [devices, there] = [childNamed(definition, "devices"), childNamed(before, "devices")];
   if (devices === undefined || there === undefined) return definition;
@@ -162,7 +172,7 @@ function alsoIn(active: XmlElement, wanted: XmlElement, differences: readonly Di
   return differences.filter(({ path }) => paths.has(path));
 }
 
-/** Memory that changes takes the balloon with it, unless policy states the balloon's size. */
+/** Updates `currentMemory` when `memory` changes, unless policy states `currentMemory`. */
 function withBalloon(definition: XmlElement, to: XmlElement, wanted: XmlElement, before: XmlElement): XmlElement {
   const [memory, old] = [childNamed(definition, "memory"), childNamed(before, "memory")];
   const isSame = memory === undefined || old === undefined || sameText(memory, old);
@@ -171,7 +181,7 @@ function withBalloon(definition: XmlElement, to: XmlElement, wanted: XmlElement,
   return current === undefined ? withoutChildren(definition, "currentMemory") : withChild(definition, current);
 }
 
-/** Whether the guest would get another machine, in which no device keeps its place. */
+/** Whether the domain type, OS type, architecture or machine type changes, so that no device keeps its address. */
 function isOtherMachine(wanted: XmlElement, now: XmlElement): boolean {
   const [left, right] = [descend(wanted, "os", "type"), descend(now, "os", "type")];
   if (left === undefined || right === undefined) return false;
@@ -185,7 +195,7 @@ function isOtherMachine(wanted: XmlElement, now: XmlElement): boolean {
   );
 }
 
-/** The text to define; empty where nothing is to be changed. */
+/** Returns the XML to define, or an empty string if nothing changes. */
 export function xmlToDefine({ definition, differences }: DefinitionEdit): string {
   return differences.length === 0 ? "" : writeXml(definition);
 }

@@ -1,29 +1,30 @@
 /**
- * What is to be remembered of a definition after a pass, so that the next one finds both texts the same and has nothing to compare. Whatever
- * the hypervisor rewrites, leaves out or adds is settled with that.
+ * Computes the record of a definition after a convergence run, so that the next run finds both policy and definition
+ * unchanged and skips the comparison. This also absorbs whatever the hypervisor rewrites, drops or adds.
  */
 import { editDefinition, parseXml, writeXml } from "@berth/domain-xml";
 import type { AppliedDefinition, RunningDefinition } from "./applied-definition.ts";
 import type { PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
 
-/** One item of a plan that is carried out. */
+/** A plan item after it was executed. */
 export interface SettledItem {
   readonly item: PromisePlan;
-  /** Kinds of the steps that were done. */
   readonly done: ReadonlySet<Step["kind"]>;
-  /** What was remembered before. */
+  /** The previous record. */
   readonly known: AppliedDefinition | undefined;
-  /** The definition for the next start, before the pass and after it. */
+  /** The persistent definition before the convergence run; `now` is the definition after it. */
   readonly before: string | undefined;
   readonly now: string;
-  /** The hypervisor's number of the run that the plan found, -1 where it has none; `undefined` for what was off. */
+  /**
+   * The hypervisor's ID of the guest's run at planning time: -1 if it has none, and `undefined` if the guest was off.
+   */
   readonly run: number | undefined;
-  /** What it was asked to take while it runs and did not, or not yet, with the reason. */
+  /** Live changes that were attempted and rejected or not yet complete, with the reason. */
   readonly asked: Readonly<Record<string, string>>;
 }
 
-/** Steps after which something else runs, or nothing. */
+/** Steps that start or end a run of a guest or network. */
 const endsRun: ReadonlySet<Step["kind"]> = new Set([
   "start-domain",
   "shutdown-domain",
@@ -32,7 +33,7 @@ const endsRun: ReadonlySet<Step["kind"]> = new Set([
   "stop-network",
 ]);
 
-/** What is to be remembered; `undefined` where that is what is remembered already, or where nothing was compared. */
+/** Returns the new record, or `undefined` if it is unchanged or nothing was compared. */
 export function appliedAfter(settled: SettledItem): AppliedDefinition | undefined {
   const { item, known, now } = settled;
   const stated = item.inForce;
@@ -43,14 +44,14 @@ export function appliedAfter(settled: SettledItem): AppliedDefinition | undefine
   return { stated, applied: now, ...(running === undefined ? {} : { running }) };
 }
 
-/** With which definition it runs, where that is another than the one for the next start. */
+/** Returns the definition with which the guest runs, if it differs from the persistent definition. */
 function runningAfter({ item, done, known, before, now, run, asked }: SettledItem): RunningDefinition | undefined {
   if (run === undefined || before === undefined || [...done].some((kind) => endsRun.has(kind))) return undefined;
   const earlier = known?.running?.run === run ? known.running : undefined;
   const isDefined = done.has("define-domain") || done.has("define-network");
   if (earlier === undefined && !isDefined && Object.keys(asked).length === 0) return undefined;
   const others = isDefined || known === undefined ? undefined : ([known.applied, now] as const);
-  // It has all that the definition says.
+  // The running guest has every change in the definition.
   if (item.pending.length === 0 && Object.keys(asked).length === 0) return undefined;
   const isHalfDone = known !== undefined && known.stated !== item.inForce && !isDefined;
   const start = isHalfDone ? known.applied : before;
@@ -58,7 +59,10 @@ function runningAfter({ item, done, known, before, now, run, asked }: SettledIte
   return { run, definition, tried: { ...earlier?.tried, ...asked } };
 }
 
-/** What others changed in the definition is not waited for: a snapshot, for one, is in what runs too. */
+/**
+ * Applies external changes to the recorded running definition, so that they do not count as pending. A snapshot, for
+ * example, also affects the running guest.
+ */
 function withOthersChanges(definition: string, change: readonly [string, string] | undefined): string {
   if (change === undefined || change[0] === change[1]) return definition;
   const [from, to, onto] = [...change, definition].map((xml) => parseXml(xml));

@@ -1,7 +1,8 @@
 /**
- * A guest stays on the images it writes to. Snapshots and block jobs move a disk while policy still names the old image, and putting
- * that back would lose every write since. So the texts of policy are rewritten to the current images before they are compared, and
- * the difference is reported as drift. Only a change of that disk's source in policy moves it.
+ * Keeps a guest on the images that it writes to. Snapshots and block jobs move a disk while policy still names the old
+ * image, and restoring that image would lose every write since. The policy's XML is therefore rewritten to the current
+ * images before the comparison, and the difference is reported as drift. Only a change of that disk's source in policy
+ * moves the disk.
  */
 import {
   backingChain,
@@ -21,20 +22,23 @@ import {
 import type { PolicyDrift } from "./plan-types.ts";
 
 export interface KeptImages {
-  /** Rewrites a text of the current policy. */
+  /** Rewrites a definition from the current policy. */
   readonly inPolicy: (definition: XmlElement) => XmlElement;
-  /** Rewrites a text from the time when policy was last applied. */
+  /** Rewrites a definition from the time when policy was last applied. */
   readonly inEarlier: (definition: XmlElement) => XmlElement;
   readonly drift: readonly PolicyDrift[];
 }
 
 interface KeptImage {
   readonly current: XmlElement;
-  /** False where the source never moved: policy may then change its details, such as credentials. */
+  /** False if the source never moved. Policy may then change its details, such as credentials. */
   readonly hasMoved: boolean;
 }
 
-/** @param before what policy stated when it was last applied; without it nothing shows that policy changed, and every image is kept */
+/**
+ * @param before what policy stated when it was last applied; without it no policy change can be detected, and every
+ * image is kept
+ */
 export function keptImages(wanted: XmlElement, before: XmlElement | undefined, inactive: XmlElement): KeptImages {
   const current = writableDisks(inactive);
   const earlier = before && disksByTarget(before);
@@ -72,14 +76,14 @@ function keptImage(
   earlier: ReadonlyMap<string, XmlElement> | undefined,
   disks: ReadonlyMap<string, XmlElement>,
 ): KeptImage | undefined {
-  // By image, not by target: policy may move the same image to another bus.
+  // Match by image, not by target, because policy may move the same image to another bus.
   const named = [...(earlier ?? [])].filter(([, disk]) => sameImageName(disk, wanted));
   const [earlierTarget = target, stated] = named.find(([name]) => name === target) ?? named[0] ?? [];
   const current = disks.get(earlierTarget);
   if (current === undefined) return undefined;
   if (earlier === undefined) return { current, hasMoved: !sameSource(wanted, current) };
   if (stated === undefined) {
-    // Policy has caught up, or names an image below the current one, which lacks the latest writes.
+    // Policy now names the current image, or one of its backing images, which lacks the latest writes.
     const isInUse = [current, ...backingChain(current)].some((image) => sameSource(wanted, image));
     return isInUse ? { current, hasMoved: true } : undefined;
   }
@@ -87,7 +91,7 @@ function keptImage(
   return sameImage(stated, wanted) ? { current, hasMoved: false } : undefined;
 }
 
-/** What policy leaves unstated is no difference. */
+/** Describes how the current image differs from policy. Properties that policy does not state are ignored. */
 function imageDifference(stated: XmlElement, current: XmlElement): string | undefined {
   if (!sameSource(stated, current)) return `is on ${describeSource(current)}, not on ${describeSource(stated)}`;
   const format = imageFormat(stated);
@@ -98,7 +102,7 @@ function imageDifference(stated: XmlElement, current: XmlElement): string | unde
   return gone && `is no longer backed by ${describeSource(gone)}`;
 }
 
-/** Of a guest built from `env_disk` or `env_baseline`, whose disks are never redefined. */
+/** Returns the disk drift of a guest built from `env_disk` or `env_baseline`, whose disks are never redefined. */
 export function volumeDrift(inactive: XmlElement, volume: string): readonly PolicyDrift[] {
   const [first] = writableDisks(inactive);
   if (first === undefined || usesDisk(inactive, volume)) return [];

@@ -1,8 +1,8 @@
-/** A plan in words, for `-v`: where a promise starts from, each step and why, and where it leads. */
+/** Formats a plan for `-v`: each promise's initial state, its steps with their reasons, and its final state. */
 import type { PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
 
-/** The lines for one promise, without indentation or line ends. */
+/** Returns the lines for one promise, without line endings. */
 export function explainPlan(item: PromisePlan): readonly string[] {
   const { promise } = item;
   const kind = promise.kind === "guest" ? "guest" : "network";
@@ -17,7 +17,7 @@ export function explainPlan(item: PromisePlan): readonly string[] {
   return lines;
 }
 
-/** The state in which the last step leaves it. */
+/** Returns the state of the guest or network after the last step. */
 function endState(item: PromisePlan): string {
   switch (item.goal) {
     case "running":
@@ -38,7 +38,7 @@ function startsIn(item: PromisePlan): boolean {
   return item.steps.some((step) => step.kind === "start-domain");
 }
 
-/** A step in a few words, without its reason: `start web1 paused`. */
+/** Describes a step briefly and without its reason, such as `start web1 paused`. */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case "define-domain":

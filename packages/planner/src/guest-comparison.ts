@@ -1,9 +1,9 @@
 /**
- * What policy says of a guest, beside the definitions that the hypervisor has of it.
+ * Compares a guest's policy with the hypervisor's definitions of it.
  *
- * Policy speaks in one of two ways: with a complete definition (`env_spec`), or with a few resources, of which a small
- * partial definition is made here so that both go the same way from then on. The comparison depends on its texts alone,
- * so it is remembered by them: a pass over guests that did not change compares nothing.
+ * Policy gives either a complete definition (`env_spec`) or a few resources, which are converted to a partial
+ * definition here so that both are handled alike. The result depends only on the input strings and is cached by them,
+ * so a convergence run over unchanged guests compares nothing.
  */
 import {
   attributeOf,
@@ -29,35 +29,34 @@ import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
 import { volumeDrift } from "./disk-drift.ts";
 import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
 
-/** The texts that a comparison is made of. */
 export interface GuestTexts {
-  /** What the next start uses. */
+  /** The persistent definition. */
   readonly inactive: string | undefined;
-  /** What runs now; `undefined` for a guest that is off. */
+  /** The live definition; `undefined` for a guest that is off. */
   readonly active: string | undefined;
-  /** Passwords and cookies are left out of them. */
+  /** Whether the hypervisor omitted passwords and cookies from the definitions. */
   readonly redacted: boolean;
   readonly applied: AppliedDefinition | undefined;
   readonly reading: DefinitionReading | undefined;
 }
 
-/** What differs between policy and the hypervisor, or why that cannot be told. */
+/** The differences between policy and the hypervisor, or the reason why they cannot be computed. */
 export type GuestComparison =
   | { readonly ok: false; readonly failure: PlanFailure }
   | {
       readonly ok: true;
-      /** What the next start would have different from policy. */
+      /** Differences between the persistent definition and policy. */
       readonly differences: readonly Difference[];
-      /** The definition with policy put into it; empty where there is nothing to change. */
+      /** The definition with policy merged in; empty if nothing changes. */
       readonly mergedXml: string;
-      /** What to define where the hypervisor refuses that. */
+      /** The fallback to define if the hypervisor rejects `mergedXml`. */
       readonly otherwiseXml?: string;
-      /** Whether the definition has a disk at the path that policy's resources speak of. */
+      /** Whether the definition has a disk at the path that the policy's resources imply. */
       readonly usesVolume: boolean;
       readonly drift: readonly PolicyDrift[];
     };
 
-/** Compares once for the same texts; `cache` belongs to the caller. */
+/** Compares a guest with its promise, and caches the result in the caller's `cache`. */
 export function compareGuest(
   promise: GuestPromise,
   domain: ObservedDomain,
@@ -81,7 +80,10 @@ export function compareGuest(
 
 const noDifference: GuestComparison = { ok: true, differences: [], mergedXml: "", usesVolume: false, drift: [] };
 
-/** The record, marked if comparing its texts finds nothing, so that later runs need not parse them while both are unchanged. */
+/**
+ * Returns the record with `inSync` set if a comparison finds no difference, so that later runs can skip parsing while
+ * policy and definition are unchanged.
+ */
 export function withSync(promise: EnvironmentPromise, uuid: string, record: AppliedDefinition): AppliedDefinition {
   const { inSync: _earlier, ...applied } = record;
   if (promise.kind !== "guest" || promise.resources.spec?.xml !== applied.stated) return applied;
@@ -90,7 +92,7 @@ export function withSync(promise: EnvironmentPromise, uuid: string, record: Appl
   return found.ok && found.differences.length + found.drift.length === 0 ? { ...applied, inSync: true } : applied;
 }
 
-/** It is there, and the hypervisor would not say what it is. */
+/** The failure for a guest or network that exists, but whose definition the hypervisor refused to return. */
 export function notTold(name: string, reason: string): PlanFailure {
   return { code: "XML_NOT_FETCHED", message: `The definition of ${name} is not available: ${reason}` };
 }
@@ -100,7 +102,10 @@ function vanished(name: string): GuestComparison {
   return { ok: false, failure: { code: "XML_NOT_FETCHED", message } };
 }
 
-/** What policy says of the guest or network, as one text: its XML, or all that decides a partial definition. */
+/**
+ * Returns the policy's definition of a guest or network as one string: its XML, or JSON of the inputs of its partial
+ * definition.
+ */
 export function statedText(promise: EnvironmentPromise): string {
   const { cpus, memoryKib, spec } = promise.resources;
   if (spec !== undefined) return spec.xml;
@@ -135,7 +140,7 @@ function compare(
   return { ok: true, differences: edit.differences, mergedXml: xmlToDefine(edit), ...otherwise, usesVolume, drift };
 }
 
-/** The hypervisor does not take the definition that policy states. */
+/** The failure for a policy definition that the hypervisor rejects. */
 export function notTaken(name: string, reason: string): PlanFailure {
   return { code: "SPEC_INVALID", message: `The definition of ${name} was rejected: ${reason}` };
 }
@@ -145,7 +150,7 @@ function observedRoot(xml: string): XmlElement | string {
   return parse.ok ? parse.root : parse.problem.message;
 }
 
-/** The root of the promise's XML, or why it cannot be used. */
+/** Returns the root of the promise's XML, or the reason why it cannot be used. */
 export function specRoot(promise: {
   readonly name: string;
   readonly resources: GuestPromise["resources"];
@@ -158,7 +163,7 @@ export function specRoot(promise: {
   return { code: "SPEC_INVALID", message: `The XML of ${promise.name}, line ${line}, column ${column}: ${message}` };
 }
 
-/** Policy's UUID is another guest's: not to be papered over. */
+/** Returns a failure if policy states a different UUID than the existing guest has. No merge may hide that conflict. */
 export function uuidFailure(wanted: XmlElement, name: string, observedUuid: string): PlanFailure | undefined {
   const stated = conflictingUuid(wanted, observedUuid);
   if (stated === undefined) return undefined;
@@ -166,7 +171,10 @@ export function uuidFailure(wanted: XmlElement, name: string, observedUuid: stri
   return { code: "UUID_MISMATCH", message };
 }
 
-/** A few elements: what resources and interface say of a guest that is there. Its disk is not among them. */
+/**
+ * Builds a partial definition from the promise's resources and interface, for comparison with an existing guest. The
+ * guest's disk is not included.
+ */
 function partialDefinition(promise: GuestPromise, observed: XmlElement): XmlElement {
   const { cpus, memoryKib } = promise.resources;
   const network = promise.interface?.network;
@@ -182,7 +190,10 @@ function partialDefinition(promise: GuestPromise, observed: XmlElement): XmlElem
   ]);
 }
 
-/** Where memory can be plugged in, its size is that of the NUMA cell and of what was plugged in for good; the most there may ever be is only raised. */
+/**
+ * Returns the elements that resize a guest with memory hot-plug. Its memory is the NUMA cell plus any persistent DIMMs,
+ * and `maxMemory` is only ever raised.
+ */
 function cellElements(memoryKib: number, observed: XmlElement): readonly XmlElement[] {
   const numa = descend(observed, "cpu", "numa");
   const [cell, ...others] = numa === undefined ? [] : childrenNamed(numa, "cell");
@@ -197,7 +208,7 @@ function cellElements(memoryKib: number, observed: XmlElement): readonly XmlElem
   return [cpu, newElement("maxMemory", { unit: "KiB" }, [String(memoryKib)])];
 }
 
-/** So many processors now; the most the guest may ever have is raised where it must be, and never lowered. */
+/** Sets the current vCPU count. The maximum is raised if necessary, and never lowered. */
 function vcpuElement(cpus: number, maximum: number): XmlElement {
   if (cpus >= maximum) return newElement("vcpu", {}, [String(cpus)]);
   return newElement("vcpu", { current: String(cpus) }, [String(maximum)]);

@@ -1,8 +1,9 @@
 /**
- * The steps that bring a guest's definition and disk to what policy says, and what has to wait.
+ * Plans the steps that make a guest's definition and disk match policy, and the changes that stay pending.
  *
- * The definition is changed at once, whatever the guest does: it only counts at the next start. A running guest is asked to take each
- * change as well; what it does not take is pending, and no guest is restarted for it.
+ * The persistent definition is changed immediately in any guest state, since it applies only at the next start. Each
+ * change is also attempted live on a running guest. Changes that fail live stay pending; no guest is restarted for
+ * them.
  */
 
 import type { ComparisonCache } from "@berth/domain-xml";
@@ -17,24 +18,22 @@ import type { FetchedXml, PendingChange, PlanFailure, PlannerSettings, PolicyDri
 import type { StartState } from "./start-state.ts";
 import type { Step, VolumeStep } from "./step.ts";
 
-/** What the definition of a guest that is there asks for. */
 export interface DefinitionWork {
   readonly failure?: PlanFailure;
-  /** Before the guest starts or stops: define, create its disk, change what runs. */
+  /** Steps that define the guest, create its disk and apply live changes. */
   readonly steps: readonly Step[];
   readonly pending: readonly PendingChange[];
   readonly warnings?: readonly string[];
   readonly drift?: readonly PolicyDrift[];
-  /** The text of policy that the definition has once the steps are done. */
+  /** The policy's definition that is in effect once the steps are done. */
   readonly inForce?: string;
 }
 
-/** What a definition needs to be planned. */
 export interface DefinitionContext {
   readonly xml: FetchedXml;
   readonly settings: PlannerSettings;
   readonly cache: ComparisonCache | undefined;
-  /** Whether the guest, as it is now, goes on to exist: then what runs matters too. */
+  /** Whether the guest's current run continues. Only then are live changes planned. */
   readonly staysActive: boolean;
 }
 
@@ -42,7 +41,6 @@ type Compared = Extract<GuestComparison, { ok: true }>;
 
 const nothing: DefinitionWork = { steps: [], pending: [] };
 
-/** Plans the definition of a guest that the hypervisor has. */
 export function definitionWork(
   intent: GuestIntent,
   domain: ObservedDomain,
@@ -74,12 +72,15 @@ export function definitionWork(
 const unaskedWarning =
   "the policy has not been applied here yet, and a dry run does not ask the hypervisor to normalize it: some of these differences may not be real";
 
-/** In a dry run policy's words stand beside the hypervisor's, which leaves out what is the default, or unknown to it. */
+/**
+ * Whether un-normalized policy XML was compared with the hypervisor's, as in a dry run. The hypervisor omits defaults
+ * and unknown elements, so some differences may be spurious.
+ */
 function isUnasked({ promise }: GuestIntent, { applied, reading }: GuestTexts, { mergedXml }: Compared): boolean {
   return promise.resources.spec !== undefined && applied === undefined && reading === undefined && mergedXml !== "";
 }
 
-/** A disk grows. It is never made smaller: what lies behind the new end would be gone. */
+/** Plans the growth of a disk. A disk is never shrunk, because data beyond the new size would be lost. */
 function diskSize(intent: GuestIntent, { xml, settings, staysActive }: DefinitionContext) {
   const { name, resources } = intent.promise;
   const path = volumePath(intent.promise, settings);
@@ -118,15 +119,15 @@ function textsOf(name: string, { domains, definitions }: FetchedXml): GuestTexts
 }
 
 /**
- * The definition of which all was done that could be done. A pass that was ended after it had defined a new text did not ask what runs: then
- * that is the one before.
+ * Returns the last definition for which live changes have been attempted. That is the previously applied one if a
+ * convergence run was interrupted between defining the guest and its live changes.
  */
 export function lastSettled(stated: string, inactive: string, merged: string, applied?: AppliedDefinition): string {
   const isHalfDone = applied !== undefined && applied.stated !== stated && merged === "";
   return isHalfDone ? applied.applied : inactive;
 }
 
-/** What the running guest does not have yet: from the definition that it was started with to the one that it should have. */
+/** Plans the live changes from the definition with which the guest was started to the desired definition. */
 function whatRuns(
   name: string,
   stated: string,
@@ -145,7 +146,7 @@ function whatRuns(
   return cache?.remember(`running ${name}`, [from, last, to, active, JSON.stringify(tried)], compute) ?? compute();
 }
 
-/** A transient guest vanishes when it stops, and with it the only definition there is: it is written down first. */
+/** Makes a transient guest persistent, because its only definition would disappear when it stops. */
 function keepTransient(intent: GuestIntent, texts: GuestTexts): DefinitionWork {
   const { name } = intent.promise;
   if (intent.goal === "deleted") return nothing;
@@ -170,8 +171,8 @@ function definitionSteps(intent: GuestIntent, start: StartState, texts: GuestTex
 }
 
 /**
- * The disk of a guest that is built from resources, where it does not exist. A guest that may have run before has one somewhere: in storage that is
- * not mounted now, or on the host that it ran on. A new one would hide that the data is missing.
+ * Plans the creation of the missing disk of a guest that is built from resources. Fails if the guest may have run
+ * before: its disk is then on unmounted storage or on another host, and a new disk would hide that the data is missing.
  */
 export function missingVolume(
   intent: GuestIntent,
@@ -199,7 +200,7 @@ export function missingVolume(
   ];
 }
 
-/** Formats that a file's name tells for certain; `.img` may be anything. */
+/** Image formats by file extension. `.img` is omitted because it may be any format. */
 const imageFormats: Readonly<Record<string, string>> = {
   ".qcow2": "qcow2",
   ".raw": "raw",
@@ -207,7 +208,7 @@ const imageFormats: Readonly<Record<string, string>> = {
   ".vdi": "vdi",
 };
 
-/** A guest that resumes from saved memory keeps the hardware it was saved with. */
+/** A guest that resumes from a managed save image keeps the hardware that it was saved with. */
 function savedPending(start: StartState, compared: Compared): PendingChange[] {
   if (!start.managedSave) return [];
   return compared.differences.map((difference) => ({

@@ -1,33 +1,32 @@
 /**
- * What a guest's promise comes to on this host, before anything is known of the guest itself.
+ * Derives a guest's goal on this host from its promise, before anything is known about the guest itself.
  *
- * A promise names a state, and a class of hosts. Where the class holds and the host owns the guest, the promise is what
- * it says. Elsewhere `create` and `running` turn into "not here": down, or suspended. `suspended`, `down` and `delete`
- * apply wherever the promise is evaluated; but a paused copy is only ever started where the guest may run. Where the class
- * holds and no host is known to own the guest yet, it is left as it is: to start it could make two of it, and to stop it
- * could stop the only one. A guest in a cloud is the same one from every host, so only a host that may run it touches it at all.
+ * A promise names a state and a class of hosts. If the class is defined here and this host owns the guest, the goal is
+ * the promised state. Otherwise `create` and `running` mean "not here": down, or suspended. `suspended`, `down` and
+ * `delete` apply on every host, but a paused copy is started only where the guest may run. If the class is defined and
+ * no owner is known yet, the guest is left unchanged: starting it could create a second copy, and stopping it could
+ * stop the only one. A cloud guest is the same instance from every host, so only a host that may run it touches it.
  */
 import { type GuestPromise, isManagedType, type Ownership } from "@berth/model";
 import { defaultPlannerSettings, type Goal, type OwnershipMap, type PlannerSettings } from "./plan-types.ts";
 
-/** What is to be done with a guest here. */
 export interface GuestIntent {
   readonly promise: GuestPromise;
   readonly goal: Extract<Goal, "running" | "suspended" | "down" | "deleted" | "unchanged">;
   /** Whether this host may start or resume the guest. */
   readonly mayRun: boolean;
-  /** Peers exist: the guest starts paused, and memory saved earlier may be older than its disk. */
+  /** Whether this host has peers. The guest then starts paused, and its saved memory may be older than its disk. */
   readonly hasPeers: boolean;
-  /** Claimed before, here or elsewhere: what it once wrote lies on a disk that is there already. */
+  /** Whether the guest was claimed before on any host, so that an existing disk may hold its data. */
   readonly mayHaveRun: boolean;
-  /** One clause: the goal, and why it is not what the promise says where it is not. */
+  /** A clause for output: the goal, and the reason if it differs from the promised state. */
   readonly here: string;
 }
 
-/** Ownership of a guest of which nothing was said. */
+/** Ownership of a guest that is missing from the ownership map. */
 const unknownOwnership: Ownership = { kind: "elsewhere", reason: "its owner is unknown" };
 
-/** What the promise comes to here, by class and ownership alone. */
+/** Returns the guest's goal on this host, from its class and ownership alone. */
 export function guestIntent(promise: GuestPromise, ownership: OwnershipMap, settings: PlannerSettings): GuestIntent {
   const owned = ownership.get(promise.name) ?? unknownOwnership;
   const mayRun = promise.hostHolds && owned.kind !== "elsewhere";
@@ -69,33 +68,35 @@ function whyNotHere(promise: GuestPromise, owned: Ownership): string {
   return owned.owner === undefined ? owned.reason : `${owned.owner} owns it (${owned.reason})`;
 }
 
-/** Whether the promise says anything of what the guest is made of. */
 export function describesGuest(promise: GuestPromise): boolean {
   const { spec, cpus, memoryKib, diskMb, baseline } = promise.resources;
   return [spec, cpus, memoryKib, diskMb, baseline, promise.interface, promise.login].some((part) => part !== undefined);
 }
 
 /**
- * Whether a guest that is absent can be built from the promise's resources. `create` asks for a guest, so anything stated
- * will do. `running` and `suspended` speak of a guest that is there; only a stated amount of memory, of which there is no
- * natural default, shows that the promise means to describe one.
+ * Whether an absent guest can be built from the promise's resources. `create` asks for a new guest, so any stated
+ * resource suffices. `running` and `suspended` refer to an existing guest; only a stated memory size, which has no
+ * natural default, shows that the promise is meant to define one.
  */
 export function canBeBuilt(promise: GuestPromise): boolean {
   if (promise.resources.spec !== undefined) return false;
   return promise.state === "create" ? describesGuest(promise) : promise.resources.memoryKib !== undefined;
 }
 
-/** Whether the definition is compared with the promise: where the guest may run, and there is something to compare. */
+/**
+ * Whether the definition is compared with the promise. That requires that the guest may run here and the promise
+ * describes it.
+ */
 export function comparesDefinition(intent: GuestIntent): boolean {
   return intent.mayRun && intent.goal !== "deleted" && describesGuest(intent.promise);
 }
 
-/** Absolute path at which a new guest's image for cloud-init is looked for. */
+/** Returns the absolute path at which a new guest's cloud-init seed image is expected. */
 export function seedPath(promise: GuestPromise, settings: PlannerSettings): string {
   return `${settings.volumeFolder}/${promise.name}.seed.iso`;
 }
 
-/** Absolute path of the disk that `env_disk` and `env_baseline` speak of; `undefined` where neither is stated. */
+/** Returns the path of the disk that `env_disk` and `env_baseline` describe, or `undefined` if neither is stated. */
 export function volumePath(promise: GuestPromise, settings: PlannerSettings): string | undefined {
   const { diskMb, baseline, spec } = promise.resources;
   if (spec !== undefined || (diskMb === undefined && baseline === undefined)) return undefined;

@@ -1,10 +1,10 @@
 /**
- * The plan for one guest: what it should be here, what it is, and the steps from the one to the other.
+ * Plans the steps from one guest's current state to its goal on this host.
  *
- * Order of steps: its definition and disk first, so that nothing starts from an old definition and no transient guest
- * vanishes with its only one; then autostart off, since libvirt would start the guest behind the owner's back; then
- * power; and undefine last. A guest that goes down goes down before its definition is touched: a definition that libvirt
- * refuses must not keep a guest running that should not run.
+ * The definition and disk come first, so that nothing starts from an old definition and no transient guest loses its
+ * only definition. Next autostart is turned off, since libvirt would otherwise start the guest regardless of its owner.
+ * Power steps follow, and undefine comes last. A guest that is to stop is stopped before its definition is changed, so
+ * that a rejected definition cannot keep it running.
  */
 import {
   buildDomain,
@@ -39,21 +39,19 @@ import { powerSteps, startsGuest } from "./power-steps.ts";
 import { describeStart, type StartState, startState } from "./start-state.ts";
 import type { Step } from "./step.ts";
 
-/** What is the same for all guests of one plan. */
 export interface GuestContext {
   readonly domains: ReadonlyMap<string, ObservedDomain>;
-  /** Name of the domain that has a UUID. */
   readonly namesByUuid: ReadonlyMap<string, string>;
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
   readonly networkPromises: ReadonlyMap<string, NetworkPromise>;
   readonly xml: FetchedXml;
-  /** `undefined` where they were not fetched or cannot be read. */
+  /** Returns the host's capabilities, or `undefined` if they were not fetched or cannot be parsed. */
   readonly capabilities: () => HostCapabilities | undefined;
   readonly settings: PlannerSettings;
   readonly cache: ComparisonCache | undefined;
 }
 
-/** What outlives the definition of a deleted guest, and where it is; and that its saved memory does not. */
+/** Describes which files remain when a guest is deleted, and whether its saved memory is lost. */
 function whatStays(inactive: string | undefined, { managedSave }: StartState): string {
   const parse = inactive === undefined ? undefined : parseXml(inactive);
   const files = parse?.ok === true ? filesOf(parse.root) : [];
@@ -61,12 +59,11 @@ function whatStays(inactive: string | undefined, { managedSave }: StartState): s
   return managedSave ? `${stays}, its saved memory is deleted` : stays;
 }
 
-/** Steps towards a definition, for a guest that is there or not. */
 interface Preparation extends DefinitionWork {
   readonly warnings: readonly string[];
 }
 
-/** The plan of one guest: never throws, a guest that cannot be planned has a failure and no steps. */
+/** Plans one guest. Never throws: a guest that cannot be planned gets a failure and no steps. */
 export function planGuest(intent: GuestIntent, context: GuestContext): PromisePlan {
   const { promise } = intent;
   const domain = context.domains.get(promise.name);
@@ -119,7 +116,7 @@ function orderedSteps(
 ): Step[] {
   const domain = intent.promise.name;
   const deletes = intent.goal === "deleted";
-  // Where no peers decide who runs it, a guest that is promised to run may start with its host: that is the operator's.
+  // Without peers, autostart of a guest that is promised to run is left to the operator.
   const mustNotStart = intent.hasPeers || intent.goal !== "running";
   const autostart: Step[] =
     start.autostart && !deletes && mustNotStart
@@ -167,13 +164,13 @@ function unknownFailure(domain: ObservedDomain): PlanFailure {
   return { code: "STATE_UNKNOWN", message };
 }
 
-/** libvirt refuses these, and a path made of such a name could lead anywhere. */
+/** Rejects names that libvirt refuses, and with which a derived path could escape its directory. */
 function nameFailure(name: string): PlanFailure | undefined {
   if (name.trim() === name && name !== "" && name !== "." && name !== ".." && !/[/\n]/.test(name)) return undefined;
   return { code: "NAME_UNUSABLE", message: `${JSON.stringify(name)} is not a valid guest name.` };
 }
 
-/** A guest of that name with another UUID than policy's is another guest; whatever is promised, it is not touched. */
+/** A guest with the promised name but a different UUID is another guest, and is never touched. */
 function identityFailure(intent: GuestIntent, domain: ObservedDomain, context: GuestContext): PlanFailure | undefined {
   const { promise } = intent;
   const spec = promise.resources.spec;
@@ -256,7 +253,10 @@ function builtGuest(intent: GuestIntent, context: GuestContext): Preparation {
   };
 }
 
-/** The stated network; else `default` where it runs or is promised to: an interface on a dead network stops the start. */
+/**
+ * Returns the stated network, or else `default` if that is active or promised to be. An interface on an inactive
+ * network would fail the start.
+ */
 function builtNetwork(intent: GuestIntent, context: GuestContext): string | undefined {
   const stated = intent.promise.interface;
   if (intent.promise.type === "esx") return stated?.network ?? portGroupDefault;

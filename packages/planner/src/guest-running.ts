@@ -1,8 +1,9 @@
 /**
- * What a running guest does not have yet, and which of it can be given to it without a restart.
+ * Plans the live changes that a running guest lacks, as far as they are possible without a restart.
  *
- * The table of element kinds names the call for a change. Whether this hypervisor can make it in this guest is not foretold: it is asked, once,
- * and where it refuses, its own reason is told with what then waits for the next boot.
+ * The table of element kinds names the call for each change. Whether the hypervisor supports it for this guest is not
+ * predicted: the call is tried once, and if it is rejected, the change is reported as pending with the hypervisor's
+ * reason.
  */
 import {
   attributeOf,
@@ -27,7 +28,7 @@ import { type LiveChange, liveWork } from "./live-changes.ts";
 import type { PendingChange } from "./plan-types.ts";
 import type { DomainStep } from "./step.ts";
 
-/** Definitions of one guest as XML; what each of them is stands at `LiveRequest`. */
+/** The definitions of one guest as XML. `LiveRequest` explains each field. */
 export interface RunningRequest {
   readonly domain: string;
   readonly from: string;
@@ -37,13 +38,11 @@ export interface RunningRequest {
   readonly tried: Readonly<Record<string, string>>;
 }
 
-/** What it is asked to take, and what waits. */
 export interface RunningWork {
   readonly steps: readonly DomainStep[];
   readonly pending: readonly PendingChange[];
 }
 
-/** A step without what all of them have in common. */
 type GuestCall = DomainStep extends infer Step
   ? Step extends DomainStep
     ? Omit<Step, "domain" | "reason" | "tag" | "asks">
@@ -52,7 +51,7 @@ type GuestCall = DomainStep extends infer Step
 
 const nextBoot = "it takes effect only at a start";
 
-/** Compares and decides. Texts that cannot be read come to nothing. */
+/** Plans a running guest's live changes. Plans nothing if a definition cannot be parsed. */
 export function runningWork({ domain, from, last, to, active, tried }: RunningRequest): RunningWork {
   const [start, before, after, now] = [from, last, to, active].map((xml) => parseXml(xml));
   if (start?.ok !== true || before?.ok !== true || after?.ok !== true || now?.ok !== true) {
@@ -68,7 +67,10 @@ export function runningWork({ domain, from, last, to, active, tried }: RunningRe
   };
 }
 
-/** Names and labels that each start chooses, where policy states none: a transient guest has no other definition than one with them. */
+/**
+ * Whether the difference only removes an alias or label that libvirt generates at each start. A transient guest's only
+ * definition contains them.
+ */
 function isOfTheStart({ path, wanted }: Difference): boolean {
   return (
     wanted === undefined && (path.endsWith("/alias") || path === "seclabel/label" || path === "seclabel/imagelabel")
@@ -124,17 +126,21 @@ function partCall({ call, how, element }: PartChange, differences: readonly Diff
 
 const pinned = { "pin-vcpu": "vcpu", "pin-emulator": "emulator", "pin-iothread": "iothread" } as const;
 
-/** Shares have no value that means none: what is right without them differs from host to host. */
+/**
+ * Returns the call that sets a CPU limit. Shares cannot be removed live, because their default differs between hosts.
+ */
 function cpuLimit(name: string, stated: number | undefined): GuestCall | string {
   const value = stated ?? (name.endsWith("quota") ? -1 : name.endsWith("period") ? periodDefault : undefined);
   const parameter = { shares: "cpu_shares", period: "vcpu_period", quota: "vcpu_quota" }[name] ?? name;
   return value === undefined ? nextBoot : { kind: "limit-guest", of: "cpu", limits: { [parameter]: value } };
 }
 
-/** Microseconds that libvirt takes where none are stated. */
+/** libvirt's default scheduler period, in microseconds. */
 const periodDefault = 100_000;
 
-/** In one call, for the limit of memory and swap together is never below that of memory. */
+/**
+ * Sets all memory limits in one call, because the combined memory and swap limit must never be below the memory limit.
+ */
 function memoryLimits(how: PartChange["how"], element: XmlElement, differences: readonly Difference[]) {
   const stated = new Map(elementsOf(element).map((limit) => [limit.name, sizeKib(limit)]));
   const names =
@@ -143,10 +149,10 @@ function memoryLimits(how: PartChange["how"], element: XmlElement, differences: 
   return { kind: "limit-guest", of: "memory", limits: Object.fromEntries(limits) } as const;
 }
 
-/** KiB that stand for no limit. */
+/** The value in KiB that means unlimited. */
 const unlimited = Number.MAX_SAFE_INTEGER;
 
-/** A maximum that is lower than it was is met by what is taken of it; one that is higher needs a start. */
+/** A lower maximum needs no live change, since only the current count matters. A higher maximum requires a restart. */
 function vcpuCall(path: string, wanted: DomainSize, now: DomainSize): GuestCall | string {
   if (path === "vcpu") {
     return wanted.vcpusMaximum <= now.vcpusMaximum ? "met" : `the running guest takes at most ${now.vcpusMaximum}`;
@@ -156,7 +162,7 @@ function vcpuCall(path: string, wanted: DomainSize, now: DomainSize): GuestCall 
   return count === now.vcpusCurrent ? "met" : { kind: "set-vcpus", count, live: true, config: false };
 }
 
-/** QEMU gets memory in whole MiB. */
+/** Returns the call for a memory change. Sizes are compared in MiB, which is QEMU's granularity. */
 function memoryCall(path: string, wanted: DomainSize, now: DomainSize): GuestCall | string {
   const [maximum, most] = [mib(wanted.memoryKib), mib(now.memoryKib)];
   if (path === "memory") return maximum <= most ? "met" : moreMemory(wanted, now);
@@ -165,7 +171,7 @@ function memoryCall(path: string, wanted: DomainSize, now: DomainSize): GuestCal
   return mib(kib) === mib(now.currentMemoryKib) ? "met" : { kind: "set-memory", kib, live: true, config: false };
 }
 
-/** A DIMM is plugged in for this run; at the next start the guest has all of its memory in one piece. */
+/** Hot-plugs a DIMM for the current run only. At the next start, the added memory is part of the base memory. */
 function moreMemory({ memoryKib }: DomainSize, now: DomainSize): GuestCall | string {
   const more = memoryKib - now.memoryKib;
   if (memoryKib > now.memoryMaximumKib) return `the running guest takes at most ${now.memoryMaximumKib} KiB`;
@@ -177,10 +183,13 @@ function moreMemory({ memoryKib }: DomainSize, now: DomainSize): GuestCall | str
   return { kind: "change-device", how: "attach", xml: writeXml(newElement("memory", { model: "dimm" }, [target])) };
 }
 
-/** Linux on a PC takes memory in blocks of this size. */
+/** The granularity of memory hot-plug in Linux on x86. */
 const dimmKib = 128 * 1024;
 
-/** The one cell of a guest is as large as all that it has, which is told by itself. */
+/**
+ * Whether the path is the size of the guest's only NUMA cell. That size follows the total memory, which is a separate
+ * difference.
+ */
 function isOnlyCell(path: string, wanted: XmlElement): boolean {
   const numa = descend(wanted, "cpu", "numa");
   return /^cpu\/numa\/cell.*@memory$/.test(path) && numa !== undefined && childrenNamed(numa, "cell").length === 1;
@@ -194,7 +203,10 @@ function iothreadsCall(wanted: ReadonlySet<number>, now: ReadonlySet<number>): G
   return add.length + remove.length === 0 ? "met" : { kind: "set-iothreads", add, remove };
 }
 
-/** A note is known by its namespace, which stands at the element or at the one that is there. */
+/**
+ * Returns the call that sets a metadata element. libvirt identifies the element by its namespace, taken from the new or
+ * the existing element.
+ */
 function noteCall(note: XmlElement | undefined, { name }: XmlElement, now: XmlElement): GuestCall | string {
   const metadata = childNamed(now, "metadata");
   const prefix = name.includes(":") ? name.slice(0, name.indexOf(":")) : "";

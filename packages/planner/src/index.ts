@@ -1,4 +1,7 @@
-/** Promises, ownership and what the hypervisor says become ordered steps, each with its reason. Nothing here acts. */
+/**
+ * Turns promises, ownership and the hypervisor's state into ordered steps, each with a reason. This package has no side
+ * effects.
+ */
 export * from "./applied-definition.ts";
 export * from "./definition-memory.ts";
 export * from "./explain.ts";

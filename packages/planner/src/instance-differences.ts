@@ -1,4 +1,7 @@
-/** Where an instance differs from what its promise states, apart from its type. Berth applies none of these; they stay pending. */
+/**
+ * Finds the differences between an instance and its promise, apart from its type. Berth applies none of them; they stay
+ * pending.
+ */
 import {
   type InstanceRequest,
   launchParameters,
@@ -14,10 +17,10 @@ const lifelong =
 const recreate = "delete the guest and create it again";
 const byHand = `Berth does not change it on an existing instance: change it in the cloud, or ${recreate}`;
 
-/** Listed in another shape than they are requested in. */
+/** Parameters that the cloud lists in a different structure than they are requested in. */
 const reshaped = /^(?:BlockDeviceMappings|NetworkInterfaces|TagSpecifications)$/;
 
-/** Compares what the cloud lists, and everything else with the digests from the launch. */
+/** Compares the parameters that the cloud lists directly, and the others by the digests recorded at launch. */
 export function instanceDifferences(wanted: InstanceRequest, now: InstanceRequest): PendingChange[] {
   const launched = tagOf(now, launchTag)?.split(" ");
   const pending = (what: string, why: string): PendingChange[] => [{ what, why, tag: "restart" }];
@@ -37,14 +40,17 @@ export function instanceDifferences(wanted: InstanceRequest, now: InstanceReques
   });
   const tags = tagsOf(wanted).flatMap(({ Key = "", Value = "" }) => {
     const have = tagOf(now, Key);
-    // Policy always implies a name, which an instance that was tagged by hand need not have.
+    // Policy always implies a Name tag, which a manually tagged instance may lack.
     if (Key.startsWith("berth:") || have === Value || (have === undefined && Key === "Name")) return [];
     return pending(`tag ${Key}: ${Value} wanted, ${have ?? "none"} now`, byHand);
   });
   return [...parameters, ...tags];
 }
 
-/** Whether `have` has all that `want` states; `undefined` where it does not show all of it. Lists are in any order. */
+/**
+ * Whether `have` matches everything that `want` states, or `undefined` if `have` does not report all of it. List order
+ * is ignored.
+ */
 function meets(have: unknown, want: unknown): boolean | undefined {
   if (have === undefined || have === null) return undefined;
   if (Array.isArray(want)) {

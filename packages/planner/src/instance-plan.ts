@@ -1,8 +1,8 @@
 /**
- * The part of a guest's plan that is about its instance in a cloud: what it is made of, what of a changed promise it can take, and what it costs.
+ * The cloud-specific part of a guest's plan: its launch request, the changes that an instance supports, and its costs.
  *
- * An instance takes another type while it is stopped. Everything else it has for life, so a promise that says something else is told and waits:
- * no instance is ever replaced by itself, for its disk would be left behind.
+ * An instance's type can change while it is stopped. Berth changes nothing else, so other differences are reported as
+ * pending. An instance is never replaced automatically, because its disk would be left behind.
  */
 import type { ObservedDomain } from "@berth/model";
 import { notTold } from "./guest-comparison.ts";
@@ -23,7 +23,6 @@ import { startsGuest } from "./power-steps.ts";
 import { parseRequest } from "./request-check.ts";
 import type { DomainStep, Step } from "./step.ts";
 
-/** What a plan needs beside the power steps. */
 export interface InstanceWork {
   readonly failure?: PlanFailure;
   readonly steps: readonly Step[];
@@ -33,7 +32,7 @@ export interface InstanceWork {
 
 const nothing: InstanceWork = { steps: [], pending: [], warnings: [] };
 
-/** Steps towards what policy says of an instance, whether it is there or not. */
+/** Plans the steps that make a new or existing instance match policy. */
 export function instanceWork(
   { promise, mayRun, goal }: GuestIntent,
   domain: ObservedDomain | undefined,
@@ -74,7 +73,7 @@ function instanceText(request: InstanceRequest): string {
   ].join("");
 }
 
-/** `2 processors and 2048 MiB`. */
+/** Formats a size, such as `2 CPUs and 2048 MiB`. */
 function sizeText({ cpus, memoryKib }: AskedSize): string {
   return `${cpus} ${cpus === 1 ? "CPU" : "CPUs"} and ${Math.ceil(memoryKib / 1024)} MiB`;
 }
@@ -113,7 +112,7 @@ function typeChange(wanted: InstanceRequest, now: InstanceRequest) {
   return { what: `size: ${want} wanted, ${have} now`, request: withTags({}, [{ Key: sizeTag, Value: size }]) };
 }
 
-/** The steps with what they mean for an instance: money, and memory that is lost. */
+/** Adds the consequences for an instance to the steps' reasons: costs, and loss of memory. */
 export function withCosts(steps: readonly DomainStep[], text: string | undefined): DomainStep[] {
   const options = requestIn(text).HibernationOptions as { readonly Configured?: boolean } | undefined;
   return steps.map((step) => {
@@ -129,12 +128,11 @@ export function withCosts(steps: readonly DomainStep[], text: string | undefined
   });
 }
 
-/** Whether a deletion stops the instance before it terminates it. */
 export function stopsBeforeTermination(text: string | undefined): boolean {
   return canStop(requestIn(text));
 }
 
-/** What outlives an instance, and is paid for until a person deletes it. */
+/** Describes the resources that outlive an instance and cost money until an operator deletes them. */
 export function whatCosts(text: string | undefined): string {
   const { BlockDeviceMappings: disks = [], ElasticIps: addresses = [] } = requestIn(text) as {
     readonly BlockDeviceMappings?: readonly { readonly Ebs?: { readonly VolumeId?: string } }[];

@@ -1,31 +1,36 @@
 /**
- * What a promise says of a cloud guest, as the RunInstances request that would make it.
+ * Converts a cloud guest's promise to the RunInstances request that would launch it.
  *
- * The request may have gaps that only the cloud can fill: a size in place of a type, a subnet's name, a disk without its device. The adapter
- * fills them and hands the request back. How much was asked for is noted in a tag, so that a later pass can tell a changed policy from a list of
- * types that has changed.
+ * The request may have gaps that only the cloud can fill: a size instead of a type, a subnet name, or a disk without a
+ * device name. The driver completes it. The requested size is recorded in a tag, so that a later convergence run can
+ * distinguish a policy change from a change in the available instance types.
  */
 import { guestUuid } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { parseRequest } from "./request-check.ts";
 
-/** Parameters of RunInstances, and in what is there already also some of DescribeInstances. */
+/** RunInstances parameters. For an existing instance, some DescribeInstances fields are included too. */
 export type InstanceRequest = Readonly<Record<string, unknown>>;
 
-/** Tag with the size that policy asked for. */
+/** Tag with the size that policy requested. */
 export const sizeTag = "berth:size";
 
-/** Tag with a digest of each parameter that policy stated at the launch. EC2 does not list all of them afterwards. */
+/**
+ * Tag with a digest of each parameter that policy stated at launch, because EC2 does not list all of them afterwards.
+ */
 export const launchTag = "berth:launch";
 
-/** The parameters that {@link launchTag} covers. Those left out are always listed, and all the rest must fit into a tag's 256 characters. */
+/**
+ * Returns the parameters that {@link launchTag} covers. Parameters that EC2 always lists are omitted, because the
+ * digests must fit in a tag's 256 characters.
+ */
 export function launchParameters(request: InstanceRequest): InstanceRequest {
   const { ImageId: _image, InstanceType: _type, TagSpecifications = [], ...rest } = request;
   const others = (TagSpecifications as readonly TagSpecification[]).filter((one) => one.ResourceType !== "instance");
   return { ...rest, ...(others.length > 0 && { TagSpecifications: others }) };
 }
 
-/** Six digits of a hash that does not depend on the order of keys. */
+/** Returns a six-digit hash of a parameter that does not depend on key order. */
 export function parameterDigest(key: string, value: unknown): string {
   const sorted = (_key: string, part: unknown) =>
     typeof part === "object" && part !== null && !Array.isArray(part)
@@ -34,7 +39,10 @@ export function parameterDigest(key: string, value: unknown): string {
   return guestUuid(JSON.stringify(value, sorted), key).slice(-6);
 }
 
-/** Spot instances may be one-time, and an instance store does not survive a stop. Such an instance is terminated while it runs. */
+/**
+ * Whether an instance can be stopped. Spot instances may be one-time, and an instance store does not survive a stop;
+ * such instances are terminated while running.
+ */
 export function canStop(instance: {
   readonly InstanceLifecycle?: unknown;
   readonly RootDeviceType?: unknown;
@@ -42,13 +50,13 @@ export function canStop(instance: {
   return instance.InstanceLifecycle !== "spot" && instance.RootDeviceType !== "instance-store";
 }
 
-/** A size as {@link sizeTag} has it. */
+/** A size as recorded in {@link sizeTag}. */
 export interface AskedSize {
   readonly cpus: number;
   readonly memoryKib: number;
 }
 
-/** `undefined` where the promise names no image, so that no instance can be made of it. */
+/** Returns the launch request for a promise, or `undefined` if the promise names no image or its JSON is invalid. */
 export function instanceRequest(promise: GuestPromise): InstanceRequest | undefined {
   const { baseline, spec, diskMb } = promise.resources;
   const parsed = spec === undefined ? { request: {} } : parseRequest(spec.xml);
@@ -72,7 +80,7 @@ export function instanceRequest(promise: GuestPromise): InstanceRequest | undefi
   return withTags(request, tags);
 }
 
-/** The first address is the interface's own. */
+/** Returns the parameters for the promised IP addresses. The first IPv4 address is the primary one. */
 function addresses(all: readonly string[]): InstanceRequest {
   const plain = all.map((address) => address.replace(/\/\d+$/, ""));
   const [first, ...more] = plain.filter((address) => !address.includes(":"));
@@ -92,7 +100,7 @@ function askedSize({ resources: { cpus, memoryKib } }: GuestPromise): string | u
   return `${cpus ?? 1} cpus ${memoryKib ?? 0} KiB`;
 }
 
-/** The size that a request asks for, where it names no type. */
+/** Returns the size in a request's {@link sizeTag}, if it has one. */
 export function sizeOf(request: InstanceRequest): AskedSize | undefined {
   const [, cpus, memoryKib] = /^(\d+) cpus (\d+) KiB$/.exec(tagOf(request, sizeTag) ?? "") ?? [];
   return cpus === undefined ? undefined : { cpus: Number(cpus), memoryKib: Number(memoryKib) };
@@ -103,7 +111,7 @@ interface TagSpecification {
   readonly Tags?: readonly { readonly Key?: string; readonly Value?: string }[];
 }
 
-/** The tags of the instance. */
+/** Returns the request's tags for the instance itself. */
 export function tagsOf({ TagSpecifications = [] }: InstanceRequest): NonNullable<TagSpecification["Tags"]> {
   const own = (TagSpecifications as readonly TagSpecification[]).find(
     ({ ResourceType }) => ResourceType === "instance",
@@ -111,12 +119,11 @@ export function tagsOf({ TagSpecifications = [] }: InstanceRequest): NonNullable
   return own?.Tags ?? [];
 }
 
-/** A tag of the instance. */
 export function tagOf(request: InstanceRequest, key: string): string | undefined {
   return tagsOf(request).find(({ Key }) => Key === key)?.Value;
 }
 
-/** Adds tags of an instance; those that the request states itself stay, unless they are Berth's. */
+/** Adds tags for a resource type. Tags that the request already states take precedence, except for `berth:` tags. */
 export function withTags(
   request: InstanceRequest,
   tags: readonly { readonly Key: string; readonly Value: string }[],

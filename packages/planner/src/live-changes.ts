@@ -1,44 +1,44 @@
 /**
- * What runs and does not have yet what its definition says: what it is asked to take, once, and what waits.
+ * Decides which definition changes are attempted live on a running guest or network, and which stay pending.
  *
- * Each change is asked for in the pass that makes it. What was taken is settled, in whatever words the hypervisor tells of it; what was
- * refused waits for the next start, with the hypervisor's own reason.
+ * Each change is attempted once, in the convergence run that makes it. An accepted change counts as done, however the
+ * hypervisor then reports it. A rejected change waits for the next start, with the hypervisor's reason.
  */
 import { type Difference, editDefinition, type XmlElement } from "@berth/domain-xml";
 import { describeDifference } from "./difference-text.ts";
 
-/** One guest or network that runs. */
+/** The definitions of one running guest or network. */
 export interface LiveRequest {
-  /** The definition with which it was started. */
+  /** The definition with which the guest or network was started. */
   readonly from: XmlElement;
-  /** The one that it had before this pass. */
+  /** The persistent definition before this convergence run. */
   readonly last: XmlElement;
-  /** The one that it should have. */
+  /** The desired definition. */
   readonly to: XmlElement;
-  /** What runs. */
+  /** The live definition. */
   readonly active: XmlElement;
-  /** What it was asked to take already and did not, each with the reason. */
+  /** Live changes that were already attempted without success, each with the reason. */
   readonly tried: Readonly<Record<string, string>>;
 }
 
-/** A change of what runs. */
 export interface LiveChange {
-  /** For a person. */
+  /** A description for the operator. */
   readonly what: string;
-  /** The same for the same wish, whatever runs now. */
+  /** A key that depends only on the desired values, not on the current ones. */
   readonly name: string;
   readonly differences: readonly Difference[];
 }
 
-/** What is to be asked for, and what waits with its reason. */
+/** The live changes to attempt, and the deferred changes with their reasons. */
 export interface LiveWork<Call> {
   readonly asks: readonly { readonly change: LiveChange; readonly call: Call }[];
   readonly waits: readonly { readonly change: LiveChange; readonly why: string }[];
 }
 
 /**
- * Compares and decides.
- * @param callFor the call that makes the change, the reason why there is none, or `met` where what runs has what matters of it
+ * Splits the outstanding changes into those to attempt and those that stay pending.
+ * @param callFor returns the call that makes a change, the reason why there is none, or `met` if the live definition
+ * already satisfies the change
  */
 export function liveWork<Call extends object>(
   { from, last, to, active, tried }: LiveRequest,
@@ -60,7 +60,7 @@ export function liveWork<Call extends object>(
   return { asks, waits };
 }
 
-/** Differences that are one change: those of one part, and those that one call settles. */
+/** Groups differences into changes: those of one device or entry, and those that one call applies together. */
 function changesOf(differences: readonly Difference[]): readonly LiveChange[] {
   const changes = new Map<object | string, Difference[]>();
   for (const difference of differences) {

@@ -1,12 +1,12 @@
 /**
- * The plan for one virtual network. A network belongs to its host, so there is no ownership to ask for. It runs or it
- * does not; where it should run, libvirt also starts it with the host, and where it should not, it must not.
+ * Plans one virtual network. A network belongs to its host, so ownership does not apply. Autostart is turned on for a
+ * network that should be active, and off for one that should not.
  *
- * A network that runs is never restarted for a difference: its guests would lose it, and would not get it back before
- * they are restarted themselves. The definition is changed, and the change waits until the network next starts.
+ * An active network is never restarted for a difference, because its guests would lose it until they are restarted
+ * themselves. The definition is changed, and the change takes effect at the network's next start.
  *
- * A UUID in policy names one host's copy of a network; every host has a `default` with a UUID of its own. Such a promise also starts
- * and configures the other hosts' networks of that name, but never stops or deletes them.
+ * A UUID in policy names one host's copy of a network; every host's `default` has its own UUID. Such a promise also
+ * starts and configures other hosts' networks of that name, but never stops or deletes them.
  */
 import {
   attributeOf,
@@ -27,23 +27,23 @@ import { type NetworkRunningWork, networkRunningWork } from "./network-running.t
 import type { FetchedXml, Goal, PendingChange, PlanFailure, PromisePlan } from "./plan-types.ts";
 import type { NetworkStep } from "./step.ts";
 
-/** What is the same for all networks of one plan. */
 export interface NetworkContext {
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
   readonly xml: FetchedXml;
   readonly cache: ComparisonCache | undefined;
-  /** The fleet moves the guests: those that this plan does not stop may still be on a network that is not promised here any more. */
+  /**
+   * Whether this host has peers. Guests then leave on the fleet's schedule, and may still use a network that is no
+   * longer promised here.
+   */
   readonly hasPeers: boolean;
 }
 
-/** What a network's promise comes to on this host. */
 export interface NetworkIntent {
   readonly promise: NetworkPromise;
   readonly goal: Extract<Goal, "active" | "inactive" | "deleted">;
   readonly here: string;
 }
 
-/** What the promise comes to here, by class alone. */
 export function networkIntent(promise: NetworkPromise): NetworkIntent {
   switch (promise.state) {
     case "delete":
@@ -58,17 +58,18 @@ export function networkIntent(promise: NetworkPromise): NetworkIntent {
   }
 }
 
-/** Whether the network's definition is compared with its promise. */
 export function comparesNetwork(intent: NetworkIntent): boolean {
   return intent.goal === "active" && intent.promise.resources.spec !== undefined;
 }
 
-/** Whether the network goes only because its class holds no longer: then guests that are still on it are looked at. */
+/**
+ * Whether the network is to stop only because its class is not defined here. Its connected guests are then checked
+ * first.
+ */
 export function losesClass({ promise, goal }: NetworkIntent): boolean {
   return goal === "inactive" && (promise.state === "create" || promise.state === "running");
 }
 
-/** Steps and the rest of one network's plan. */
 interface NetworkWork {
   readonly steps: readonly NetworkStep[];
   readonly pending: readonly PendingChange[];
@@ -76,7 +77,7 @@ interface NetworkWork {
   readonly failure?: PlanFailure;
 }
 
-/** The plan of one network: never throws, a network that cannot be planned has a failure and no steps. */
+/** Plans one network. Never throws: a network that cannot be planned gets a failure and no steps. */
 export function planNetwork(intent: NetworkIntent, context: NetworkContext): PromisePlan {
   const { promise } = intent;
   const network = context.networks.get(promise.name);
@@ -125,7 +126,7 @@ function networkWork(
   }
 }
 
-/** Nothing to do, or nothing that can be done. */
+/** Returns work without steps, with an optional failure. */
 function failed(failure: PlanFailure | undefined): NetworkWork {
   return { steps: [], pending: [], ...(failure === undefined ? {} : { failure }) };
 }
@@ -197,7 +198,10 @@ function inactiveNetwork(intent: NetworkIntent, network: ObservedNetwork, contex
   return { steps, pending: [] };
 }
 
-/** Where the class does not hold it is another host's, and stays without a word. */
+/**
+ * The pending change for a vSphere switch that is promised to be down. It is not reported if only the class is
+ * undefined, since the switch is then another host's concern.
+ */
 const cannotStop: PendingChange = {
   what: "inactive wanted, active now",
   why: 'a vSphere switch is active as long as it exists; promise "delete" to remove it',
@@ -205,8 +209,8 @@ const cannotStop: PendingChange = {
 };
 
 /**
- * In a fleet a guest stays where it is until another host can have it, with all that it needs; its network goes after it.
- * libvirt counts the interfaces that are on a network (`connections`), promised or not.
+ * Returns libvirt's count of interfaces on a network, promised or not. In a fleet a guest keeps running until another
+ * host can take it, so its network is stopped only after the guest has left.
  */
 function connectionsOf(name: string, context: NetworkContext): number {
   const xml = parseXml(context.xml.networks.active.get(name) ?? "");
@@ -228,7 +232,10 @@ function deletedNetwork(observed: ObservedNetwork): NetworkWork {
   return { steps, pending: [] };
 }
 
-/** The differences of a network from what the next start uses, and what the active one does not have yet. */
+/**
+ * The differences between a network's persistent definition and policy, and the live changes that the active network
+ * lacks.
+ */
 interface NetworkComparison {
   readonly differences: readonly Difference[];
   readonly mergedXml: string;
@@ -255,7 +262,7 @@ function compare(promise: NetworkPromise, uuid: string, context: NetworkContext)
 
 interface NetworkTexts {
   readonly inactive: string;
-  /** Empty where it is not active. */
+  /** The live definition; empty if the network is inactive. */
   readonly active: string;
   readonly applied: AppliedDefinition | undefined;
   readonly reading: DefinitionReading | undefined;

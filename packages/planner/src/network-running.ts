@@ -1,13 +1,13 @@
 /**
- * What an active network does not have yet. Entries of its DHCP and DNS are changed at once; for the rest it would have to be stopped, and
- * its guests would lose it.
+ * Plans the live changes of an active network. DHCP and DNS entries are updated immediately. Other changes stay
+ * pending, because they need a restart that would disconnect the network's guests.
  */
 import { type NetworkSection, parseXml, writeXml } from "@berth/domain-xml";
 import { type LiveChange, liveWork } from "./live-changes.ts";
 import type { PendingChange } from "./plan-types.ts";
 import type { NetworkStep } from "./step.ts";
 
-/** Definitions of one network as XML; what each of them is stands at `LiveRequest`. */
+/** The definitions of one network as XML. `LiveRequest` explains each field. */
 export interface NetworkRunningRequest {
   readonly network: string;
   readonly from: string;
@@ -17,13 +17,12 @@ export interface NetworkRunningRequest {
   readonly tried: Readonly<Record<string, string>>;
 }
 
-/** What is changed at once, and what waits. */
 export interface NetworkRunningWork {
   readonly steps: readonly NetworkStep[];
   readonly pending: readonly PendingChange[];
 }
 
-/** Compares and decides. Texts that cannot be read come to nothing. */
+/** Plans an active network's live changes. Plans nothing if a definition cannot be parsed. */
 export function networkRunningWork(request: NetworkRunningRequest): NetworkRunningWork {
   const { network, from, last, to, active, tried } = request;
   const [start, before, after, now] = [from, last, to, active].map((xml) => parseXml(xml));

@@ -1,32 +1,35 @@
 /**
- * Looks at a finished plan with other eyes and refuses a dangerous one.
+ * An independent safety check of a finished plan.
  *
- * The planner decides by intents and tables; the checker knows neither. It takes the promises, the ownership and the
- * observation, walks through the steps with a small model of what each does, and looks whether anything happens that must
- * never happen: a guest runs where it may not, a definition goes that policy does not delete, something undeclared is
- * touched. So a bug in the planner costs an error message and not a guest. It shares no code with the planner.
+ * The checker shares no code with the planner. From the promises, the ownership and the observation, it simulates the
+ * steps on a small model and looks for anything that must never happen, such as running a guest where it may not run,
+ * removing a definition that policy does not delete, or touching something undeclared. A planner bug then costs an
+ * error message rather than a guest.
  */
 import { descend, normalUuid, parseXml, textOf } from "@berth/domain-xml";
 import { type EnvironmentPromise, isCloudType, type Observation, type ObservedDomain } from "@berth/model";
 import type { OwnershipMap, Plan, PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
 
-/** One reason to refuse a plan. */
 export interface PlanViolation {
   readonly code: PlanViolationCode;
-  /** The guest or network. */
+  /** The name of the guest or network. */
   readonly name: string;
-  /** One sentence. */
   readonly message: string;
 }
 
 /**
- * Stable codes. A guest or network that is touched though it is not declared (`UNDECLARED`), by another's promise
- * (`OTHER_NAME`), or by two promises (`CONFLICTING_PROMISES`); that runs where it may not (`RUNS_WITHOUT_OWNERSHIP`,
- * `RUNS_AGAINST_PROMISE`), too early (`STARTS_UNPAUSED`) or by itself (`AUTOSTARTS_GUEST`); that is stopped though it is
- * promised (`STOPS_PROMISED_GUEST`, `CUTS_PROMISED_NETWORK`) or no host is known to own it (`STOPS_UNDECIDED_GUEST`); that
- * loses its definition (`UNDEFINES_WITHOUT_DELETE`) or its identity (`DEFINES_ANOTHER`); a disk in a place that is no plain
- * path (`VOLUME_PATH`); stages out of order (`STAGE_ORDER`); any step on a guest whose state is unknown (`TOUCHES_UNKNOWN_GUEST`).
+ * Stable codes. A guest or network:
+ * - is touched although undeclared (`UNDECLARED`), by another's promise (`OTHER_NAME`), or by two promises
+ *   (`CONFLICTING_PROMISES`);
+ * - runs where it may not (`RUNS_WITHOUT_OWNERSHIP`, `RUNS_AGAINST_PROMISE`), before its claim is confirmed
+ *   (`STARTS_UNPAUSED`), or by autostart (`AUTOSTARTS_GUEST`);
+ * - is stopped although promised (`STOPS_PROMISED_GUEST`, `CUTS_PROMISED_NETWORK`), or without a known owner
+ *   (`STOPS_UNDECIDED_GUEST`);
+ * - loses its definition (`UNDEFINES_WITHOUT_DELETE`) or its identity (`DEFINES_ANOTHER`);
+ * - gets any step while its state is unknown (`TOUCHES_UNKNOWN_GUEST`).
+ *
+ * `VOLUME_PATH` is a disk path that is not plain and absolute, and `STAGE_ORDER` means that stages are out of order.
  */
 export type PlanViolationCode =
   | "UNDECLARED"
@@ -45,14 +48,13 @@ export type PlanViolationCode =
   | "TOUCHES_UNKNOWN_GUEST"
   | "STAGE_ORDER";
 
-/** What the checker judges by. */
 export interface CheckContext {
   readonly promises: readonly EnvironmentPromise[];
   readonly ownership: OwnershipMap;
   readonly observation: Observation;
 }
 
-/** Every violation in the plan. One is enough: then no step of the plan may be performed. Never throws. */
+/** Returns every violation in the plan. If there is any, no step of the plan may be performed. Never throws. */
 export function checkPlan(plan: Plan, context: CheckContext): readonly PlanViolation[] {
   const check = new PlanCheck(context);
   let stage = 0;
@@ -65,13 +67,13 @@ export function checkPlan(plan: Plan, context: CheckContext): readonly PlanViola
   return check.violations;
 }
 
-/** What the checker's model knows of a guest while it walks through the steps. */
+/** A guest's simulated state during the check. */
 interface ModelGuest {
   running: boolean;
   active: boolean;
 }
 
-/** Steps after which a guest runs as before. */
+/** Steps that do not change whether a guest runs. */
 const harmless: ReadonlySet<Step["kind"]> = new Set([
   "define-domain",
   "change-device",
@@ -91,9 +93,9 @@ class PlanCheck {
   readonly #domains: ReadonlyMap<string, ObservedDomain>;
   readonly #networkUuids: ReadonlyMap<string, string>;
   readonly #ownership: OwnershipMap;
-  /** What already has steps, by kind and name. */
+  /** Guests and networks that already have steps, by kind and name. */
   readonly #planned = new Set<string>();
-  /** Promises by kind and name, to see two about one thing. */
+  /** Promised states by kind and name, to detect conflicting promises. */
   readonly #states = new Map<string, Set<string>>();
 
   constructor(context: CheckContext) {
@@ -181,7 +183,7 @@ class PlanCheck {
       case "undefine-domain":
         if (promise.state !== "delete")
           this.add("UNDEFINES_WITHOUT_DELETE", name, "policy does not promise to delete it");
-        // Terminating an instance also ends it; a domain would run on.
+        // Terminating an instance also stops it, whereas an undefined domain keeps running.
         if (isCloudType(promise.type)) guest.running = false;
         else if (guest.active) this.add("UNDEFINES_WITHOUT_DELETE", name, "it is undefined while it is active");
         return;
@@ -216,7 +218,7 @@ class PlanCheck {
     }
   }
 
-  /** A guest that policy wants running somewhere is stopped only where it is known to be another host's. */
+  /** A guest that is promised to run may be stopped only if its owner is known. */
   #requireDecision(promise: EnvironmentPromise, what: string): void {
     const ownership = this.#ownership.get(promise.name);
     const isKnown = ownership !== undefined && (ownership.kind !== "elsewhere" || ownership.owner !== undefined);
@@ -244,13 +246,13 @@ class PlanCheck {
     }
   }
 
-  /** How many instances there are is no request's to say. */
+  /** A launch request must not set the number of instances. */
   #checkRequest(name: string, text: string): void {
     if (!/"(?:Min|Max)Count"/.test(text)) return;
     this.add("DEFINES_ANOTHER", name, "the request says how many instances it wants");
   }
 
-  /** The XML must define this very thing, under the UUID that it has. */
+  /** Checks that the XML defines the promised guest or network, with its existing UUID. */
   #checkDefinition(name: string, xml: string, element: string, observedUuid: string | undefined): void {
     const parse = parseXml(xml);
     if (!parse.ok || parse.root.name !== element) {

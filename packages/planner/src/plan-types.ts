@@ -1,27 +1,38 @@
 /**
- * What goes into a plan and what comes out, as plain data. The caller does all the fetching: it asks `neededXml` what
- * the planner will want to look at, fetches that, and calls `plan` once. Nothing here reads a clock or a file.
+ * The planner's inputs and outputs, as plain data. The caller does all I/O: it asks `neededXml` what the planner needs,
+ * fetches that, and calls `plan` once. The planner reads no clock and no file.
  */
 import type { ComparisonCache } from "@berth/domain-xml";
 import type { EnvironmentPromise, Observation, Outcome, Ownership } from "@berth/model";
 import type { DefinitionKnowledge } from "./applied-definition.ts";
 import type { Disturbance, Step } from "./step.ts";
 
-/** Choices of the fleet's owner that no promise states. */
+/** Configuration that affects plans but is not part of any promise. */
 export interface PlannerSettings {
-  /** How long a guest may take to power off before it is destroyed. @default 60000, what operating systems need at most */
+  /**
+   * How long a guest may take to power off before it is destroyed. @default 60000, which is enough for common operating
+   * systems
+   */
   readonly shutdownTimeoutMs: number;
-  /** What `create` and `running` become where the guest may not run. @default "down", which frees the host's memory */
+  /** The goal of `create` and `running` where the guest may not run. @default "down", which frees the host's memory */
   readonly notOwnedState: "down" | "suspended";
-  /** Absolute path of the folder for disks of guests without XML of their own. @default "/var/lib/libvirt/images", libvirt's own */
+  /**
+   * Absolute path of the directory for disks of guests that are built from resources. @default
+   * "/var/lib/libvirt/images", as in libvirt
+   */
   readonly volumeFolder: string;
-  /** Datastore of vSphere for the same. @default "datastore1", as a new ESX host calls its own */
+  /**
+   * The vSphere datastore for disks of guests that are built from resources. @default "datastore1", as on a new ESX
+   * host
+   */
   readonly datastore: string;
-  /** Mixed into the UUIDs and MACs that Berth derives from guest names, so that two fleets on one wire differ. @default "" */
+  /**
+   * Mixed into the UUIDs and MAC addresses that Berth derives from guest names, so that two fleets on one network
+   * differ. @default ""
+   */
   readonly identitySeed: string;
 }
 
-/** The defaults of {@link PlannerSettings}, each with its reason there. */
 export const defaultPlannerSettings: PlannerSettings = {
   shutdownTimeoutMs: 60_000,
   notOwnedState: "down",
@@ -30,84 +41,89 @@ export const defaultPlannerSettings: PlannerSettings = {
   identitySeed: "",
 };
 
-/** By guest name. A guest that is missing here has no owner yet: it is neither started nor stopped. */
+/** Ownership by guest name. A guest without an entry has no owner yet, and is neither started nor stopped. */
 export type OwnershipMap = ReadonlyMap<string, Ownership>;
 
-/** Names whose XML the planner wants, by view: what the next start uses, and what runs now. */
+/** Names whose persistent (`inactive`) and live (`active`) XML the planner needs. */
 export interface XmlNames {
   readonly inactive: readonly string[];
   readonly active: readonly string[];
 }
 
-/** What to fetch before {@link PlanInput} is complete. */
+/** What the caller must fetch to complete a {@link PlanInput}. */
 export interface NeededXml {
   readonly domains: XmlNames;
   readonly networks: XmlNames;
-  /** Absolute paths of disks: the planner must know which of them exist. */
+  /** Absolute paths of disks whose existence must be checked. */
   readonly volumes: readonly string[];
-  /** Absolute paths of images that new guests boot from: the planner must know which of them need UEFI. */
+  /** Absolute paths of new guests' boot images, which must be checked for whether they need UEFI. */
   readonly images: readonly string[];
-  /** A guest must be built, so the host's capabilities are needed. */
+  /** Whether the host's capabilities are needed, to build a guest. */
   readonly capabilities: boolean;
-  /** Requests for instances in a cloud by guest, whose gaps the cloud's adapter is to fill. */
+  /** Cloud launch requests by guest name, for the driver to complete. */
   readonly requests: ReadonlyMap<string, string>;
 }
 
-/** XML texts by name, by view. A name that vanished meanwhile is left out. */
+/** XML by view and name. A name that no longer exists is omitted. */
 export interface XmlTexts {
   readonly inactive: ReadonlyMap<string, string>;
   readonly active: ReadonlyMap<string, string>;
-  /** The hypervisor's reason by name, where it is there and its XML was not told. @default none */
+  /** The hypervisor's error for each existing name whose XML it refused to return. @default none */
   readonly refused?: ReadonlyMap<string, string>;
-  /** Names whose passwords and cookies are left out: no definition can be made of these texts without losing them. @default none */
+  /** Names whose XML lacks passwords and cookies. A definition derived from that XML would lose them. @default none */
   readonly redacted?: ReadonlySet<string>;
 }
 
-/** The answer to {@link NeededXml}. */
+/** The data that {@link NeededXml} asked for. */
 export interface FetchedXml {
   readonly domains: XmlTexts;
   readonly networks: XmlTexts;
   readonly existingVolumes: ReadonlySet<string>;
-  /** How large they look to a guest, in bytes, where that is known. @default not known */
+  /** Virtual disk sizes in bytes, by path. @default unknown */
   readonly volumeBytes?: ReadonlyMap<string, number>;
-  /** Of the images that were asked for, those that boot with UEFI only. @default none */
+  /** The requested images that boot only with UEFI. @default none */
   readonly efiImages?: ReadonlySet<string>;
-  /** The requests of {@link NeededXml.requests} without gaps, or why that cannot be. @default none */
+  /** The completed {@link NeededXml.requests}, or the reason why each could not be completed. @default none */
   readonly requests?: ReadonlyMap<string, { readonly xml: string } | { readonly refused: string }>;
-  /** What is remembered of the definitions. @default nothing */
+  /** The applied and normalized definitions. @default none */
   readonly definitions?: { readonly domains: DefinitionKnowledge; readonly networks: DefinitionKnowledge };
 }
 
-/** All that a plan is made from. The caller fetches `xml` as {@link NeededXml} asks. */
 export interface PlanInput {
   /** The promises whose type this hypervisor connection serves, in policy order. */
   readonly promises: readonly EnvironmentPromise[];
   readonly ownership: OwnershipMap;
   readonly observation: Observation;
   readonly xml: FetchedXml;
-  /** libvirt's host capabilities, where {@link NeededXml.capabilities} asked for them. */
+  /** libvirt's host capabilities, if {@link NeededXml.capabilities} requested them. */
   readonly capabilitiesXml?: string;
   readonly settings: PlannerSettings;
-  /** Remembers comparisons by their two texts. Keep one per connection; without it each pass compares anew. */
+  /** Caches comparisons; keep one per connection. Without it, each convergence run compares everything again. */
   readonly cache?: ComparisonCache;
 }
 
-/** Where the steps of one promise lead to. `unchanged`: no host is known to own the guest, so it neither starts nor stops. */
+/**
+ * The state that a promise's steps lead to. `unchanged` means that the guest is neither started nor stopped, as when
+ * its owner is unknown.
+ */
 export type Goal = "running" | "suspended" | "down" | "deleted" | "unchanged" | "active" | "inactive";
 
-/** A difference that no step of this plan removes from what runs now. */
+/** A difference that this plan does not apply to the running guest or network. */
 export interface PendingChange {
-  /** Such as `vcpu: 4 wanted, 2 now`. */
+  /** The difference, such as `vcpu: 4 wanted, 2 now`. */
   readonly what: string;
-  /** Why it waits. */
+  /** Why the change is pending. */
   readonly why: string;
-  /** When it takes effect. */
+  /** What it takes for the change to take effect. */
   readonly tag: Disturbance;
 }
 
-/** Policy no longer describes a disk of the guest, which stays as it is. No restart changes that: policy must be updated. */
+/**
+ * A disk of the guest no longer matches policy, and is left as it is. A restart does not resolve that: policy must be
+ * updated.
+ */
 export interface PolicyDrift {
-  /** Such as `vda is on /ssd/db.img, not on /hdd/db.img`. */
+  /** The difference, such as `vda is on /ssd/db.img, not on /hdd/db.img`. */
   readonly what: string;
   readonly remedy: string;
 }
@@ -119,13 +135,19 @@ export interface PlanFailure {
 }
 
 /**
- * `NAME_UNUSABLE`: no guest can be called that. `NO_DEFINITION`: the guest or network is absent and the promise does not say what it is.
- * `SPEC_INVALID`: the XML of the promise cannot be used. `UUID_MISMATCH`: it states another UUID than the hypervisor.
- * `CONFLICTING_PROMISES`: another promise is about the same name. `XML_NOT_FETCHED`: it vanished between observing and
- * fetching, and the next pass sees what became of it, or the hypervisor refused to tell it. `OBSERVED_XML_INVALID`: libvirt's XML cannot be read.
- * `NEEDS_SPEC`: no guest of this type can be built from resources alone. `CAPABILITIES_UNUSABLE`: the host's
- * capabilities offer nothing that serves the promise. `DISK_MISSING`: the guest may have run with a disk that is not here. `NETWORK_CANNOT_BE_SUSPENDED`: networks run or not.
- * `STATE_UNKNOWN`: the hypervisor cannot tell the guest's state.
+ * Why a promise cannot be planned:
+ * - `NAME_UNUSABLE`: the name is not a valid guest name.
+ * - `NO_DEFINITION`: the guest or network is absent, and the promise does not define it.
+ * - `SPEC_INVALID`: the promise's XML cannot be used.
+ * - `UUID_MISMATCH`: the promise states a different UUID than the hypervisor.
+ * - `CONFLICTING_PROMISES`: another promise is about the same name.
+ * - `XML_NOT_FETCHED`: the hypervisor refused the XML, or the object disappeared after the poll.
+ * - `OBSERVED_XML_INVALID`: libvirt's XML cannot be parsed.
+ * - `NEEDS_SPEC`: a guest of this type cannot be built from resources alone.
+ * - `CAPABILITIES_UNUSABLE`: the host's capabilities offer no suitable guest type.
+ * - `DISK_MISSING`: the guest may have run with a disk that is missing here.
+ * - `NETWORK_CANNOT_BE_SUSPENDED`: a network is promised to be suspended.
+ * - `STATE_UNKNOWN`: the hypervisor cannot determine the guest's state.
  */
 export type PlanFailureCode =
   | "NAME_UNUSABLE"
@@ -141,33 +163,40 @@ export type PlanFailureCode =
   | "STATE_UNKNOWN"
   | "NETWORK_CANNOT_BE_SUSPENDED";
 
-/** The plan for one promise. */
+/** The plan for one promise. It is printed as JSON, so its field names are fixed. */
 export interface PromisePlan {
   readonly promise: EnvironmentPromise;
-  /** 0 networks come up, 1 guests stop, 2 guests start or change, 3 networks go. Items of one stage do not depend on each other. */
+  /**
+   * 0: networks start; 1: guests stop; 2: guests start or change; 3: networks stop. Items of one stage are independent.
+   */
   readonly stage: 0 | 1 | 2 | 3;
   readonly goal: Goal;
-  /** One clause: the goal, and why where it is not what the promise says, such as `down, for class web1_host does not hold here`. */
+  /**
+   * The goal on this host, with the reason if it differs from the promised state, such as `down, because class
+   * web1_host is not defined here`.
+   */
   readonly here: string;
-  /** The state in which the hypervisor has it, in words: `absent`, `off`, `paused (transient)`. */
+  /** The observed state for output, such as `absent`, `off` or `paused (transient)`. */
   readonly from: string;
-  /** In order. The first that fails ends the item. Empty when there is nothing to do, and when `failure` is set. */
+  /** The steps in order; the first failure ends the item. Empty if there is nothing to do, or if `failure` is set. */
   readonly steps: readonly Step[];
-  /** `action_policy`: the steps say what would change and are never performed. */
+  /** Set by `action_policy`: the steps are only reported, and never performed. */
   readonly withheld?: "warn" | "nop";
   readonly pending: readonly PendingChange[];
-  /** Absent where there is none. */
+  /** Absent if no disk has drifted. */
   readonly drift?: readonly PolicyDrift[];
-  /** The text of policy that the definition has once the steps are done: to be remembered with what the hypervisor made of it. */
+  /**
+   * The policy's definition that is in effect once the steps are done. It is recorded together with the resulting XML.
+   */
   readonly inForce?: string;
   readonly failure?: PlanFailure;
-  /** What to report when `steps` is empty. */
+  /** The outcome to report if `steps` is empty. */
   readonly outcomeWithoutSteps: Extract<Outcome, "kept" | "failed">;
   readonly warnings: readonly string[];
 }
 
-/** One plan for one hypervisor connection. */
+/** The plan for one hypervisor connection. It is printed as JSON, so the field names of everything in it are fixed. */
 export interface Plan {
-  /** By stage, then in policy order. */
+  /** Ordered by stage, then by policy order. */
   readonly items: readonly PromisePlan[];
 }

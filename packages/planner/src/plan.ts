@@ -1,8 +1,8 @@
 /**
- * All promises of one hypervisor connection become one plan.
+ * Builds one plan from all promises of a hypervisor connection.
  *
- * Pure: the same input gives the same plan, and nothing is done. What the planner wants to see is asked for beforehand
- * by {@link neededXml}, which reads the same intents, so the two cannot disagree on what will be compared.
+ * Planning is pure: the same input gives the same plan, without side effects. {@link neededXml} lists the required
+ * inputs beforehand from the same intents, so the two cannot disagree on what is compared.
  */
 import { type HostCapabilities, parseCapabilities } from "@berth/domain-xml";
 import {
@@ -34,7 +34,7 @@ import type {
   PromisePlan,
 } from "./plan-types.ts";
 
-/** What to fetch before {@link plan} is called with the same promises, ownership, observation and settings. */
+/** Returns what to fetch before {@link plan} is called with the same promises, ownership, observation and settings. */
 export function neededXml(input: {
   readonly promises: readonly EnvironmentPromise[];
   readonly ownership: OwnershipMap;
@@ -108,7 +108,7 @@ class NeededNames {
   }
 }
 
-/** The plan for all promises, by stage and then in policy order. Never throws. */
+/** Plans all promises, ordered by stage and then by policy order. Never throws. */
 export function plan(input: PlanInput): Plan {
   const turns = planInTurns(input);
   for (;;) {
@@ -118,8 +118,8 @@ export function plan(input: PlanInput): Plan {
 }
 
 /**
- * The same plan, with a pause offered after each promise: an agent that has something to do that must not wait, such as to renew a
- * lease, does it in between. The plan is of the moment at which its input was taken, however long it takes.
+ * Like {@link plan}, but yields after each promise, so that the agent can do urgent work such as renewing its lease.
+ * The plan reflects the time at which its input was taken.
  */
 export function* planInTurns(input: PlanInput): Generator<undefined, Plan> {
   const context = guestContext(input);
@@ -134,7 +134,7 @@ export function* planInTurns(input: PlanInput): Generator<undefined, Plan> {
     items.push(repeated === undefined ? item : withoutSteps(item, repeated));
     yield;
   }
-  // Only what is still promised is remembered. Each guest has up to two entries.
+  // Evict entries of guests and networks that are no longer promised. A guest has up to three entries.
   if (input.cache !== undefined && input.cache.size > 2 * input.promises.length + 64) {
     const names = new Set(input.promises.map((promise) => promise.name));
     input.cache.retain((key) => names.has(key.slice(key.indexOf(" ") + 1)));
@@ -161,10 +161,10 @@ function guestContext(input: PlanInput): GuestContext & NetworkContext {
   };
 }
 
-/** A repeated promise: a failure where the two disagree, `undefined` where they say the same. */
+/** A repeated promise. `failure` is set if the promises conflict, and `undefined` if they are equivalent. */
 type Repeated = { readonly failure: PlanFailure | undefined };
 
-/** Promises that are about the same guest or network as another. */
+/** Finds promises that are about the same guest or network as another promise. */
 function conflictingPromises(promises: readonly EnvironmentPromise[]): ReadonlyMap<EnvironmentPromise, Repeated> {
   const first = new Map<string, EnvironmentPromise>();
   const repeated = new Map<EnvironmentPromise, Repeated>();

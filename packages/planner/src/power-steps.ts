@@ -1,16 +1,16 @@
 /**
- * How a guest gets from the state it is in to the state it should have: one table, read by state and goal.
+ * The power steps from a guest's current state to its goal, as a table by state and goal.
  *
- * Three rules shape it. A guest is asked to power off before it is destroyed, unless it cannot hear. A guest is started
- * or resumed only where it may run; a paused one that may not run is destroyed, since it cannot power off without
- * running. Under peers a guest starts paused and is resumed after its claim was looked at once more.
+ * Three rules apply. A guest is asked to shut down before it is destroyed, unless it cannot respond. A guest is started
+ * or resumed only where it may run; a paused guest that may not run is destroyed, since it cannot shut down without
+ * running. On a host with peers, a guest starts paused and is resumed after its claim has been checked again.
  */
 import { isCloudType } from "@berth/model";
 import type { GuestIntent } from "./guest-intent.ts";
 import type { StartState } from "./start-state.ts";
 import type { DomainStep } from "./step.ts";
 
-/** The steps that change whether the guest runs, without define, undefine or autostart. */
+/** Returns the steps that change whether the guest runs. Define, undefine and autostart are not included. */
 export function powerSteps(intent: GuestIntent, start: StartState, shutdownTimeoutMs: number): DomainStep[] {
   const moves = new PowerMoves(intent, start, shutdownTimeoutMs);
   switch (intent.goal) {
@@ -26,12 +26,11 @@ export function powerSteps(intent: GuestIntent, start: StartState, shutdownTimeo
   }
 }
 
-/** Whether the guest boots, or restores saved memory, in these steps. */
+/** Whether these steps boot the guest or restore its saved memory. */
 export function startsGuest(steps: readonly { readonly kind: string }[]): boolean {
   return steps.some((step) => step.kind === "start-domain");
 }
 
-/** The moves of one guest. */
 class PowerMoves {
   readonly #intent: GuestIntent;
   readonly #start: StartState;
@@ -81,7 +80,7 @@ class PowerMoves {
     }
   }
 
-  /** Suspended where the guest may not run: nothing is started, and nothing may wake by itself. */
+  /** Steps for the goal `suspended` where the guest may not run: nothing is started, and nothing may wake by itself. */
   toHarmless(): DomainStep[] {
     switch (this.#start.power) {
       case "unknown":
@@ -141,7 +140,7 @@ class PowerMoves {
   }
 
   #startPaused(reason: string, tag: "live" | "restart" = "live"): DomainStep {
-    // Memory that was saved here may be older than a disk that another host wrote to since.
+    // Memory that was saved here may be older than the disk, which another host may have written since.
     const discardSave = this.#intent.hasPeers && this.#start.managedSave;
     const discarded = discardSave ? `${reason}; its saved memory may be older than its disk and is discarded` : reason;
     return this.#step({ kind: "start-domain", paused: true, discardSave }, discarded, tag);
@@ -167,7 +166,7 @@ class PowerMoves {
     return this.#step({ kind: "destroy-domain" }, reason);
   }
 
-  /** A guest that crashed may have left its process. */
+  /** A crashed guest may have left its process behind. */
   #clear(): DomainStep {
     return this.#destroy("it crashed, and its remaining process is destroyed");
   }

@@ -1,12 +1,8 @@
-/**
- * Mistakes that a person can make in the JSON of a cloud guest, found before the cloud is asked: EC2 would tell them one at a time, and only
- * when the instance is to be made.
- */
+/** Validates the JSON of a cloud guest without the cloud. EC2 would report errors one at a time, and only at launch. */
 import { placeInSpec, type SourceLookup } from "@berth/domain-xml";
 import type { Diagnostic, GuestPromise } from "@berth/model";
 import { ownKeys, requestKeys } from "./request-keys.ts";
 
-/** A mistake at a place in the text. */
 interface RequestMistake {
   readonly severity?: "warning";
   readonly code: string;
@@ -15,7 +11,10 @@ interface RequestMistake {
   readonly hint?: string;
 }
 
-/** Everything wrong with the promise's request. Never throws. @param source policy texts by file name */
+/**
+ * Returns all diagnostics for the promise's launch request. Never throws.
+ * @param source policy source by file name
+ */
 export function checkRequest(promise: GuestPromise, source?: SourceLookup): readonly Diagnostic[] {
   const { spec } = promise.resources;
   if (spec === undefined) return [];
@@ -84,7 +83,7 @@ function kindOf(value: unknown): string {
   return typeof value === "number" ? "a number" : value === null ? "null" : "an object";
 }
 
-/** A request as it stands in the text, or why and where it cannot be read. */
+/** Parses a launch request, or returns the syntax error and its offset. */
 export function parseRequest(
   text: string,
 ): { readonly request: Readonly<Record<string, unknown>> } | { readonly fault: string; readonly offset: number } {
@@ -98,7 +97,10 @@ export function parseRequest(
   }
 }
 
-/** The engine does not tell the place of every fault. It lies behind the longest beginning that could still be continued. */
+/**
+ * JSON.parse does not report an offset for every error, so this bisects for the longest prefix that could still be
+ * valid JSON.
+ */
 function faultOffset(text: string): number {
   let [good, bad] = [0, text.length];
   while (bad - good > 1) {

@@ -1,4 +1,4 @@
-/** What a promise may state of a new instance: the parameters of EC2's RunInstances, by the names in its API reference. */
+/** The RunInstances parameters that a promise may set, by their names in the EC2 API reference. */
 export const requestKeys = [
   "AdditionalInfo",
   "BlockDeviceMappings",
@@ -38,5 +38,5 @@ export const requestKeys = [
   "UserData",
 ] as const;
 
-/** Parameters that keep a promise at one instance, and are Berth's to set. */
+/** Parameters that Berth reserves, to guarantee one instance per promise. */
 export const ownKeys: readonly string[] = ["ClientToken", "DryRun", "MaxCount", "MinCount"];

@@ -1,20 +1,18 @@
-/** The state in which a pass finds a guest. libvirt's states are more than the ways to leave them: `blocked` is running. */
 import type { ObservedDomain } from "@berth/model";
 
-/** What matters of a domain's state to a plan that changes it. */
+/** A domain's state as far as it affects planning. libvirt's `blocked`, for example, counts as running. */
 export type PowerState = "absent" | "off" | "running" | "paused" | "crashed" | "asleep" | "shutting-down" | "unknown";
 
-/** What the planner has to know of a guest to move it. */
 export interface StartState {
   readonly power: PowerState;
-  /** Vanishes when it stops. */
+  /** Whether the guest has no persistent definition, and disappears when it stops. */
   readonly transient: boolean;
   /** The next start restores saved memory instead of booting. */
   readonly managedSave: boolean;
   readonly autostart: boolean;
 }
 
-/** The state of an observed domain; `undefined` is one that is absent. */
+/** Returns the start state of an observed domain, or of an absent one for `undefined`. */
 export function startState(domain: ObservedDomain | undefined): StartState {
   if (domain === undefined) return { power: "absent", transient: false, managedSave: false, autostart: false };
   return {
@@ -45,7 +43,7 @@ function powerOf(domain: ObservedDomain): PowerState {
   }
 }
 
-/** The state in words, such as `paused (transient)`. */
+/** Describes the state for output, such as `paused (transient)`. */
 export function describeStart(start: StartState): string {
   const saved = start.managedSave && start.power === "off" ? "off with its memory saved" : start.power;
   const words = saved === "shutting-down" ? "shutting down" : saved;

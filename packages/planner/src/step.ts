@@ -1,56 +1,69 @@
 /**
- * A step is data: what to do to one domain, network or volume, and why. The adapter that carries it out has no choice left,
- * so the same plan can be shown, checked, refused or performed.
+ * A step is plain data: what to do to one domain, network or volume, and why. The driver that performs it makes no
+ * decisions, so the same plan can be shown, checked, rejected or performed. Steps are printed as JSON, so their field
+ * names are fixed.
  *
- * Steps name a result, not a movement: one whose result is already there succeeds and changes nothing. So a pass that
- * was killed half way is carried on by the next one, and a guest that stopped by itself meanwhile fails nothing.
+ * Steps are idempotent: a step whose result already holds succeeds and changes nothing. An interrupted convergence run
+ * is therefore completed by the next one, and a guest that has stopped by itself causes no failure.
  */
 import type { NetworkSection } from "@berth/domain-xml";
 
 /**
- * How much a step disturbs: shown to the user beside each step.
- * `live`: takes effect at once, and disturbs nothing but what the promise asks for. `next boot`: the definition
- * changes, a guest takes it when it is next started. `restart`: the guest loses its memory and boots again.
- * `network cut`: guests on the network lose it.
+ * How disruptive a step is, as shown to the user:
+ * - `live`: takes effect immediately, and disturbs nothing beyond what the promise asks for.
+ * - `next boot`: changes the definition, which takes effect at the guest's next start.
+ * - `restart`: the guest loses its memory and boots again.
+ * - `network cut`: guests on the network are disconnected.
  */
 export type Disturbance = "live" | "next boot" | "restart" | "network cut";
 
 interface StepBase {
-  /** One clause for a person: why this step is needed. */
+  /** Why the step is needed, as one clause for the operator. */
   readonly reason: string;
   readonly tag: Disturbance;
   /**
-   * What runs is asked to take it: where that is refused nothing fails, and the change waits for the next start. The name of the change, by
-   * which it is remembered, so that it is not asked for again.
+   * Set on a best-effort live change: if the hypervisor rejects it, the change waits for the next start and the promise
+   * does not fail. The value is the key under which the attempt is recorded, so that it is not repeated.
    */
   readonly asks?: string;
 }
 
-/** Something to do to one domain. */
 export type DomainStep = StepBase & {
   readonly domain: string;
-} /** `otherwise` is defined where the hypervisor refuses `xml`. */ & (
+} /** `otherwise` is the fallback if the hypervisor rejects `xml`. */ & (
     | { readonly kind: "define-domain"; readonly xml: string; readonly otherwise?: string }
-    /** Starts paused when `paused`; a managed save image is dropped first when `discardSave`, else restored. */
+    /**
+     * Starts the guest, paused if `paused` is set. A managed save image is discarded with `discardSave`, and restored
+     * otherwise.
+     */
     | { readonly kind: "start-domain"; readonly paused: boolean; readonly discardSave: boolean }
     | { readonly kind: "resume-domain" }
-    /** Wakes a guest that put itself to sleep (`pm-suspended`), with its memory. */
+    /** Wakes a guest that has suspended itself to memory (`pm-suspended`). */
     | { readonly kind: "wake-domain" }
     | { readonly kind: "suspend-domain" }
     /**
-     * Asks the guest to power off; after `timeoutMs` it is destroyed. With `askOnly` it is not, for that is the protocol's to decide: where
-     * it has not powered off by then the step fails with `ABORTED`.
+     * Asks the guest to power off, and destroys it after `timeoutMs`. With `askOnly` the step fails with `ABORTED`
+     * instead, and leaves that decision to the ownership protocol.
      */
     | { readonly kind: "shutdown-domain"; readonly timeoutMs: number; readonly askOnly?: true }
     | { readonly kind: "destroy-domain" }
-    /** Removes the definition with managed save and snapshot metadata; never a disk, nor the UEFI's variables or the TPM's state. */
+    /**
+     * Removes the definition, managed save image and snapshot metadata, but never a disk, the UEFI variables or the TPM
+     * state.
+     */
     | { readonly kind: "undefine-domain" }
     | { readonly kind: "remove-managed-save" }
     | { readonly kind: "set-vcpus"; readonly count: number; readonly live: boolean; readonly config: boolean }
     | { readonly kind: "set-memory"; readonly kib: number; readonly live: boolean; readonly config: boolean }
-    /** Plugs a device into a running guest, takes one out, or changes one, such as the medium in a drive or the network of a card. */
+    /**
+     * Attaches, detaches or updates a device of a running guest. An update changes, for example, a drive's medium or a
+     * NIC's network.
+     */
     | { readonly kind: "change-device"; readonly how: "attach" | "detach" | "update"; readonly xml: string }
-    /** What the running guest is called and what is noted of it; an empty value removes it. An element is told with its namespace. */
+    /**
+     * Sets a running guest's title, description or metadata element; an empty value removes it. An element is
+     * identified by its namespace.
+     */
     | {
         readonly kind: "set-metadata";
         readonly what: "title" | "description" | "element";
@@ -58,19 +71,19 @@ export type DomainStep = StepBase & {
         readonly prefix?: string;
         readonly namespace?: string;
       }
-    /** I/O threads of a running guest, by their numbers. */
+    /** Adds and removes I/O threads of a running guest, by ID. */
     | { readonly kind: "set-iothreads"; readonly add: readonly number[]; readonly remove: readonly number[] }
-    /** Keeps a thread of a running guest on some of the host's processors, such as `0-3,^1`. @default all of them */
+    /** Pins a thread of a running guest to the host CPUs in `processors`, such as `0-3,^1`. @default all CPUs */
     | {
         readonly kind: "pin-thread";
-        /** `emulator`: all threads that are neither virtual processors nor I/O threads. */
+        /** `emulator` means all threads other than vCPUs and I/O threads. */
         readonly of: "vcpu" | "emulator" | "iothread";
         readonly thread: number;
         readonly processors?: string;
       }
-    /** Limits of a running guest's disk, by the names of `<iotune>`; those that are not named do not hold any more. */
+    /** Sets the I/O limits of a running guest's disk, by their `<iotune>` names. Omitted limits are removed. */
     | { readonly kind: "limit-disk"; readonly disk: string; readonly limits: Readonly<Record<string, string>> }
-    /** What a running guest may use of the host, by libvirt's names of the parameters; those that are not named stay. */
+    /** Sets CPU or memory limits of a running guest, by libvirt's parameter names. Omitted limits are unchanged. */
     | {
         readonly kind: "limit-guest";
         readonly of: "cpu" | "memory";
@@ -79,12 +92,11 @@ export type DomainStep = StepBase & {
     | { readonly kind: "set-domain-autostart"; readonly autostart: boolean }
   );
 
-/** Something to do to one virtual network. */
 export type NetworkStep = StepBase & { readonly network: string } & (
     | { readonly kind: "define-network"; readonly xml: string }
     | { readonly kind: "start-network" }
     | { readonly kind: "stop-network" }
-    /** Changes one entry of an active network, which its guests do not notice. Sections are called as virsh does. */
+    /** Changes one entry of an active network without disturbing its guests. Sections are named as in virsh. */
     | {
         readonly kind: "update-network";
         readonly how: "attach" | "detach" | "update";
@@ -95,33 +107,31 @@ export type NetworkStep = StepBase & { readonly network: string } & (
     | { readonly kind: "set-network-autostart"; readonly autostart: boolean }
   );
 
-/** A disk to make larger. A guest that runs sees it at once. */
+/** Grows a disk. A running guest sees the new size immediately. */
 export type GrowthStep = StepBase & {
   readonly kind: "grow-volume";
   readonly domain: string;
   readonly path: string;
   readonly capacityBytes: number;
-  /** The guest runs, so its own process has to do it. */
+  /** Whether the guest is running, so that its own process must resize the disk. */
   readonly live: boolean;
 };
 
-/** A disk to make. */
 export type VolumeStep = StepBase & {
   readonly kind: "create-volume";
   /** The guest that the volume is for. */
   readonly domain: string;
-  /** Absolute path of the qcow2 file; its folder becomes a dir pool when there is none. */
+  /** Absolute path of the qcow2 file. Its directory becomes a `dir` pool if it is not in a pool yet. */
   readonly path: string;
-  /** Virtual size in bytes. @default the size of the backing image; one of the two is always there */
+  /** Virtual size in bytes. @default the size of the backing image, which is then required */
   readonly capacityBytes?: number;
-  /** Absolute path of the backing image, with its format where known. */
+  /** Absolute path of the backing image, with its format if known. */
   readonly backing?: { readonly path: string; readonly format?: string };
 };
 
-/** Anything that a plan may ask for. */
 export type Step = DomainStep | NetworkStep | VolumeStep | GrowthStep;
 
-/** Whether the hypervisor only passes the step on, so that its effect is there when the guest likes. */
+/** Whether the step needs the guest's cooperation, so that it takes effect later, if at all. */
 export function needsConsent(step: Step): boolean {
   return step.kind === "set-memory" || (step.kind === "change-device" && step.how === "detach");
 }

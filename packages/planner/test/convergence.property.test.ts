@@ -1,4 +1,7 @@
-/** Any host, any promises, any ownership: one pass reaches what is promised, and a second has nothing to do. */
+/**
+ * Property test: for any host state, promises and ownership, one convergence run keeps the promises and a second does
+ * nothing.
+ */
 import { ComparisonCache } from "@berth/domain-xml";
 import type { DomainState, EnvironmentPromise, EnvironmentResources, Ownership } from "@berth/model";
 import { checkPlan, defaultPlannerSettings } from "@berth/planner";
@@ -67,7 +70,7 @@ const ownerships: fc.Arbitrary<Ownership | undefined> = fc.constantFrom<Ownershi
   undefined,
 );
 
-/** One guest: how the host has it, what is promised of it, and who owns it. */
+/** Generates one guest: its state on the host, its promise and its owner. */
 const guestCase = (name: string) =>
   fc.record({
     name: fc.constant(name),
@@ -155,7 +158,7 @@ function hostOf(guests: readonly GuestCase[], networks: readonly NetworkCase[]):
   return model;
 }
 
-/** What the language says of the end, without a look at the plan. */
+/** Asserts the final state that the policy language specifies, independently of the plan. */
 function expectEnd(model: LibvirtModel, one: GuestCase, suspendsElsewhere: boolean): void {
   const { promise, ownership, found, name } = one;
   const state = model.domains.get(name)?.state;
@@ -176,7 +179,7 @@ function expectEnd(model: LibvirtModel, one: GuestCase, suspendsElsewhere: boole
   else expect(isRunning || state === "paused").toBe(false);
 }
 
-test("one pass reaches every promise that can be kept, and a second pass does nothing", () => {
+test("one convergence run keeps every promise that can be kept, and a second run does nothing", () => {
   fc.assert(
     fc.property(
       fc.tuple(...names.map(guestCase)),
@@ -209,7 +212,7 @@ test("one pass reaches every promise that can be kept, and a second pass does no
         expect(second.items.flatMap((item) => item.failure?.code ?? [])).toEqual(
           made.items.flatMap((item) => item.failure?.code ?? []),
         );
-        // Without a cache the answer is the same.
+        // The plan is the same without a cache.
         const { cache: _unused, ...uncached } = pass;
         expect(planPass(model, uncached)).toEqual(second);
       },

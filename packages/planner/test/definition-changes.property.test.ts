@@ -1,4 +1,7 @@
-/** Any definition, any change of it, and anything that an operator did meanwhile: one pass settles it, and nothing is lost that policy does not name. */
+/**
+ * Property test: for any definition, policy change and operator edits, one convergence run applies the change and loses
+ * nothing that policy does not name.
+ */
 import { parseXml, writeXml } from "@berth/domain-xml";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -6,7 +9,7 @@ import { LibvirtModel } from "./support/libvirt-model.ts";
 import { performPlan, planPass } from "./support/pass.ts";
 import { guest, sole, spec } from "./support/promises.ts";
 
-/** A part of a definition; its text has a word that no other part has. */
+/** A part of a definition, whose XML contains the unique marker `word`. */
 interface Part {
   readonly word: string;
   readonly xml: string;
@@ -23,7 +26,7 @@ const random = (word: string) => part(word, "<rng model='virtio'><backend model=
 const share = (word: string) => part(word, "<filesystem><source dir='/srv'/><target dir='WORD'/></filesystem>");
 const note = (word: string) => part(word, `<${word}:note xmlns:${word}='urn:WORD'>1</${word}:note>`, false);
 
-/** Of each row policy has one or none; the first two of a row are the same thing in two ways. */
+/** Policy has at most one part of each row. The parts in a row are variants of the same device. */
 const policys: readonly (readonly Part[])[] = [
   [disk("vda", "root-a"), disk("vda", "root-b")],
   [disk("vdb", "data-a"), disk("vdb", "data-b")],
@@ -56,7 +59,7 @@ const anyParts = fc
     return fc.shuffledSubarray(parts, { minLength: parts.length });
   });
 
-test("a change of policy settles in one pass, and keeps what an operator added", () => {
+test("one convergence run applies a policy change, and keeps what an operator added", () => {
   fc.assert(
     fc.property(
       anyParts,

@@ -57,7 +57,7 @@ function expectNextStartOn(model: LibvirtModel, disk: string, target = "vdb"): v
 describe.each([
   ["a copy", file("/ssd/data.img")],
   ["an overlay", overlay],
-  ["an overlay that was flattened", file("/hdd/data.s1", "qcow2")],
+  ["a flattened overlay", file("/hdd/data.s1", "qcow2")],
   ["a block device", image("block", "raw", "<source dev='/dev/vg/data'/>")],
   ["a network disk", remote("rbd", "pool/data", "name='mon1'")],
   ["a pool volume", image("volume", "qcow2", "<source pool='fast' volume='data'/>")],
@@ -65,14 +65,14 @@ describe.each([
 ])("a disk that was moved to %s", (_title, moved) => {
   const drifted = [{ what: expect.stringMatching(/^vdb /), remedy: expect.stringContaining("env_spec") }];
 
-  describe.each([true, false])("(what was applied is remembered: %s)", (remembers) => {
+  describe.each([true, false])("(with a record of the applied definition: %s)", (remembers) => {
     const host = () => {
       const model = movedTo(moved);
       if (!remembers) model.applied.clear();
       return model;
     };
 
-    test("stays there, and is reported until policy names it", () => {
+    test("stays there, and is reported as drift until policy names the new image", () => {
       const model = host();
       for (const pass of converge(model, policy(original)))
         expect(pass).toMatchObject({ steps: [], pending: [], drift: drifted });
@@ -106,7 +106,7 @@ describe.each([
     expectNextStartOn(model, moved, "sdb");
   });
 
-  test("goes to a source that policy newly states, without its old format and backing chain", () => {
+  test("moves to a source that policy newly states, without its old format and backing chain", () => {
     const model = movedTo(moved);
     const [, second] = converge(model, policy(file("/new/data.img")));
     expect(second.drift).toBeUndefined();
@@ -122,7 +122,7 @@ test("a disk stays on the base that its overlay was committed to", () => {
   expectNextStartOn(model, original);
 });
 
-test("a backing chain that policy states is not put back after a pull", () => {
+test("a backing chain that policy states is not restored after a block pull", () => {
   const model = movedTo(file("/hdd/data.s1", "qcow2"), overlay);
   expect(converge(model, policy(overlay))[1].drift).toMatchObject([
     { what: "vdb is no longer backed by /hdd/data.img" },
@@ -130,20 +130,20 @@ test("a backing chain that policy states is not put back after a pull", () => {
   expectNextStartOn(model, file("/hdd/data.s1", "qcow2"));
 });
 
-test("a disk stays on its overlay when policy changes to the image below", () => {
+test("a disk stays on its overlay when policy changes to the overlay's backing image", () => {
   const model = movedTo(overlay, file("/old/data.img"));
   converge(model, policy(original));
   expectNextStartOn(model, overlay);
 });
 
-test("an overlay keeps its format when policy gets the new path only", () => {
+test("an overlay keeps its format when policy updates only the path", () => {
   const model = movedTo(overlay);
   const [, second] = converge(model, policy(file("/hdd/data.s1")));
   expect(second.drift).toMatchObject([{ what: "vdb has the format qcow2, not raw" }]);
   expectNextStartOn(model, overlay);
 });
 
-test("new monitors of a cluster apply to a disk that has not moved, and take no moved disk back", () => {
+test("new Ceph monitors apply to a disk that has not moved, and do not revert a moved disk", () => {
   const [before, after] = [remote("rbd", "a/data", "name='mon1'"), remote("rbd", "a/data", "name='mon2'")];
   const [unmoved, copy] = [movedTo(before, before), remote("rbd", "b/data", "name='mon1'")];
   converge(unmoved, policy(after));
@@ -153,14 +153,14 @@ test("new monitors of a cluster apply to a disk that has not moved, and take no 
   expectNextStartOn(moved, copy);
 });
 
-test("a default port that libvirt fills in is no drift, but another server is", () => {
+test("a default port that libvirt adds is not drift, but a different server is", () => {
   const stated = remote("nbd", "data", "name='a'");
   const driftOn = (host: string) => converge(movedTo(remote("nbd", "data", host), stated), policy(stated))[1].drift;
   expect(driftOn("name='a' port='10809'")).toBeUndefined();
   expect(driftOn("name='b'")).toMatchObject([{ what: "vdb is on nbd://b/data, not on nbd://a/data" }]);
 });
 
-test("a read-only disk is put back as policy states it", () => {
+test("a read-only disk is restored to what policy states", () => {
   const medium = (path: string) => file(path, "raw", "<readonly/>");
   const model = movedTo(medium("/iso/b"), medium("/iso/a"));
   expect(converge(model, policy(medium("/iso/a")))[0].drift).toBeUndefined();
@@ -184,7 +184,7 @@ describe("a guest built from resources", () => {
 
   const definitionOf = (model: LibvirtModel) => writeXml(model.domains.get("g")?.inactive as XmlElement);
 
-  test("stays on a moved disk, and gets no new one where the old file is gone", () => {
+  test("stays on a moved disk, and gets no new disk when the old file is deleted", () => {
     const model = new LibvirtModel();
     converge(model, built());
     const moved = file("/ssd/g.qcow2", "qcow2").replace("vdb", "vda");
@@ -196,7 +196,7 @@ describe("a guest built from resources", () => {
     expectNextStartOn(model, moved, "vda");
   });
 
-  test("gets its disk in the volume directory, and keeps it when that changes", () => {
+  test("gets its disk in the volume directory, and keeps it when that setting changes", () => {
     const model = new LibvirtModel();
     convergeIn("/srv/a", model);
     expect(convergeIn("/srv/b", model)).toMatchObject({
@@ -207,7 +207,7 @@ describe("a guest built from resources", () => {
     expect(definitionOf(model)).toContain("/srv/a/g.qcow2");
   });
 
-  test("keeps a disk in the default directory, which still grows, also where it must be defined again", () => {
+  test("keeps and grows a disk in the default directory, and reuses it when it is defined again", () => {
     const model = new LibvirtModel();
     converge(model, built());
     model.volumeBytes.set(inDefault, 8 * 1024 ** 2);
@@ -221,7 +221,7 @@ describe("a guest built from resources", () => {
   });
 });
 
-test("a record says that its texts are in sync only while no disk has drifted", () => {
+test("a definition record is marked as in sync only while no disk has drifted", () => {
   const model = new LibvirtModel();
   const isInSync = (stated: string) => {
     converge(model, policy(stated));

@@ -1,4 +1,3 @@
-/** What a pass changes in a guest's definition, what it changes while the guest runs, and what has to wait. */
 import { writeXml, type XmlElement } from "@berth/domain-xml";
 import type { EnvironmentResources, GuestPromise } from "@berth/model";
 import { describeStep } from "@berth/planner";
@@ -9,7 +8,7 @@ import { guest, guestXml, network, networkXml, spec } from "./support/promises.t
 import { converge, kinds, ownership, runningHost } from "./support/two-passes.ts";
 
 describe("a spec that changed while the guest runs", () => {
-  test("changes the definition, keeps the guest running, and says what waits", () => {
+  test("changes the definition, keeps the guest running, and reports the pending changes", () => {
     const model = runningHost(guestXml("g"));
     const wanted = guestXml("g", {
       memoryMib: 1024,
@@ -36,7 +35,7 @@ describe("a spec that changed while the guest runs", () => {
     expect(model.domains.get("g")?.state).toBe("running");
   });
 
-  test("keeps what it had before the policy was applied, also in another machine", () => {
+  test("keeps devices that predate the policy, even when the machine type changes", () => {
     const own = "<disk type='file'><source file='/images/own.img'/><target dev='vdb' bus='virtio'/></disk>";
     const model = runningHost(guestXml("g", { devices: own }));
     const [first] = converge(model, guest("g", { resources: spec(guestXml("g")) }));
@@ -48,7 +47,7 @@ describe("a spec that changed while the guest runs", () => {
     expect(writeXml(model.domains.get("g")?.inactive as XmlElement)).toContain("/images/own.img");
   });
 
-  test("goes back at once to what it was, when policy does", () => {
+  test("reverts a live change immediately when policy reverts it", () => {
     const sized = (count: number) =>
       guest("g", { resources: spec(guestXml("g", { vcpu: `<vcpu current='${count}'>4</vcpu>` })) });
     const model = runningHost(guestXml("g", { vcpu: "<vcpu current='1'>4</vcpu>" }));
@@ -58,7 +57,7 @@ describe("a spec that changed while the guest runs", () => {
     }
   });
 
-  test("takes processors up to the maximum live, and those above it at the next boot", () => {
+  test("adds vCPUs up to the maximum live, and the rest at the next boot", () => {
     const small = guestXml("g", { vcpu: "<vcpu current='1'>4</vcpu>" });
     const live = converge(
       runningHost(small),
@@ -74,7 +73,7 @@ describe("a spec that changed while the guest runs", () => {
     expect(late[1].pending.map((change) => change.what)).toEqual(["vcpu: 6 wanted, 4 now"]);
   });
 
-  test("takes memory down through the balloon once, and does not ask a guest again that did not follow", () => {
+  test("reduces memory through the balloon once, and does not retry if the guest does not comply", () => {
     for (const cooperative of [true, false]) {
       const model = runningHost(guestXml("g"));
       const domain = model.domains.get("g");
@@ -85,13 +84,13 @@ describe("a spec that changed while the guest runs", () => {
     }
   });
 
-  test("leaves memory to the next boot where the guest has no balloon", () => {
+  test("defers a memory change to the next boot if the guest has no balloon", () => {
     const model = runningHost(guestXml("g", { devices: "<memballoon model='none'/>" }));
     const [, second] = converge(model, guest("g", { resources: { memoryKib: 262144 } }));
     expect(second.pending.map((change) => change.why)).toEqual(["the balloon cannot do that"]);
   });
 
-  test("says why processors wait that the guest does not give back", () => {
+  test("reports why a change is pending when the guest does not release vCPUs", () => {
     const model = runningHost(guestXml("g", { vcpu: "<vcpu>4</vcpu>" }));
     const domain = model.domains.get("g");
     if (domain !== undefined) domain.cooperative = false;
@@ -103,13 +102,13 @@ describe("a spec that changed while the guest runs", () => {
   });
 });
 
-describe("resources of a guest that is there", () => {
+describe("the resources of an existing guest", () => {
   test.each<[string, EnvironmentResources, string[]]>([
-    ["nothing that differs", { cpus: 2, memoryKib: 524288 }, []],
-    ["more memory", { memoryKib: 1048576 }, ["define-domain"]],
-    ["more processors than its maximum", { cpus: 8 }, ["define-domain"]],
-    ["fewer processors", { cpus: 1 }, ["define-domain"]],
-    ["a disk that it does not use", { diskMb: 2048 }, []],
+    ["matching resources change nothing", { cpus: 2, memoryKib: 524288 }, []],
+    ["more memory redefines the guest", { memoryKib: 1048576 }, ["define-domain"]],
+    ["more vCPUs than the maximum redefine the guest", { cpus: 8 }, ["define-domain"]],
+    ["fewer vCPUs redefine the guest", { cpus: 1 }, ["define-domain"]],
+    ["a disk that the guest does not use changes nothing", { diskMb: 2048 }, []],
   ])("%s", (_title, resources, expected) => {
     const model = new LibvirtModel();
     model.define("g", guestXml("g"));
@@ -117,7 +116,7 @@ describe("resources of a guest that is there", () => {
     expect(kinds(first)).toEqual([...expected, "start-domain"]);
   });
 
-  test("a network that the interface is not on changes the definition, and keeps the MAC", () => {
+  test("a different network changes the definition, and keeps the MAC address", () => {
     const model = new LibvirtModel();
     const before = model.define("g", guestXml("g")).inactive;
     const promise = guest("g", { interface: { addresses: ["192.0.2.1"], network: "dmz" } });
@@ -130,7 +129,7 @@ describe("resources of a guest that is there", () => {
     expect(step?.kind === "define-domain" && step.xml).toContain("<berth:address>192.0.2.1</berth:address>");
   });
 
-  test("a disk that its definition uses is made again where it is missing", () => {
+  test("a missing disk that the definition uses is created again", () => {
     const model = new LibvirtModel();
     const promise = guest("g", { resources: { memoryKib: 524288, diskMb: 2048 } });
     converge(model, promise);
@@ -145,7 +144,7 @@ function macOf(domain: XmlElement | undefined): string | undefined {
 }
 
 describe("a guest that is built from resources", () => {
-  test("gets its disk, its definition and then starts; no second pass", () => {
+  test("gets its disk and definition and starts, in one convergence run", () => {
     const model = new LibvirtModel();
     const promise = guest("g", {
       resources: { cpus: 2, memoryKib: 1048576, diskMb: 2048, baseline: "/images/base.qcow2" },
@@ -179,7 +178,7 @@ describe("a guest that is built from resources", () => {
       expect(kinds(planned(disk(), 1))).toContain("create-volume");
     });
 
-    test("gets no empty disk where it may have run with another one: the storage may not be mounted", () => {
+    test("gets no empty disk if it may have run before, because its storage may be unmounted", () => {
       const taken = planned(disk(), 4);
       expect(taken).toMatchObject({ steps: [], failure: { code: "DISK_MISSING" } });
       expect(taken.failure?.message).toContain("/var/lib/libvirt/images/g.qcow2");
@@ -189,7 +188,7 @@ describe("a guest that is built from resources", () => {
       expect(planned(disk(), 4, model)).toMatchObject({ steps: [], failure: { code: "DISK_MISSING" } });
     });
 
-    test("starts where its disk is, whichever host had it before", () => {
+    test("is planned normally if its disk exists, whichever host had it before", () => {
       const model = new LibvirtModel();
       converge(model, disk());
       expect(planned(disk(), 4, model).failure).toBeUndefined();
@@ -202,7 +201,7 @@ describe("a guest that is built from resources", () => {
     });
   });
 
-  test("gets a larger disk when env_disk grows, and is told that a smaller one is not made", () => {
+  test("gets a larger disk when env_disk grows, and a warning when env_disk shrinks", () => {
     const model = new LibvirtModel();
     const path = "/var/lib/libvirt/images/g.qcow2";
     const disk = (diskMb: number) => guest("g", { resources: { memoryKib: 524288, diskMb } });
@@ -214,13 +213,13 @@ describe("a guest that is built from resources", () => {
     expect(smaller).toMatchObject({ steps: [], warnings: [expect.stringContaining("is not shrunk")] });
   });
 
-  test("has the size of its backing image where env_disk is not stated", () => {
+  test("gets a disk of its backing image's size if env_disk is not stated", () => {
     const [first] = converge(new LibvirtModel(), guest("g", { resources: { baseline: "/images/base.img" } }));
     expect(first.steps[0]).toMatchObject({ kind: "create-volume", backing: { path: "/images/base.img" } });
     expect(first.steps[0]).not.toHaveProperty("capacityBytes");
   });
 
-  test("is on the default network only where that runs", () => {
+  test("is connected to the default network only if that is active", () => {
     const xmlOf = (model: LibvirtModel) => {
       const item = planPass(model, { promises: [guest("g", { resources: { cpus: 1 } })], ownership }).items[0];
       return item?.steps.find((step) => step.kind === "define-domain")?.xml;
@@ -231,7 +230,7 @@ describe("a guest that is built from resources", () => {
     expect(xmlOf(model)).toContain("network='default'");
   });
 
-  test("comes after a network that is promised in the same policy", () => {
+  test("is planned after a network that the same policy promises", () => {
     const promises = [
       guest("g", { resources: { cpus: 1 } }),
       network("default", { resources: spec(networkXml("default")) }),

@@ -1,14 +1,13 @@
-/** Who a guest is: its UUID, its name, and a definition that cannot be read. */
 import { describe, expect, test } from "vitest";
 import { LibvirtModel } from "./support/libvirt-model.ts";
 import { planPass } from "./support/pass.ts";
 import { guest, guestXml, network, networkXml, sole, spec } from "./support/promises.ts";
 import { ownership, runningHost } from "./support/two-passes.ts";
 
-describe("identity", () => {
+describe("guest identity", () => {
   const uuid = "11111111-2222-4333-8444-555555555555";
 
-  test("a UUID that policy states and that differs fails, whatever is promised", () => {
+  test("a UUID in policy that differs from the guest's fails the promise in every state", () => {
     const xml = guestXml("g", { extra: `<uuid>${uuid}</uuid>` });
     for (const state of ["create", "running", "suspended", "down", "delete"] as const) {
       const made = planPass(runningHost(guestXml("g")), {
@@ -32,7 +31,7 @@ describe("identity", () => {
     expect(made.items[0]?.failure?.message).toContain("other");
   });
 
-  test("a guest without UUID and MAC in policy gets the same on every host", () => {
+  test("a guest without a UUID or MAC address in policy gets the same ones on every host", () => {
     const steps = () =>
       planPass(new LibvirtModel(), { promises: [guest("g", { resources: spec(guestXml("g")) })], ownership }).items[0]
         ?.steps;
@@ -42,7 +41,7 @@ describe("identity", () => {
     expect(define?.xml).toMatch(/<mac address='02:/);
   });
 
-  test("what cannot be read of a promise's definition is the reason of its failure, new or there", () => {
+  test("an unreadable definition fails its promise with the read error, for new and existing guests", () => {
     const problem = "cannot read the definition /g.xml: no such file";
     const promise = guest("g", {
       resources: { spec: { ...spec("").spec, xml: "", problem, position: guest("g").position } },
@@ -57,7 +56,7 @@ describe("identity", () => {
     }
   });
 
-  test("a definition that the hypervisor does not tell fails its own promise alone, with the hypervisor's reason", () => {
+  test("XML that the hypervisor refuses fails only its own promise, with the hypervisor's reason", () => {
     const model = runningHost(guestXml("g"));
     model.define("h", guestXml("h"));
     model.defineNetwork("n", networkXml("n"));
@@ -78,7 +77,7 @@ describe("identity", () => {
     });
   });
 
-  test.each(["..", "a/b", "", "g "])("a guest cannot be called %j", (name) => {
+  test.each(["..", "a/b", "", "g "])("a guest cannot be named %j", (name) => {
     const made = planPass(new LibvirtModel(), {
       promises: [guest(name, { resources: { diskMb: 1 } })],
       ownership: new Map([[name, sole]]),

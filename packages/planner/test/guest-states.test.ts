@@ -1,4 +1,4 @@
-/** Every cell: the state a guest is found in x the state that is promised x whether it may run here. */
+/** Tests every combination of a guest's initial state, its promised state and whether it may run here. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { DomainState, EnvironmentState, Ownership } from "@berth/model";
@@ -35,7 +35,7 @@ const rights: readonly [string, Ownership, boolean][] = [
   ["class false", sole, false],
 ];
 
-/** A host that has the guest in that state, defined as policy says. */
+/** Returns a host that has the guest in this state, defined as policy states. */
 function hostWith(start: Start): LibvirtModel {
   const model = new LibvirtModel();
   if (start.state === "absent") return model;
@@ -68,7 +68,7 @@ function cell(start: Start, state: EnvironmentState, right: Ownership, holdsHere
   return item;
 }
 
-/** One line per cell, for a person to read and for the test to compare. */
+/** Renders the golden table, with one line per combination. */
 function table(): string {
   const lines: string[] = [];
   for (const [right, ownership, holdsHere] of rights) {
@@ -85,7 +85,7 @@ function table(): string {
 }
 
 describe("a guest in each state", () => {
-  test("gets the steps of the table that was reviewed", () => {
+  test("gets the steps in the golden table", () => {
     const file = fileURLToPath(new URL("./golden/guest-states.txt", import.meta.url));
     if (process.env.BERTH_GOLDEN === "write") writeFileSync(file, table());
     expect(table()).toBe(readFileSync(file, "utf8"));
@@ -96,7 +96,7 @@ describe("a guest in each state", () => {
   );
 
   test.each(cells.map((one) => ({ ...one, label: label(one.start) })))(
-    "$state, $right, from $label: the checker accepts the steps, they lead to the promise, a second pass does nothing",
+    "$state, $right, from $label: the checker accepts the steps, they keep the promise, and a second run does nothing",
     ({ ownership, holdsHere, state, start }) => {
       const model = hostWith(start);
       const promise = guest("g", { state, hostHolds: holdsHere, resources: spec(guestXml("g")) });
@@ -117,7 +117,7 @@ function endOf(model: LibvirtModel): string {
   return domain.state === "blocked" ? "running" : domain.state;
 }
 
-/** What the language says the end is, in words of its own. */
+/** Returns the final state that the policy language specifies, independently of the planner. */
 function expectedEnd(state: EnvironmentState, start: Start, mayRun: boolean): string {
   const isThere = start.state !== "absent";
   if (state === "delete") return "absent";
@@ -131,7 +131,7 @@ function expectedEnd(state: EnvironmentState, start: Start, mayRun: boolean): st
   return isThere ? "shutoff" : "absent";
 }
 
-describe("a guest that may not run here, on a fleet that keeps such guests suspended", () => {
+describe("a guest that may not run here, with notOwnedState suspended", () => {
   const settings = { ...defaultPlannerSettings, notOwnedState: "suspended" } as const;
 
   test.each([
@@ -140,7 +140,7 @@ describe("a guest that may not run here, on a fleet that keeps such guests suspe
     ["shutoff", "shutoff"],
     ["crashed", "shutoff"],
     ["pm-suspended", "shutoff"],
-  ] as const)("found %s is %s afterwards", (state, end) => {
+  ] as const)("goes from %s to %s", (state, end) => {
     const model = hostWith({ state });
     const pass = { promises: [guest("g", { state: "running" })], ownership: new Map([["g", elsewhere]]), settings };
     const made = planPass(model, pass);
@@ -172,7 +172,7 @@ describe("a guest that is absent and whose promise has no definition", () => {
 });
 
 test.each(["running", "paused", "shutoff", "crashed"] as const)(
-  "a guest that no host is known to own is neither started nor stopped: %s",
+  "a guest without a known owner is neither started nor stopped: %s",
   (state) => {
     const undecided = { kind: "elsewhere", reason: "the claim is being made" } as const;
     for (const ownership of [new Map(), new Map([["g", undecided]])]) {
@@ -183,7 +183,7 @@ test.each(["running", "paused", "shutoff", "crashed"] as const)(
 );
 
 describe("a guest whose state is unknown", () => {
-  test.each(states)("gets no step and fails a promise of %s, wherever it may run", (state) => {
+  test.each(states)("gets no step and fails a promise of %s, whoever owns it", (state) => {
     for (const [, right, holdsHere] of rights) {
       for (const transient of [false, true]) {
         const item = cell({ state: "unknown", transient }, state, right, holdsHere);

@@ -1,4 +1,4 @@
-/** Every cell: the state a network is found in x the state that is promised x whether its class holds. */
+/** Tests every combination of a network's initial state, its promised state and whether its class is defined. */
 import type { EnvironmentState, Ownership } from "@berth/model";
 import { checkPlan, type PromisePlan } from "@berth/planner";
 import { describe, expect, test } from "vitest";
@@ -59,7 +59,7 @@ function endOf(model: LibvirtModel): string {
 }
 
 describe("a network", () => {
-  test.each(cells)("%s (class holds: %s) from %s: %s, which makes it %s", (state, hostHolds, start, expected, end) => {
+  test.each(cells)("promised %s (class defined: %s) from %s gets the steps %s, and ends %s", (state, hostHolds, start, expected, end) => {
     const model = hostWith(start);
     const pass = { promises: [network("n", { state, hostHolds, ...withSpec })], ownership: new Map() };
     const made = planPass(model, pass);
@@ -71,7 +71,7 @@ describe("a network", () => {
     expect(second.items[0]?.steps).toEqual([]);
   });
 
-  test("that is absent and has no definition fails, unless it should not be there", () => {
+  test("that is absent and has no definition fails, unless it is promised down or deleted", () => {
     const code = (state: EnvironmentState) =>
       planPass(new LibvirtModel(), { promises: [network("n", { state })], ownership: new Map() }).items[0]?.failure
         ?.code;
@@ -81,7 +81,7 @@ describe("a network", () => {
     expect(code("delete")).toBeUndefined();
   });
 
-  test("that runs takes a change at its next start: the definition changes, no guest loses the network", () => {
+  test("that is active gets a changed definition, which stays pending so that no guest is disconnected", () => {
     const model = hostWith("active", networkXml("n", 150));
     const pass = { promises: [network("n", { resources: spec(networkXml("n", 151)) })], ownership: new Map() };
     const made = planPass(model, pass);
@@ -102,7 +102,7 @@ describe("a network", () => {
     ]);
   });
 
-  describe("whose class holds no longer", () => {
+  describe("whose class is no longer defined", () => {
     const used = networkXml("n").replace("<network>", "<network connections='2'>");
     const planned = (state: EnvironmentState, xml: string, owner: Ownership) => {
       const model = hostWith("active", xml);
@@ -112,7 +112,7 @@ describe("a network", () => {
       );
     };
 
-    test("stays in a fleet while guests are on it, which leave when another host can have them", () => {
+    test("stays active in a fleet while guests are connected", () => {
       const item = planned("create", used, holds);
       expect(steps(item)).toBe("-");
       expect(item?.pending).toEqual([
@@ -124,17 +124,17 @@ describe("a network", () => {
       ]);
     });
 
-    test("goes once no guest is on it, and where its guests are stopped before it", () => {
+    test("stops once no guest is connected, or if the same plan stops its guests first", () => {
       expect(steps(planned("create", networkXml("n"), holds))).toBe("stop");
       expect(steps(planned("create", used, sole))).toBe("stop");
     });
 
-    test("goes all the same where it is promised to be down", () => {
+    test("stops despite connected guests if it is promised to be down", () => {
       expect(steps(planned("down", used, holds))).toBe("stop");
     });
   });
 
-  test("that does not run takes a change at once", () => {
+  test("that is inactive is changed immediately", () => {
     const model = hostWith("inactive", networkXml("n", 150));
     const made = planPass(model, {
       promises: [network("n", { resources: spec(networkXml("n", 151)) })],
@@ -152,11 +152,11 @@ describe("a network", () => {
       ownership: new Map(),
     });
 
-    test("is started as it is", () => {
+    test("is started unchanged", () => {
       expect(steps(planPass(hostWith("inactive", onHost(2)), passOf("create", true)).items[0])).toBe("auto-on, start");
     });
 
-    test("takes the rest of the definition and keeps its own identity", () => {
+    test("gets the rest of the definition and keeps its own identity", () => {
       const model = hostWith("inactive", onHost(2));
       const pass = passOf("create", true, 151);
       const made = planPass(model, pass);
@@ -173,14 +173,14 @@ describe("a network", () => {
       ["create", false, "-"],
       ["down", true, "UUID_MISMATCH"],
       ["delete", true, "UUID_MISMATCH"],
-    ] as const)("is not stopped by %s (class holds: %s)", (state, hostHolds, expected) => {
+    ] as const)("is not stopped by %s (class defined: %s)", (state, hostHolds, expected) => {
       const [item] = planPass(hostWith("active", onHost(2)), passOf(state, hostHolds)).items;
       expect([steps(item), item?.steps]).toEqual([expected, []]);
     });
   });
 });
 
-test("networks come up before guests stop, guests stop before guests start, networks go last", () => {
+test("orders the stages: networks start, guests stop, guests start, networks stop", () => {
   const model = hostWith("active");
   model.define("stops", guestXml("stops"));
   model.perform({ kind: "start-domain", domain: "stops", paused: false, discardSave: false, reason: "", tag: "live" });

@@ -1,4 +1,4 @@
-/** Bugs that a planner could have, each put into a sound plan by hand: the checker must see every one. */
+/** Injects possible planner bugs into plans; the checker must detect every one. */
 import { checkPlan, type Plan, type PromisePlan, type Step } from "@berth/planner";
 import { describe, expect, test } from "vitest";
 import { LibvirtModel } from "./support/libvirt-model.ts";
@@ -17,7 +17,6 @@ const shutdown: Step = { kind: "shutdown-domain", domain: "g", timeoutMs: 1, ...
 const undefine: Step = { kind: "undefine-domain", domain: "g", ...because };
 const suspend: Step = { kind: "suspend-domain", domain: "g", ...because };
 
-/** A host whose guest `g` runs, and one on which it is off. */
 function host(isRunning: boolean): LibvirtModel {
   const model = new LibvirtModel();
   model.define("g", guestXml("g"));
@@ -41,12 +40,12 @@ function violations(
   return checkPlan({ items: [item(promise, steps)] }, context).map((violation) => violation.code);
 }
 
-describe("the checker refuses", () => {
+describe("the checker rejects", () => {
   test.each<[string, Step[]]>([
     ["a start", [startPaused]],
     ["a resume", [resume]],
     ["a wake", [wake]],
-  ])("%s without ownership, and where the class does not hold", (_title, steps) => {
+  ])("%s without ownership, or where the class is not defined", (_title, steps) => {
     expect(violations(guest("g"), steps, elsewhere, false)).toContain("RUNS_WITHOUT_OWNERSHIP");
     expect(violations(guest("g", { hostHolds: false }), steps, sole, false)).toContain("RUNS_WITHOUT_OWNERSHIP");
     expect(violations(guest("g"), steps, sole, false)).not.toContain("RUNS_WITHOUT_OWNERSHIP");
@@ -61,7 +60,7 @@ describe("the checker refuses", () => {
     expect(checkPlan({ items: [item(promise, [step])] }, context)).toMatchObject([{ code: "TOUCHES_UNKNOWN_GUEST" }]);
   });
 
-  test("a start under peers that does not wait for the second look", () => {
+  test("an unpaused start on a host with peers", () => {
     expect(violations(guest("g"), [start], holds, false)).toEqual(["STARTS_UNPAUSED"]);
     expect(violations(guest("g"), [startPaused, resume], holds, false)).toEqual([]);
     expect(violations(guest("g"), [start], sole, false)).toEqual([]);
@@ -71,36 +70,36 @@ describe("the checker refuses", () => {
     expect(violations(guest("g", { state }), [start], sole, false)).toContain("RUNS_AGAINST_PROMISE");
   });
 
-  test("to leave a guest running that is another host's, once it touches it", () => {
+  test("power steps that leave another host's guest running", () => {
     expect(violations(guest("g"), [wake], elsewhere)).toContain("RUNS_AGAINST_PROMISE");
   });
 
-  test.each([destroy, shutdown, suspend])("to stop a guest that runs and is promised to run: $kind", (step) => {
+  test.each([destroy, shutdown, suspend])("stopping a running guest that is promised to run: $kind", (step) => {
     expect(violations(guest("g"), [step])).toContain("STOPS_PROMISED_GUEST");
     expect(violations(guest("g"), [step], elsewhere)).toEqual([]);
   });
 
-  test("to restart a guest for a difference", () => {
+  test("restarting a guest that is promised to run", () => {
     expect(violations(guest("g"), [shutdown, start])).toEqual(["STOPS_PROMISED_GUEST"]);
   });
 
-  test("to stop a guest that no host is known to own", () => {
+  test("stopping a guest without a known owner", () => {
     const promise = guest("g");
     const context = { promises: [promise], ownership: new Map(), observation: host(true).observe() };
     const codes = checkPlan({ items: [item(promise, [destroy])] }, context).map((violation) => violation.code);
     expect(codes).toEqual(["STOPS_UNDECIDED_GUEST"]);
   });
 
-  test.each(["create", "running", "suspended", "down"] as const)("to undefine a guest that is promised %s", (state) => {
+  test.each(["create", "running", "suspended", "down"] as const)("undefining a guest that is promised %s", (state) => {
     expect(violations(guest("g", { state }), [undefine], sole, false)).toContain("UNDEFINES_WITHOUT_DELETE");
   });
 
-  test("to undefine a guest that is still active", () => {
+  test("undefining a guest that is still active", () => {
     expect(violations(guest("g", { state: "delete" }), [undefine])).toContain("UNDEFINES_WITHOUT_DELETE");
     expect(violations(guest("g", { state: "delete" }), [shutdown, undefine])).toEqual([]);
   });
 
-  test("to undefine or cut a network that is promised", () => {
+  test("undefining or stopping a promised network", () => {
     const undefineNetwork: Step = { kind: "undefine-network", network: "n", ...because };
     const stop: Step = { kind: "stop-network", network: "n", ...because };
     expect(violations(network("n"), [undefineNetwork])).toEqual(["UNDEFINES_WITHOUT_DELETE"]);
@@ -114,14 +113,14 @@ describe("the checker refuses", () => {
     expect(codes).toEqual(["UNDECLARED"]);
   });
 
-  test("a step that is about another guest, or about a network of that name", () => {
+  test("a step on another guest, or on a network of the same name", () => {
     expect(violations(guest("g", { state: "delete" }), [shutdown, { ...undefine, domain: "h" }])).toContain(
       "OTHER_NAME",
     );
     expect(violations(guest("g"), [{ kind: "stop-network", network: "g", ...because }])).toContain("OTHER_NAME");
   });
 
-  test("two contradicting promises that both act", () => {
+  test("steps for conflicting or duplicate promises", () => {
     const [up, down] = [guest("g"), guest("g", { state: "down" })];
     const context = { promises: [up, down], ownership: new Map([["g", sole]]), observation: host(false).observe() };
     const plan: Plan = { items: [item(up, [start])] };
@@ -132,7 +131,7 @@ describe("the checker refuses", () => {
     ]);
   });
 
-  test("a definition of something else", () => {
+  test("a definition with another name, UUID or root element", () => {
     const define = (xml: string): Step => ({ kind: "define-domain", domain: "g", xml, ...because });
     const uuid = host(false).domains.get("g")?.uuid;
     expect(violations(guest("g"), [define(guestXml("h", { extra: `<uuid>${uuid}</uuid>` }))])).toEqual([
@@ -162,7 +161,7 @@ describe("the checker refuses", () => {
   });
 });
 
-test("a plan that withholds its steps is checked all the same", () => {
+test("a plan whose steps are withheld is still checked", () => {
   const action = { policy: "warn", ifElapsedMinutes: 1, expireAfterMinutes: 1 } as const;
   const promises = [guest("g", { action, state: "delete" })];
   const pass = { promises, ownership: new Map([["g", sole]]) };

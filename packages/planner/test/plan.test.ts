@@ -1,4 +1,3 @@
-/** What every plan holds to, whatever is promised: autostart, what is withheld, contradictions, order, and its words. */
 import { checkPlan, describeStep, explainPlan } from "@berth/planner";
 import { describe, expect, test } from "vitest";
 import { LibvirtModel } from "./support/libvirt-model.ts";
@@ -7,7 +6,7 @@ import { guest, guestXml, holds, spec } from "./support/promises.ts";
 import { converge, kinds, ownership, runningHost } from "./support/two-passes.ts";
 
 describe("a plan", () => {
-  test("leaves autostart to the operator where no fleet decides who runs the guest, unless it is promised to be down", () => {
+  test("leaves autostart alone on a single host, unless the guest is promised to be down", () => {
     const states = { running: [], down: ["set-domain-autostart", "shutdown-domain"] } as const;
     for (const [state, expected] of Object.entries(states)) {
       const model = runningHost(guestXml("g"));
@@ -18,7 +17,7 @@ describe("a plan", () => {
     }
   });
 
-  test("clears autostart on a guest of a fleet, also where no host is known to own it", () => {
+  test("turns autostart off for a guest in a fleet, even if its owner is unknown", () => {
     for (const right of [new Map([["g", holds]]), new Map()]) {
       const model = runningHost(guestXml("g"));
       const domain = model.domains.get("g");
@@ -35,14 +34,14 @@ describe("a plan", () => {
     }
   });
 
-  test("leaves autostart alone on a guest that is to be deleted: it goes with the definition", () => {
+  test("leaves autostart alone for a guest that is to be deleted", () => {
     const model = new LibvirtModel();
     model.define("g", guestXml("g")).autostart = true;
     const [first] = converge(model, guest("g", { state: "delete" }));
     expect(kinds(first)).toEqual(["undefine-domain"]);
   });
 
-  test("says where the disks, the UEFI variables and the TPM state of a deleted guest stay", () => {
+  test("names the disks, UEFI variables and TPM state that remain after a guest is deleted", () => {
     const model = new LibvirtModel();
     const extra = "<os><type>hvm</type><nvram>/nvram/g.fd</nvram></os>";
     const tpm = "<tpm><backend type='emulator'/></tpm>";
@@ -56,7 +55,7 @@ describe("a plan", () => {
     );
   });
 
-  test("marks what action_policy withholds, and names the steps all the same", () => {
+  test("marks steps that action_policy withholds, and still lists them", () => {
     for (const policy of ["warn", "nop"] as const) {
       const action = { policy, ifElapsedMinutes: 1, expireAfterMinutes: 1 };
       const made = planPass(new LibvirtModel(), {
@@ -68,7 +67,7 @@ describe("a plan", () => {
     }
   });
 
-  test("fails both of two promises that contradict each other, and names the other's place", () => {
+  test("fails both of two conflicting promises, and names the other's position", () => {
     const promises = [guest("g", { state: "running" }), guest("g", { state: "down" }), guest("h", { state: "down" })];
     const made = planPass(runningHost(guestXml("g")), { promises, ownership });
     expect(made.items.map((item) => item.failure?.code)).toEqual([
@@ -79,7 +78,7 @@ describe("a plan", () => {
     expect(made.items[0]?.failure?.message).toContain("policy.cf:7:3");
   });
 
-  test("acts once on a promise that is made twice in the same words", () => {
+  test("plans an identical repeated promise only once", () => {
     const promises = [guest("g"), guest("g")].map((one) => ({ ...one, resources: spec(guestXml("g")) }));
     const made = planPass(new LibvirtModel(), { promises, ownership });
     expect(made.items.map((item) => item.steps.length)).toEqual([2, 0]);
@@ -101,7 +100,7 @@ describe("a plan", () => {
     expect(first.stage).toBe(1);
   });
 
-  test("says what saved memory keeps from a guest that is restored", () => {
+  test("reports changes as pending for a guest that is restored from saved memory", () => {
     const model = new LibvirtModel();
     model.define("g", guestXml("g")).managedSave = true;
     const [first] = converge(model, guest("g", { resources: spec(guestXml("g", { memoryMib: 1024 })) }));

@@ -1,6 +1,6 @@
 /**
- * One pass in a process of its own, for tests that kill it. Waits for a line on its standard input, says `begin`, runs
- * the pass, says `step` when its first step begins, and prints the report as one line of JSON.
+ * Runs one convergence run in a separate process, for tests that kill it. Prints `ready`, waits for a line on standard
+ * input, prints `begin`, prints `step` when the first step starts, and prints the report as one line of JSON.
  *
  * Argument: JSON of `{ config, options }`.
  */
@@ -11,7 +11,7 @@ import { BerthHost, type ConvergeOptions } from "../../src/converge/converge.ts"
 const { config, options } = JSON.parse(process.argv[2] ?? "") as { config: BerthConfig; options: ConvergeOptions };
 const aborted = new AbortController();
 process.on("SIGTERM", () => aborted.abort());
-// Everything a pass loads is loaded before it begins, so that the time of a kill falls into the pass.
+// Modules are loaded up front, so that a kill hits the convergence run rather than module loading.
 await import("@berth/drivers/embedded/embedded-hypervisor");
 await import("@berth/drivers/libvirt/libvirt-hypervisor");
 process.stdout.write("ready\n");

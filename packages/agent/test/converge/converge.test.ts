@@ -1,4 +1,3 @@
-/** What a pass does with promises beyond their states: order, outcomes, classes, locks, warnings, signals. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
@@ -65,7 +64,7 @@ test("a dry run reports each step, changes nothing and leaves no file behind", a
   expect(existsSync(config.stateDir)).toBe(false);
 });
 
-test("networks come before the guests on them, and the report is in policy order", async () => {
+test("starts networks before their guests, and reports promises in policy order", async () => {
   const wired = `<devices><interface type='network'><source network='lan'/></interface></devices>`;
   const lines = [
     { ...guest("web", "create"), resources: { env_spec: xml("web", wired) } },
@@ -79,7 +78,7 @@ test("networks come before the guests on them, and the report is in policy order
   expectQuiet(await converge(lines));
 });
 
-test("a guest on a network that is not promised does not start, and says why", async () => {
+test("a guest on an inactive network fails with the reason", async () => {
   const wired = `<devices><interface type='network'><source network='elsewhere'/></interface></devices>`;
   const report = await converge([{ ...guest("web", "create"), resources: { env_spec: xml("web", wired) } }]);
   expect(outcomes(report)).toEqual({ web: "failed" });
@@ -100,7 +99,7 @@ test("depends_on makes a promise wait for the other one, whatever their order in
   expect(began.indexOf("db start-domain")).toBeLessThan(began.indexOf("app define-domain"));
 });
 
-test("a promise that depends on one that failed, on none that is there, or in a circle is skipped and says so", async () => {
+test("a promise whose dependency failed or is circular is skipped with the reason", async () => {
   const report = await converge([
     { name: "broken", type: "kvm", state: "running", extra: { handle: "broken" } },
     guest("after-failure", "create", { depends_on: '{ "broken" }' }),
@@ -139,7 +138,7 @@ body environment_resources spec(name) { env_spec => "<domain type='kvm'><name>$(
 body classes outcome(x) { promise_kept => { "$(x)_kept" }; promise_repaired => { "$(x)_repaired" }; repair_failed => { "$(x)_failed" }; }
 `;
 
-test("classes that promises define by their outcome let further promises and reports hold in the same pass", async () => {
+test("outcome classes enable further promises and reports in the same convergence run", async () => {
   const first = await converge(classesPolicy);
   expect(outcomes(first)).toEqual({ a: "repaired", bad: "failed", b: "repaired" });
   expect(first.reports).toEqual(["a was repaired", "bad failed"]);
@@ -148,7 +147,7 @@ test("classes that promises define by their outcome let further promises and rep
   expect(second.reports).toEqual(["a was kept", "bad failed"]);
 });
 
-test("action_policy warn and nop say what they would do and do not do it", async () => {
+test("action_policy warn reports the steps without performing them", async () => {
   const content = [{ ...guest("a", "create"), action: { action_policy: "warn" } }];
   const report = await converge(content);
   expect(outcomes(report)).toEqual({ a: "skipped" });
@@ -156,7 +155,7 @@ test("action_policy warn and nop say what they would do and do not do it", async
   expect(await stateOf("a")).toBeUndefined();
 });
 
-test("a stated ifelapsed holds back a promise that was just evaluated, unless locks are ignored or it was edited", async () => {
+test("ifelapsed skips a recently evaluated promise, unless locks are ignored or the promise was edited", async () => {
   const withLocks = { ignoreLocks: false };
   const hourly = (state: string) => [{ ...guest("a", state), action: { ifelapsed: "60" } }];
   expect(outcomes(await converge(hourly("create"), withLocks))).toEqual({ a: "repaired" });
@@ -167,25 +166,25 @@ test("a stated ifelapsed holds back a promise that was just evaluated, unless lo
   expect(outcomes(await converge(hourly("down"), withLocks))).toEqual({ a: "repaired" });
 });
 
-test("a promise that failed is tried again at the next pass, whatever its ifelapsed", async () => {
+test("a failed promise is retried in the next convergence run, regardless of ifelapsed", async () => {
   const lines = [{ name: "a", type: "kvm", state: "running", action: { ifelapsed: "60" } }];
   expect(outcomes(await converge(lines, { ignoreLocks: false }))).toEqual({ a: "failed" });
   expect(outcomes(await converge(lines, { ignoreLocks: false }))).toEqual({ a: "failed" });
 });
 
-test("a policy with an error is not acted on at all", async () => {
+test("no promise of a policy with an error is applied", async () => {
   const report = await converge(fleetPolicy([guest("a", "create"), guest("b", "creat")]));
   expect(report.diagnostics.filter(({ severity }) => severity === "error").length).toBeGreaterThan(0);
   expect(report.promises).toEqual([]);
   expect(await stateOf("a")).toBeUndefined();
 });
 
-test("a policy file that cannot be read is a finding, not a crash", async () => {
+test("an unreadable policy file is reported as a diagnostic", async () => {
   const report = await host.converge({ files: [join(directory, "absent.cf")] });
   expect(report.diagnostics).toMatchObject([{ severity: "error", code: "POLICY_FILE_UNREADABLE" }]);
 });
 
-test("a type whose hypervisor cannot be reached fails with the reason, and the others go on", async () => {
+test("promises of an unreachable hypervisor fail with the reason, and the others are applied", async () => {
   const uris = { test: "test+unix:///default?socket=/nowhere/sock" };
   await using mixed = new BerthHost({
     config: { ...config, embedded: false, uris },
@@ -214,7 +213,7 @@ test("a type whose hypervisor cannot be reached fails with the reason, and the o
   ]);
 });
 
-test("a warm pass sees what changed in the policy and on the hypervisor since the last one", async () => {
+test("a later run in the same process sees changes to the policy and the hypervisor", async () => {
   await converge([guest("a", "create")]);
   expectQuiet(await converge([guest("a", "create")]));
   expect(outcomes(await converge([guest("a", "suspended")]))).toEqual({ a: "repaired" });
@@ -226,7 +225,7 @@ test("a warm pass sees what changed in the policy and on the hypervisor since th
   expect(await stateOf("a")).toBe("paused");
 });
 
-test("SIGTERM ends the pass early with a report of what was done and what was not", async () => {
+test("SIGTERM ends the run early, with a report of the unfinished promises", async () => {
   const lines = [{ ...guest("deaf", "create"), resources: { env_spec: xml("deaf", deaf) } }, guest("waits", "delete")];
   await converge(lines);
   const file = policyFile([{ ...lines[0], state: "down" } as GuestLine, guest("next", "create")]);
@@ -236,8 +235,8 @@ test("SIGTERM ends the pass early with a report of what was done and what was no
   const child = spawn(process.execPath, [script, argument], { stdio: ["pipe", "pipe", "inherit"] });
   const output = text(child.stdout);
   child.stdin.end("go\n");
-  // The guest waits to be shut down as soon as the lock of the first change could have been taken; a signal that
-  // comes before that is as good, so there is nothing to wait for but the process's own word.
+  // The process handles signals once it has printed its first line. A signal before the shutdown step begins is just as
+  // valid, so nothing else needs to be awaited.
   await once(child.stdout, "data");
   const killing = setInterval(() => child.kill("SIGTERM"), 100);
   await once(child, "exit");
@@ -249,7 +248,7 @@ test("SIGTERM ends the pass early with a report of what was done and what was no
   expect(readdirSync(config.stateDir).filter((name) => name.endsWith(".lock"))).toEqual([]);
 });
 
-test("two policies may promise the same, but not against each other: both places are named, and nothing is done", async () => {
+test("two policies may repeat a promise, but a contradiction names both positions and applies nothing", async () => {
   const [first, second] = [join(directory, "first.cf"), join(directory, "second.cf")];
   writeFileSync(first, fleetPolicy([guest("a", "create")]));
   writeFileSync(second, fleetPolicy([guest("a", "create")]));
@@ -262,7 +261,7 @@ test("two policies may promise the same, but not against each other: both places
   ]);
 });
 
-test("a definition that is no XML fails its own guest, with file and line, and the others are made all the same", async () => {
+test("malformed XML fails only its own guest, with file and line", async () => {
   const file = join(directory, "bad.xml");
   writeFileSync(file, "<domain type='kvm'>\n<name>bad</name>\n<devices><disk></devices></domain>");
   const report = await converge([

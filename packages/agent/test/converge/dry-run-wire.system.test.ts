@@ -1,4 +1,4 @@
-/** A dry run on a policy where everything must change, watched on the wire between the process and libvirtd. */
+/** Runs a dry run of a policy that changes everything, and records the RPC calls to libvirtd. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { BerthHost } from "../../src/converge/converge.ts";
 import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 
-/** Procedures that leave everything as it is. Source: libvirt's `src/remote/remote_protocol.x`, numbers and `@acl`. */
+/** RPC procedures that change nothing. Source: libvirt's `src/remote/remote_protocol.x`, numbers and `@acl`. */
 const readingProcedures: Readonly<Record<number, string>> = {
   1: "CONNECT_OPEN",
   2: "CONNECT_CLOSE",
@@ -114,7 +114,7 @@ function network(name: string): string {
   return `<network><name>${name}</name><bridge name='${name}'/></network>`;
 }
 
-/** With a display, whose password libvirt tells only to a connection that may change things: Berth then has one. */
+/** A guest with a display password, which makes even a dry run open a read-write connection. */
 function shown(memoryMib: number): string {
   return tinyGuestXml({
     name: "shown",
@@ -125,7 +125,7 @@ function shown(memoryMib: number): string {
 
 const changingCalls = () => recorder.procedures.filter((procedure) => readingProcedures[procedure] === undefined);
 
-test("a dry run sends only reading procedures, and the pass after it changes what the dry run said", async () => {
+test("a dry run calls only read-only procedures, and the real run performs the steps that it planned", async () => {
   await using before = new BerthHost({ config });
   expect((await before.converge({ files: [join(directory, "before.cf")], ignoreLocks: true })).counts.failed).toBe(0);
   expect(changingCalls().length).toBeGreaterThan(5);

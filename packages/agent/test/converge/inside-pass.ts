@@ -7,7 +7,7 @@ import type { PassReport } from "../../src/converge/pass-report.ts";
 
 const script = new URL("./converge-process.ts", import.meta.url).pathname;
 
-/** One pass in a process inside the private host, where the default URIs lead to its libvirtd. */
+/** Runs one convergence run in a process inside the private host, where the default URIs reach its libvirtd. */
 export async function passInside(
   libvirtd: PrivateLibvirtd,
   config: BerthConfig,

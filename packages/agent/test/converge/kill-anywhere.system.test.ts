@@ -1,7 +1,6 @@
 /**
- * Kills a pass with SIGKILL at a random moment, again and again, and looks whether the next pass gets everything to
- * where it was promised, and whether the one after that finds nothing to do. A failure prints the seed; run it again
- * with BERTH_KILL_SEED=<seed>.
+ * Repeatedly kills a convergence run with SIGKILL at a random time, and checks that the next run keeps all promises and
+ * that the run after it has nothing to do. A failure prints the seed; reproduce it with BERTH_KILL_SEED=<seed>.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -20,7 +19,7 @@ import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 const seed = Number(process.env.BERTH_KILL_SEED ?? Date.now() % 1_000_000);
 const childScript = new URL("./converge-process.ts", import.meta.url).pathname;
 
-/** mulberry32: a small generator whose whole state is the seed. */
+/** The mulberry32 generator, whose whole state is the seed. */
 function randomFrom(state: number): () => number {
   let a = state >>> 0;
   return () => {
@@ -37,7 +36,6 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** What a round runs on: how guests and networks look there. */
 interface Ground {
   readonly config: BerthConfig;
   readonly type: "kvm" | "test";
@@ -47,7 +45,9 @@ interface Ground {
 }
 
 const guestStates = ["create", "running", "suspended", "down", "delete"] as const;
-/** `running` and `suspended` need something that exists or can be made; with XML all states can always be reached. */
+/**
+ * Generates a random policy. Every guest has XML, so that `running` and `suspended` are reachable even if it is absent.
+ */
 function randomFleet(ground: Ground, random: () => number): GuestLine[] {
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)] as Item;
   const guests = Array.from({ length: ground.guests }, (_, index): GuestLine => {
@@ -66,14 +66,14 @@ function randomFleet(ground: Ground, random: () => number): GuestLine[] {
   return [...networks, ...guests];
 }
 
-/** A process that has loaded everything and waits for the word to begin. */
+/** A convergence process that has loaded its modules and waits for the signal to begin. */
 class WaitingPass {
   readonly child: ChildProcess;
   readonly #lines: Interface;
 
   constructor(config: BerthConfig, file: string) {
     const argument = JSON.stringify({ config, options: { files: [file], ignoreLocks: true } });
-    // Compiled code is kept between the rounds: reading the sources anew takes longer than a round.
+    // The compile cache is shared between rounds, because compiling the sources takes longer than a round.
     const env = { ...process.env, NODE_COMPILE_CACHE: join(directory, "compile-cache") };
     this.child = spawn(process.execPath, [childScript, argument], { stdio: ["pipe", "pipe", "inherit"], env });
     const { stdout } = this.child;
@@ -85,7 +85,7 @@ class WaitingPass {
     await once(this.#lines, "line");
   }
 
-  /** Lets it run, and kills it so long after it said the word. */
+  /** Starts the run, and kills it `delayMs` after it has printed `marker`. */
   async killAfter(word: "begin" | "step", delayMs: number): Promise<Ending> {
     const exited = once(this.child, "exit");
     let timer: NodeJS.Timeout | undefined;
@@ -103,28 +103,28 @@ class WaitingPass {
   }
 }
 
-/** How a process ended, and how long before that it had said its words. */
+/** Whether a process was killed, and the time from its `begin` and `step` lines to its exit. */
 interface Ending {
   readonly killed: boolean;
   readonly beginMs: number;
   readonly stepMs: number;
 }
 
-/** How many passes were killed, and how many of those when some of their steps were done and others not. */
+/** The number of killed runs, and of those that were killed with only some of their steps done. */
 interface Tally {
   killed: number;
   halfway: number;
 }
 
 /**
- * Where in a pass a kill lands is chance, and depends on how busy the machine is: beyond the rounds that were asked for there
- * are up to twice as many more until enough of them were killed, and killed halfway.
+ * Runs the kill rounds. Where a kill lands depends on chance and on load, so up to three times `rounds` are run until
+ * enough runs were killed, and enough of them halfway.
  */
 async function killRounds(ground: Ground, rounds: number, enough: Tally, random: () => number): Promise<Tally> {
   const tally = { killed: 0, halfway: 0 };
   const goesOn = (round: number) =>
     round < rounds || (round < 3 * rounds && (tally.killed < enough.killed || tally.halfway < enough.halfway));
-  // What a whole pass of a fresh process takes, and its steps alone; corrected by every pass that gets through.
+  // The duration of a complete run and of its steps alone, updated by every run that finishes.
   let whole = await wholePass(ground, random);
   await using host = new BerthHost({ config: ground.config });
   const files = [join(directory, "even.cf"), join(directory, "odd.cf")] as const;
@@ -135,7 +135,7 @@ async function killRounds(ground: Ground, rounds: number, enough: Tally, random:
     await pass.ready();
     return { file, pass };
   };
-  // The next process starts up while the round goes on: starting takes longer than a round.
+  // The next process starts during the current round, because startup takes longer than a round.
   let next = prepare(0);
   try {
     for (let round = 0; goesOn(round); round += 1) {
@@ -143,7 +143,7 @@ async function killRounds(ground: Ground, rounds: number, enough: Tally, random:
       next = prepare(round + 1);
       const options = { files: [file], ignoreLocks: true };
       const planned = stepsIn(await host.converge({ ...options, dryRun: true }));
-      // Most kills while the steps are done, where there is something to break; the others anywhere from the start.
+      // Most kills are aimed at the steps, where state can be left inconsistent; the rest at any time after the start.
       const [word, spanMs] = random() < 0.7 ? (["step", whole.stepMs] as const) : (["begin", whole.beginMs] as const);
       const ending =
         planned === 0 ? await pass.killAfter("begin", 60_000) : await pass.killAfter(word, random() * spanMs * 1.15);
@@ -173,7 +173,7 @@ function stepsIn(report: PassReport): number {
   return report.promises.reduce((sum, { steps }) => sum + steps.length, 0);
 }
 
-/** One pass that is not killed: it tells how long a pass takes, and leaves its compiled code behind. */
+/** Runs one convergence run without a kill, to measure its duration and fill the compile cache. */
 async function wholePass(ground: Ground, random: () => number): Promise<Ending> {
   const file = join(directory, "whole.cf");
   writeFileSync(file, fleetPolicy(randomFleet(ground, random)));
@@ -188,7 +188,7 @@ function isFine(outcome: string): boolean {
   return outcome === "kept" || outcome === "repaired";
 }
 
-test("a pass on the embedded hypervisor may be killed anywhere: the next one gets there (50 rounds)", async () => {
+test("converges after a run on the embedded hypervisor is killed at any point (50 rounds)", async () => {
   const ground: Ground = {
     config: { ...defaultConfig, embedded: true, stateDir: join(directory, "embedded"), shutdownTimeoutMs: 0 },
     type: "kvm",
@@ -202,7 +202,7 @@ test("a pass on the embedded hypervisor may be killed anywhere: the next one get
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);
 
-test("a pass on libvirt's test driver may be killed anywhere: the next one gets there (30 rounds)", async () => {
+test("converges after a run on libvirt's test driver is killed at any point (30 rounds)", async () => {
   await using libvirtd: PrivateLibvirtd = await startTestDriverLibvirtd();
   const ground: Ground = {
     config: { ...defaultConfig, uris: { test: libvirtd.testUri() }, stateDir: join(directory, "test-driver") },
@@ -217,7 +217,7 @@ test("a pass on libvirt's test driver may be killed anywhere: the next one gets 
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);
 
-test("a pass on QEMU may be killed anywhere: the next one gets there (20 rounds)", async () => {
+test("converges after a run on QEMU is killed at any point (20 rounds)", async () => {
   await using libvirtd: PrivateLibvirtd = await startLibvirtd();
   const ground: Ground = {
     config: {

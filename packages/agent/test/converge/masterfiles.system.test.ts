@@ -50,7 +50,7 @@ afterAll(async () => {
   if (directory !== undefined) rmSync(directory, { recursive: true, force: true });
 });
 
-test("guests in CFEngine's framework are made and run, with its own bodies, and then there is nothing to do", async () => {
+test("creates and starts guests from CFEngine's masterfiles with its standard bodies, and a second run does nothing", async () => {
   const config = { ...defaultConfig, stateDir: join(directory, "state") };
   const files = [join(directory, "inputs", "promises.cf")];
   const report = await passInside(libvirtd, config, { files, ignoreLocks: true });

@@ -42,7 +42,7 @@ function item(name: string, stage: PromisePlan["stage"], steps: readonly Step[])
   };
 }
 
-/** Performs and returns what happened as `begin|end name kind` lines. */
+/** Performs the items, and returns a log of `begin|end name kind` lines. */
 async function perform(items: readonly PromisePlan[], signal?: AbortSignal, onLine: (line: string) => void = () => {}) {
   const log: string[] = [];
   const results = await performPlan({ items }, hypervisor, {
@@ -55,7 +55,7 @@ async function perform(items: readonly PromisePlan[], signal?: AbortSignal, onLi
   return { log, results };
 }
 
-test("the steps of an item go in order, and a stage begins when the one before it has ended", async () => {
+test("performs an item's steps in order, and starts a stage when the previous one has ended", async () => {
   const { log } = await perform([
     item("late", 2, [define("late"), start("late")]),
     item("early", 1, [define("early")]),
@@ -70,7 +70,7 @@ test("the steps of an item go in order, and a stage begins when the one before i
   ]);
 });
 
-test("items of one stage go side by side: a guest that takes long to stop keeps no other waiting", async () => {
+test("performs the items of one stage concurrently, so a slow shutdown delays no other guest", async () => {
   await perform([item("slow", 1, [define("slow", true), start("slow")])]);
   const quickEnds = new AbortController();
   const items = [
@@ -83,7 +83,7 @@ test("items of one stage go side by side: a guest that takes long to stop keeps 
   expect(log.slice(-2)).toEqual(["end quick shutdown-domain", "end slow shutdown-domain"]);
 });
 
-test("a step that fails ends its item and no other, and says the hypervisor's reason", async () => {
+test("a failed step ends only its own item, with the hypervisor's reason", async () => {
   const bad = item("bad", 2, [define("bad"), stepOf({ kind: "resume-domain", domain: "bad" }), start("bad")]);
   const good = item("good", 2, [define("good"), start("good")]);
   const { results } = await perform([bad, good]);
@@ -95,7 +95,7 @@ test("a step that fails ends its item and no other, and says the hypervisor's re
   expect(results.get(good)?.steps.map(({ result }) => result)).toEqual(["done", "done"]);
 });
 
-test("after a signal the running step ends, and no further one begins", async () => {
+test("after an abort the current step finishes, and no further step starts", async () => {
   const aborting = new AbortController();
   const items = ["a", "b"].map((name) => item(name, 2, [define(name), start(name)]));
   const log: string[] = [];
@@ -114,7 +114,7 @@ test("after a signal the running step ends, and no further one begins", async ()
   expect(items.map((one) => results.get(one)?.interrupted)).toEqual([true, true]);
 });
 
-test("no more steps run at one moment than the hypervisor is good for, and stops do not take the place of starts", async () => {
+test("respects the hypervisor's concurrency limits, which are separate for stops and starts", async () => {
   await perform(
     Array.from({ length: 6 }, (_, index) => item(`s${index}`, 1, [define(`s${index}`, true), start(`s${index}`)])),
   );

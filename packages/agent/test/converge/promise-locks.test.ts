@@ -39,32 +39,32 @@ test("a promise is evaluated again when ifelapsed minutes have passed, and not b
   expect(await isFree()).toBe(true);
 });
 
-test("ifelapsed 0 never holds a promise back, and leaves no trace", async () => {
+test("ifelapsed 0 never locks a promise, and writes no file", async () => {
   const always = guestPromise("always", { action: { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } });
   await evaluate(always);
   expect((await locks.take([always])).size).toBe(0);
   expect(readdirSync(directory)).toEqual([]);
 });
 
-test("a promise that was edited counts as new; one that only moved in the file does not", async () => {
+test("an edited promise counts as new, but one that only moved in the file does not", async () => {
   await evaluate();
   expect(await isFree(guestPromise("web", { resources: { cpus: 2 } }))).toBe(true);
   expect(await isFree(guestPromise("web", { position: { file: "fleet.cf", line: 7, column: 3 } }))).toBe(false);
 });
 
-test("a promise that was taken but not evaluated may be evaluated at once", async () => {
+test("a promise that was locked but not evaluated can be evaluated immediately", async () => {
   await locks.take([web]);
   await locks.giveBack([web], new Set());
   expect(await isFree()).toBe(true);
 });
 
-test("a clock that was set back holds nothing", async () => {
+test("a promise is not locked after the clock was set back", async () => {
   await evaluate();
   nowSeconds -= 3600;
   expect(await isFree()).toBe(true);
 });
 
-test("what another live process is at is left to it for expireafter minutes; a dead one holds nothing", async () => {
+test("another process's lock lasts for expireafter minutes, or until that process exits", async () => {
   const other: ChildProcess = spawn(process.execPath, ["-e", "process.stdin.resume()"], {
     stdio: ["pipe", "ignore", "ignore"],
   });
@@ -86,7 +86,7 @@ test("what another live process is at is left to it for expireafter minutes; a d
   expect(await isFree()).toBe(true);
 });
 
-test("a damaged file of lock times costs nothing but the times", async () => {
+test("a damaged lock file only loses the lock times", async () => {
   await evaluate();
   writeFileSync(path, "{ half");
   expect(await isFree()).toBe(true);

@@ -32,39 +32,39 @@ const said = (input: Parameters<typeof reportItem>[0]) => {
 };
 
 test.each([
-  ["nothing to do", { item: item({ steps: [] }) }, ["kept", "", undefined]],
-  ["all steps done", { item: item(), result: result(["done", "done"]) }, ["repaired", "contract", undefined]],
+  ["a promise with nothing to do is kept", { item: item({ steps: [] }) }, ["kept", "", undefined]],
+  ["a promise whose steps are all done is repaired", { item: item(), result: result(["done", "done"]) }, ["repaired", "contract", undefined]],
   [
-    "a step failed",
+    "a promise with a failed step fails",
     { item: item(), result: { ...result(["failed", "not-run"]), failure: { code: "NOT_FOUND", message: "gone" } } },
     ["failed", "gone", "NOT_FOUND"],
   ],
   [
-    "a signal came between",
+    "an interrupted promise is skipped",
     { item: item(), result: result(["done", "not-run"], true) },
     ["skipped", "interrupted before all steps were done", undefined],
   ],
   [
-    "the planner could not",
+    "a promise that cannot be planned fails",
     { item: item({ steps: [], failure: { code: "NO_DEFINITION", message: "no definition" } }) },
     ["failed", "no definition", "NO_DEFINITION"],
   ],
   [
-    "the checker refused",
+    "a promise that the checker rejects is denied",
     { item: item(), violation: { code: "UNDECLARED", name: "a", message: "a is not promised" } },
     ["denied", "a is not promised", "UNDECLARED"],
   ],
   [
-    "the checker refused another promise of the plan",
+    "a promise is denied if the checker rejects another promise of its plan",
     { item: item(), violation: { code: "UNDECLARED", name: "b", message: "b is not promised" } },
     ["denied", "not performed, since the plan is refused for b: b is not promised", "UNDECLARED"],
   ],
   [
-    "the policy only warns",
+    "a promise with action_policy warn is skipped",
     { item: item({ withheld: "warn" }) },
     ["skipped", "action_policy is warn; would resume a, destroy a", undefined],
   ],
-  ["a dry run", { item: item() }, ["skipped", "dry run", undefined]],
+  ["a promise in a dry run is skipped", { item: item() }, ["skipped", "dry run", undefined]],
 ] as const)("%s", (_, input, expected) => {
   expect(said({ ...input, explain: false })).toEqual(expected);
 });

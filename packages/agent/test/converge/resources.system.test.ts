@@ -1,4 +1,3 @@
-/** `environment_resources` and `environment_interface` on real QEMU guests. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -43,7 +42,7 @@ async function imageInfo(path: string) {
   return JSON.parse(stdout) as { format: string; "virtual-size": number; "full-backing-filename"?: string };
 }
 
-test("a guest of processors and memory alone, without any XML, is built for this host and starts", async () => {
+test("builds and starts a guest from only a vCPU count and a memory size", async () => {
   const line = { name: "plain", type: "kvm", state: "create", resources: { env_cpus: "2", env_memory: "65536" } };
   await converge(line);
   expect(await libvirtd.virsh("domstate", "plain")).toBe("running");
@@ -55,7 +54,7 @@ test("a guest of processors and memory alone, without any XML, is built for this
   await converge({ ...line, state: "delete" });
 });
 
-test("env_disk makes a qcow2 disk of that many MiB once, and delete keeps it", async () => {
+test("env_disk creates a qcow2 disk of that many MiB once, and delete keeps it", async () => {
   const line = {
     name: "disk",
     type: "kvm",
@@ -73,7 +72,7 @@ test("env_disk makes a qcow2 disk of that many MiB once, and delete keeps it", a
   expect(await imageInfo(`${images}/disk.qcow2`)).toMatchObject({ "virtual-size": 16 * 1024 ** 2 });
 });
 
-test("env_baseline is the backing image of the new disk, which is as large unless env_disk says more", async () => {
+test("env_baseline is the new disk's backing image, and sets its size unless env_disk is larger", async () => {
   await libvirtd.run("mkdir", "-p", images);
   await libvirtd.run("qemu-img", "create", "-f", "qcow2", `${images}/base.qcow2`, "8M");
   const resources = { env_cpus: "1", env_memory: "65536", env_baseline: `${images}/base.qcow2` };
@@ -88,7 +87,7 @@ test("env_baseline is the backing image of the new disk, which is as large unles
   await converge({ name: "same", type: "kvm", state: "delete" }, { name: "larger", type: "kvm", state: "delete" });
 });
 
-test("environment_interface puts the guest on a network that the same policy promises, networks first", async () => {
+test("environment_interface connects the guest to a network that the same policy promises", async () => {
   const lines = [
     {
       name: "wired",
@@ -111,7 +110,7 @@ test("environment_interface puts the guest on a network that the same policy pro
   await converge(...lines.map((line) => ({ ...line, state: "delete" })));
 });
 
-test("processors are raised while the guest runs; what waits for the next start is pending and restarts nothing", async () => {
+test("adds vCPUs live, and leaves a memory change pending without restarting the guest", async () => {
   const spec = (vcpus: number) => tinyGuestXml({ name: "grows", vcpus, vcpusMaximum: 4, memoryMib: 32 });
   const line = { name: "grows", type: "kvm", state: "running" };
   await converge({ ...line, resources: { env_spec: spec(1) } });
@@ -134,7 +133,7 @@ test("processors are raised while the guest runs; what waits for the next start 
   await converge({ ...line, state: "delete" });
 });
 
-test("a display's password that policy does not state survives a changed definition, and no report shows it", async () => {
+test("a display password that policy does not state survives a redefinition, and appears in no report", async () => {
   const display = "<graphics type='vnc' port='-1' autoport='yes' listen='127.0.0.1' passwd='s3cret'/>";
   const shown = display.replace(" passwd='s3cret'", "");
   const image = (cookies: string) =>
@@ -161,7 +160,7 @@ test("a display's password that policy does not state survives a changed definit
   await converge({ ...line(2), state: "delete" });
 });
 
-test("a crashed guest whose process still stands is brought back", async () => {
+test("restarts a crashed guest whose process still exists", async () => {
   const panicking = tinyGuestXml({ name: "panics", devices: "<panic model='isa'/>" }).replace(
     "<on_crash>destroy</on_crash>",
     "<on_crash>preserve</on_crash>",

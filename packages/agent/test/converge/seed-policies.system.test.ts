@@ -1,4 +1,4 @@
-/** The four policies that this project began with, word for word and fixed, against a real libvirtd. */
+/** Tests the project's four example policies, verbatim and corrected, against a real libvirtd. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ let directory: string;
 beforeAll(async () => {
   libvirtd = await startLibvirtd();
   directory = mkdtempSync(join(tmpdir(), "berth-seed-"));
-  // The XML file that example 1 names, where only the private host sees it.
+  // Provides the XML file that example 1 names, on a mount that only the private host sees.
   await libvirtd.run("mount", "-t", "tmpfs", "tmpfs", "/srv");
   await libvirtd.run("mkdir", "-p", "/srv/xen");
   const xml = "<domain type='xen'><name>myUbuntu</name><memory>131072</memory><os><type>linux</type></os></domain>";
@@ -38,7 +38,7 @@ const outcomes = (report: PassReport) =>
   Object.fromEntries(report.promises.map(({ name, outcome }) => [name, outcome]));
 
 test.each(["example1.cf", "example1.fixed.cf"])(
-  "%s is accepted, and libvirt says why xen is not served here",
+  "%s is accepted, and fails with libvirt's reason why Xen is unavailable",
   async (file) => {
     const report = await pass(file, "my_physical_computer");
     expect(findings(report, "error")).toEqual([]);
@@ -49,7 +49,7 @@ test.each(["example1.cf", "example1.fixed.cf"])(
   },
 );
 
-test("example1.cf is warned to write env_spec", async () => {
+test("example1.cf gets a warning that recommends env_spec", async () => {
   const warnings = findings(await pass("example1.cf"), "warning");
   expect(warnings.map(({ message, position }) => `${position.line} ${message}`).join("\n")).toMatch(
     /^15 .*env_spec\b/m,
@@ -59,14 +59,14 @@ test("example1.cf is warned to write env_spec", async () => {
 test.each([
   ["example2.cf", 8],
   ["example4.cf", 11],
-])("%s is refused on line %i, and nothing is done", async (file, line) => {
+])("%s is rejected at line %i, and nothing is applied", async (file, line) => {
   const report = await pass(file, "ubuntu", "myphysicalcomputer");
   expect(findings(report, "error").map(({ position }) => position.line)).toContain(line);
   expect(report.promises).toEqual([]);
   expect(report.hypervisors).toEqual([]);
 });
 
-test("example2.fixed.cf is accepted, and libvirt says why xen is not served here", async () => {
+test("example2.fixed.cf is accepted, and fails because Xen is unavailable", async () => {
   const report = await pass("example2.fixed.cf", "myphysicalcomputer");
   expect(findings(report, "error")).toEqual([]);
   expect(outcomes(report)).toEqual({ myUbuntu: "failed" });
@@ -100,7 +100,7 @@ test("example3.cf suspends, runs, powers down and deletes existing guests, and t
   expectQuiet(await pass("example3.cf", "ubuntu"));
 });
 
-test("example3.cf without the class of its hosts takes running guests down, and says so", async () => {
+test("example3.cf stops running guests if its host class is undefined, and reports why", async () => {
   const name = "bishwa-kvm2";
   const report = await pass("example3.cf");
   const running = report.promises.find((promise) => promise.name === name);
@@ -108,7 +108,7 @@ test("example3.cf without the class of its hosts takes running guests down, and 
   expect(await libvirtd.virsh("domstate", name)).toBe("shut off");
 });
 
-test("example4.fixed.cf makes a network that is defined, active and started with the host", async () => {
+test("example4.fixed.cf creates a persistent, active network with autostart", async () => {
   const report = await pass("example4.fixed.cf", "ubuntu");
   expect(findings(report, "error")).toEqual([]);
   expect(report.promises.map(({ name, outcome, reason }) => [name, outcome, reason.includes("failed")])).toEqual([

@@ -22,7 +22,7 @@ const xmlOf = (memoryMib: number, passwd = "") =>
   `<domain type='kvm'><name>web1</name><memory unit='MiB'>${memoryMib}</memory><os><type>hvm</type></os>` +
   `<devices><graphics type='vnc' port='5901'${passwd}/></devices></domain>`;
 
-/** A hypervisor with one guest, which tells its definition without its password as long as no connection that may see it can be had. */
+/** A hypervisor with one guest, whose XML lacks its password until `state.showsSecrets` is set. */
 async function hostOf() {
   const hypervisor: Hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(stateDir, "embedded.json")) });
   const xml = xmlOf(32, " passwd='s3cret'");
@@ -56,7 +56,7 @@ async function hostOf() {
   return { run, definition, state };
 }
 
-test("a definition whose password could not be read is not changed, until it can be", async () => {
+test("a definition is not changed while its password cannot be read", async () => {
   const { run, definition, state } = await hostOf();
   expect(await run(false)).toMatchObject({ outcome: "failed", failure: { code: "XML_NOT_FETCHED" } });
   expect(await definition()).toContain("passwd='s3cret'");
@@ -65,7 +65,7 @@ test("a definition whose password could not be read is not changed, until it can
   expect(await definition()).toMatch(/>65536<[\s\S]*passwd='s3cret'/);
 });
 
-test("a dry run by a user who may not see passwords shows what would change", async () => {
+test("a dry run by a user who cannot read passwords still shows the changes", async () => {
   const { run } = await hostOf();
   const report = await run(true);
   expect(report?.steps.map(({ step }) => step.kind)).toEqual(["define-domain"]);

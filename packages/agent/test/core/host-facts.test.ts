@@ -15,7 +15,7 @@ fd00::1 six
 lonely
 `);
 
-test("the hosts file gives names, with comments, blanks and broken lines left out", () => {
+test("parses the hosts file, skipping comments, blank lines and incomplete lines", () => {
   expect(hosts.map(({ address, names }) => [address, ...names])).toEqual([
     ["127.0.0.1", "localhost"],
     ["10.1.2.3", "KVM-01.dc1.Example.com", "KVM-01", "vmhost"],
@@ -24,7 +24,7 @@ test("the hosts file gives names, with comments, blanks and broken lines left ou
   ]);
 });
 
-test("only names of own addresses are aliases", () => {
+test("only names of the host's own addresses are aliases", () => {
   expect(ownNames(hosts, new Set(["10.1.2.3", "fd00::1"]))).toEqual([
     "KVM-01.dc1.Example.com",
     "KVM-01",
@@ -42,7 +42,7 @@ test.each([
   expect(qualifiedName(name, hosts)).toBe(qualified);
 });
 
-test("the default gateway is the little-endian address of the route to everywhere", () => {
+test("reads the default gateway as the little-endian address of the default route", () => {
   const header = "Iface\tDestination\tGateway\tFlags\n";
   expect(defaultGateway(`${header}eth0\t000200C0\t00000000\t0001\neth0\t00000000\t010200C0\t0003\n`)).toBe("192.0.2.1");
   expect(defaultGateway(header)).toBeUndefined();
@@ -62,7 +62,7 @@ test.each([
   if (read !== undefined) expect(read.values.get("ID")).toBe(read.id);
 });
 
-test("this host's facts are complete, and both clocks tell the same moment", () => {
+test("this host's facts are complete, and local time and GMT agree", () => {
   const now = new Date("2026-11-22T16:43:07Z");
   const facts = readHostFacts("/var/lib/berth", { hypervisors: ["kvm"] }, now);
   expect(facts.hostName).toBe(hostname());
@@ -76,8 +76,8 @@ test("this host's facts are complete, and both clocks tell the same moment", () 
   expect(facts.hypervisors).toEqual(["kvm"]);
 });
 
-test("a file that cannot be read just now is not taken for an absent one: the host's classes stay as they are", () => {
+test("a temporarily unreadable file throws instead of counting as absent", () => {
   expect(readTextOrUndefined("/no/such/file")).toBeUndefined();
-  // The kernel answers EIO for the first page of a process, which is not mapped.
+  // Reading fails with EIO, because a process's first page is not mapped.
   expect(() => readTextOrUndefined("/proc/self/mem")).toThrow(/cannot be read now: EIO/);
 });

@@ -1,4 +1,4 @@
-/** What `berth doctor` finds on hosts that are prepared in a folder. */
+/** Tests `berth doctor` on fake hosts that are prepared in a directory. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -18,7 +18,7 @@ type Change = Partial<Pick<CheckedHost, "hostname" | "isMember">> & {
   readonly watchdog?: string;
 };
 
-/** A host that has these files; its agent would keep its state in `stateDir`, which is a real folder. */
+/** Examines a fake host that has these files. `stateDir` is a path on the real file system. */
 async function findings(files: Readonly<Record<string, string>>, change: Change = {}, stateDir = "/var/lib/berth") {
   const root = mkdtempSync(join(tmpdir(), "berth-doctor-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
@@ -45,7 +45,7 @@ async function findings(files: Readonly<Record<string, string>>, change: Change 
 
 const clocksource = "/sys/devices/system/clocksource/clocksource0/current_clocksource";
 
-test("a host that has everything is well in every part", async () => {
+test("every check passes on a fully configured host", async () => {
   const of = await findings(
     {
       [clocksource]: "tsc\n",
@@ -74,7 +74,7 @@ test("a host that has everything is well in every part", async () => {
   expect(parts.filter((part) => !of(part).every((text) => text.startsWith("ok: ")))).toEqual([]);
 });
 
-test("what breaks the promise of a member is an error", async () => {
+test("problems that break a fleet member's guarantees are errors", async () => {
   const of = await findings(
     { [clocksource]: "refined-jiffies\n", "/run/systemd/system/x": "" },
     { isMember: true, hostname: "localhost.localdomain", watchdog: "/dev/watchdog1" },
@@ -87,7 +87,7 @@ test("what breaks the promise of a member is an error", async () => {
   expect(of("agent")).toEqual([expect.stringMatching(/^error: /)]);
 });
 
-test("a port that another program has is an error before the agent meets it", async () => {
+test("a port that another program uses is an error", async () => {
   const other = createServer();
   await new Promise<void>((resolve) => other.listen(0, "127.0.0.1", resolve));
   onTestFinished(() => new Promise((resolve) => other.close(() => resolve())));
@@ -96,12 +96,12 @@ test("a port that another program has is an error before the agent meets it", as
   expect(of("port")).toEqual([`error: /ip4/127.0.0.1/tcp/${port} cannot be used: another program is using it`]);
 });
 
-test("a policy with errors is told with its place", async () => {
+test("reports a policy error with its position", async () => {
   const of = await findings({ "/promises.cf": "bundle agent main\n{\nguest_environments:\n  web1\n}\n" });
   expect(of("policy").join()).toMatch(/^error: .*promises.cf:4: /);
 });
 
-test("each guest is named with what protects it", async () => {
+test("lists each guest with its split-brain protection", async () => {
   const guest = { type: "kvm", state: "running" };
   const policy = fleetPolicy([
     { ...guest, name: "db1" },
@@ -128,7 +128,7 @@ test.each([
   expect(storageOf([guest], host)).toMatchObject([{ health, text: expect.stringContaining(text) }]);
 });
 
-test("a missing program is named with its package, where the host needs it", async () => {
+test("names a missing program and its package, if the host needs it", async () => {
   const of = await findings({ "/proc/drbd": "", "/usr/sbin/drbdadm": "", "/usr/bin/curl": "" });
   expect(of("programs")).toContain("warning: missing: drbdsetup (package drbd-utils)");
   expect(of("programs").join()).not.toMatch(/curl|xen/);

@@ -7,7 +7,7 @@ import { portResults } from "../../src/doctor/port-check.ts";
 
 const peers = { purpose: "peers", port: 7946 } as const;
 
-it("tells an open port from a closed one", async () => {
+it("distinguishes an open port from a closed one", async () => {
   const server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const endpoints = [{ ip: "127.0.0.1", port: (server.address() as AddressInfo).port }];
@@ -24,17 +24,17 @@ it.each([
   ["refused", false, false, /agent is not running, or a firewall/],
   ["unreachable", false, false, /router .* or a firewall/],
   ["absent", false, false, /host is down or disconnected$/],
-] as const)("%s, with the agent known to run %s, proves a firewall: %s", (outcome, isUp, isFirewall, text) => {
+] as const)("outcome %s (agent known to be running: %s) proves a firewall: %s", (outcome, isUp, isFirewall, text) => {
   const diagnosis = diagnosePort("h2", peers, { outcome, isHostUp: isUp, isListening: isUp });
   expect(diagnosis).toEqual({ isFirewall, text: expect.stringMatching(text) });
 });
 
-it("advises the shipped definitions for default ports only", () => {
+it("recommends the shipped firewall service definitions only for default ports", () => {
   expect(openingAdvice("h2", peers)).toMatch(/--add-service=berth.*ufw allow berth/);
   expect(openingAdvice("h2", { purpose: "lease", port: 9000 })).toMatch(/--add-port=9000\/udp.*ufw allow 9000\/udp/);
 });
 
-it("doctor calls a port ok only on a peer's word", () => {
+it("doctor reports a port as ok only if a peer has checked it", () => {
   const fault = { ...peers, host: "h1", from: "h2", firewall: true, text: "a firewall blocks it" };
   expect(portResults({ checked_by: ["h2"], faults: [] }, "h1")).toMatchObject([{ health: "ok" }]);
   expect(portResults({ checked_by: [], faults: [] }, "h1")).toMatchObject([{ health: "warning" }]);

@@ -3,7 +3,6 @@ import { type PrivateLibvirtd, startContainerLibvirtd } from "../../../../test/s
 import { libvirtContractHost } from "./libvirt-contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
-/** Linux containers on a private libvirtd. */
 export async function containerHost(): Promise<MatrixHost> {
   const libvirtd = await startContainerLibvirtd();
   const uri = libvirtd.uri("lxc:///system");
@@ -19,7 +18,8 @@ export async function containerHost(): Promise<MatrixHost> {
       const pid = controller.stdout.trim();
       await libvirtd.run("sh", "-c", `kill -9 $(pgrep -P ${pid})`);
       while ((await virsh("domstate", name)) === "running") {
-        // libvirt 9 now and then misses the end of a container that has just started, and calls it running for ever.
+        // libvirt 9 sometimes misses the exit of a container that has just started, and then reports it as running
+        // forever.
         const isGone = await libvirtd.run("test", "!", "-e", `/proc/${pid}`).then(
           () => true,
           () => false,
@@ -38,7 +38,10 @@ export function containerPaths({ outsidePath }: PrivateLibvirtd) {
   return { cgroupRoot: outsidePath("/sys/fs/cgroup"), runDirectory: outsidePath("/run/libvirt/lxc") };
 }
 
-/** A container with the files of its host, whose first process waits. `deaf`: for ever, also when it is asked to end. */
+/**
+ * Returns a container that shares the host's file system, and whose init sleeps. With `deaf`, init ignores shutdown
+ * requests.
+ */
 export const containerXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcpusMaximum = vcpus, deaf } = {}) => {
   const hears = deaf === true ? "" : "trap 'exit 0' TERM; ";
   return `<domain type='lxc'>

@@ -1,10 +1,10 @@
-/** What each kind of step leads to from each start state, on every hypervisor. */
+/** The expected result of each kind of step from each start state, on every hypervisor. */
 import type { NetworkState, StartState, StepInit } from "../../../../test/support/drivers/contract-host.ts";
 
-/** For each start state the state after the step, or the code of the refusal. */
+/** For each start state, the state after the step or the expected error code. */
 type Expectations = Readonly<Record<StartState, string>>;
 
-/** The step changes nothing; a crashed guest is off. */
+/** Expectations for a step that changes nothing. A crashed guest is observed as off. */
 export const same: Expectations = {
   absent: "NOT_FOUND",
   off: "off",
@@ -17,7 +17,6 @@ export const same: Expectations = {
 
 const stopped: Expectations = { ...same, absent: "absent", running: "off", paused: "off", transient: "absent" };
 
-/** Each kind of step on a guest, with what it leads to. */
 export const guestCells: readonly (readonly [string, (name: string) => StepInit, Expectations])[] = [
   [
     "start-domain",
@@ -101,7 +100,6 @@ export const guestCells: readonly (readonly [string, (name: string) => StepInit,
   ],
 ];
 
-/** Each kind of step on a network, with what it leads to. */
 export const networkCells: readonly (readonly [
   string,
   (network: string) => StepInit,

@@ -1,14 +1,11 @@
-/** The part of the contract of hypervisors that is about definitions: names, XML, disks, and who sees them. */
-
 import type { AgentError } from "@berth/runtime/agent-error";
 import { describe, expect, test } from "vitest";
 import type { ContractGround, ContractTraits } from "../../../../test/support/drivers/contract-host.ts";
 import { inWords } from "../../../../test/support/drivers/domain-words.ts";
 
-/** Declares its tests. */
 export function testDefinitions(ground: ContractGround, traits: ContractTraits): void {
   describe("definitions", () => {
-    test("a definition is kept with what the hypervisor fills in: a UUID, and sizes in KiB", async () => {
+    test("stores a definition with the hypervisor's additions: a UUID, and sizes in KiB", async () => {
       await ground.perform({ kind: "define-domain", domain: "filled", xml: ground.host.guestXml("filled") });
       const xml =
         (await ground.hypervisor.domainXml(["filled", "no such guest"], "inactive")).texts.get("filled") ?? "";
@@ -18,13 +15,13 @@ export function testDefinitions(ground: ContractGround, traits: ContractTraits):
       await ground.perform({ kind: "undefine-domain", domain: "filled" });
     });
 
-    test("a vanished name is left out of the XML that was asked for", async () => {
+    test("omits an unknown name from the requested XML", async () => {
       expect([...(await ground.hypervisor.domainXml(["no such guest"], "active")).texts.keys()]).toEqual([]);
       expect([...(await ground.hypervisor.networkXml(["no such network"], "inactive")).texts.keys()]).toEqual([]);
     });
 
     if (traits.inVsphere !== true) {
-      test("the XML of both views follows a change of the next boot", async () => {
+      test("redefining a running guest changes its persistent XML but not its live XML", async () => {
         const name = "two-views";
         await ground.perform({
           kind: "define-domain",
@@ -46,7 +43,7 @@ export function testDefinitions(ground: ContractGround, traits: ContractTraits):
     }
 
     test.each(["with blank", "quote'and\"quote", "<&>", "ümläut-日本", "a;b|c$(d)", "-leading", "%s%n"])(
-      "a guest may be called %j",
+      "a guest may be named %j",
       async (name) => {
         const escaped = name.replace(/[&<>]/g, (sign) => `&#${sign.charCodeAt(0)};`);
         await ground.perform({ kind: "define-domain", domain: name, xml: ground.host.guestXml(escaped) });
@@ -59,7 +56,7 @@ export function testDefinitions(ground: ContractGround, traits: ContractTraits):
       },
     );
 
-    test("a name with a slash, broken XML and a second UUID for a name are refused, each with a reason", async () => {
+    test("rejects a name with a slash, malformed XML and a second UUID for a name, each with an error code", async () => {
       const refused = async (domain: string, xml: string) =>
         ground.perform({ kind: "define-domain", domain, xml }).then(
           () => "accepted",
@@ -73,7 +70,7 @@ export function testDefinitions(ground: ContractGround, traits: ContractTraits):
       await ground.perform({ kind: "undefine-domain", domain: "twice" });
     });
 
-    test("create-volume makes the disk once, and again is no error", async () => {
+    test("create-volume creates the disk, and can be repeated", async () => {
       const path = `${ground.host.volumeFolder}/contract${ground.host.volumeEnding ?? ".qcow2"}`;
       const step = { kind: "create-volume", domain: "disk", path, capacityBytes: 10 * 1024 ** 2 } as const;
       expect((await ground.hypervisor.existingVolumes([path])).size).toBe(0);

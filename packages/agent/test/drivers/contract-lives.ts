@@ -1,15 +1,12 @@
-/** The part of the contract of hypervisors that is about lives: how guests end, what is told of them, and brief looks. */
-
 import type { LifecycleEvent } from "@berth/drivers/hypervisor";
 import { describe, expect, test } from "vitest";
 import { type ContractGround, type ContractTraits, stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import { inWords } from "../../../../test/support/drivers/domain-words.ts";
 
-/** Declares its tests. */
 export function testLives(ground: ContractGround, traits: ContractTraits): void {
-  describe("lives of guests", () => {
+  describe("guest lifecycle", () => {
     if (traits.inVsphere !== true) {
-      test("a domain's life is told in order", async () => {
+      test("reports a domain's lifecycle events in order", async () => {
         const name = "eventful";
         const heard: LifecycleEvent["change"][] = [];
         const gone = Promise.withResolvers<void>();
@@ -25,7 +22,7 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
         await ground.remove(name);
         await gone.promise;
         stop();
-        // QEMU tells of its own first resume as well, so the order is looked at and not the number.
+        // QEMU also reports a resume at start, so only the order of the events is checked, not their number.
         const told = ["defined", "started", "suspended", "resumed", "stopped", "undefined"].map((change) =>
           heard.lastIndexOf(change as LifecycleEvent["change"]),
         );
@@ -46,13 +43,13 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
       await ground.perform({ kind: "undefine-domain", domain: name });
     });
 
-    test("shutting down ends as soon as the guest has stopped, and not with the timeout", async () => {
+    test("a shutdown step ends as soon as the guest has stopped, without waiting for the timeout", async () => {
       const name = "obedient";
       await ground.perform({ kind: "define-domain", domain: name, xml: ground.host.guestXml(name, { deaf: true }) });
       await ground.perform({ kind: "start-domain", domain: name, paused: false, discardSave: false });
       const began = performance.now();
       const shutdown = ground.perform({ kind: "shutdown-domain", domain: name, timeoutMs: 600_000 });
-      // Stands for the guest that powers off: to the code that waits, a stopped guest is a stopped guest.
+      // Simulates the guest powering off: the waiting code cannot distinguish that from a destroy.
       await ground.perform({ kind: "destroy-domain", domain: name });
       await shutdown;
       expect(performance.now() - began).toBeLessThan(20_000);
@@ -61,7 +58,7 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
     });
 
     if (!traits.guestsPowerOff) {
-      test("a guest that was only to be asked is left alone when it does not react", async () => {
+      test("with askOnly, a guest that ignores the shutdown request is not destroyed", async () => {
         const name = "asked";
         await ground.perform({ kind: "define-domain", domain: name, xml: ground.host.guestXml(name, { deaf: true }) });
         await ground.perform({ kind: "start-domain", domain: name, paused: false, discardSave: false });
@@ -74,7 +71,7 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
         await ground.remove(name);
       });
 
-      test("waiting for a guest to shut down ends at once when it is aborted, and leaves the guest to its shutdown", async () => {
+      test("an abort ends the wait for a shutdown immediately, and does not destroy the guest", async () => {
         const name = "aborted";
         await ground.perform({ kind: "define-domain", domain: name, xml: ground.host.guestXml(name, { deaf: true }) });
         await ground.perform({ kind: "start-domain", domain: name, paused: false, discardSave: false });
@@ -88,7 +85,7 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
       });
     }
 
-    test("a brief look tells the states of now, a domain that has just come among them", async () => {
+    test("a brief poll reports current states, including those of new domains", async () => {
       const stateNow = async (name: string) => {
         const { domains } = await ground.hypervisor.observe({ brief: true });
         return domains.find((domain) => domain.name === name)?.state ?? "absent";
@@ -104,7 +101,7 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
     });
 
     if (traits.inCloud !== true) {
-      test("a brief look after a change of our own tells what was changed, autostart among it", async () => {
+      test("a brief poll after a step reports the step's changes, including autostart", async () => {
         const domain = "brief-flags";
         const autostartNow = async () => {
           const { domains } = await ground.hypervisor.observe({ brief: true });
@@ -120,7 +117,7 @@ export function testLives(ground: ContractGround, traits: ContractTraits): void 
       });
     }
 
-    test("wake-domain is refused for a guest that sleeps in no way, and fine for one that is awake", async () => {
+    test("wake-domain is rejected for a guest that is off, and succeeds for a running guest", async () => {
       const name = "sleepless";
       await ground.perform({ kind: "define-domain", domain: name, xml: ground.host.guestXml(name) });
       const look = async () => inWords(await ground.domainNamed(name));

@@ -1,4 +1,4 @@
-/** The part of the hypervisor contract about a guest whose state cannot be read: it is never reported as absent or off. */
+/** Hypervisor contract test for a guest whose state cannot be read: it is never reported as absent or off. */
 import type { PollOptions } from "@berth/drivers/hypervisor";
 import { AgentError } from "@berth/runtime/agent-error";
 import { expect, test } from "vitest";
@@ -7,7 +7,6 @@ import type { ContractGround } from "../../../../test/support/drivers/contract-h
 const name = "unknowable";
 const polls: readonly PollOptions[] = [{ brief: true }, {}, { skipMonitor: true }, { sizes: true }];
 
-/** Declares its test. */
 export function testUnknownState(ground: ContractGround): void {
   const poll = async (options: PollOptions): Promise<string> => {
     try {

@@ -6,7 +6,6 @@ import { StateStore } from "@berth/drivers/embedded/index";
 import { stepOf } from "../../../../test/support/drivers/contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
-/** The embedded hypervisor on a state file of its own. */
 export async function embeddedHost(): Promise<MatrixHost> {
   const directory = mkdtempSync(join(tmpdir(), "berth-embedded-"));
   const store = new StateStore(join(directory, "embedded.json"));

@@ -1,6 +1,6 @@
 import type { GuestPromise } from "@berth/model";
 
-/** A guest promise as evaluation makes it, with what a test does not care about filled in. */
+/** Returns an evaluated guest promise, with defaults for everything that `differences` omits. */
 export function guestPromise(name: string, differences: Partial<GuestPromise> = {}): GuestPromise {
   return {
     kind: "guest",

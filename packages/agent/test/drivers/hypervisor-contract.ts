@@ -1,6 +1,6 @@
 /**
- * What every hypervisor adapter must do, whichever hypervisor is behind it: each kind of step from each start state, with the state
- * after it or the code of the refusal. A suite calls {@link describeHypervisorContract} with its own host.
+ * The contract that every hypervisor driver must meet: for each kind of step and each start state, the resulting state
+ * or error code. A suite calls {@link describeHypervisorContract} with its own host.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import {
@@ -16,7 +16,6 @@ import { testDefinitions } from "./contract-definitions.ts";
 import { testLives } from "./contract-lives.ts";
 import { testUnknownState } from "./contract-unknown.ts";
 
-/** Declares the suite for one kind of host. */
 export function describeHypervisorContract(
   title: string,
   startHost: () => Promise<ContractHost>,
@@ -34,7 +33,10 @@ export function describeHypervisorContract(
   });
 }
 
-/** What the start states of this host lead to. A step that its hypervisor cannot do is refused wherever there is a guest. */
+/**
+ * Returns the expected results on this host. A step that its hypervisor does not support fails for every existing
+ * guest.
+ */
 function expectedHere(ground: ContractGround, kind: string, expected: Readonly<Record<StartState, string>>) {
   const isRefused = ground.host.refuses?.[kind] !== undefined;
   const own = ground.host.differs?.[kind];
@@ -43,10 +45,9 @@ function expectedHere(ground: ContractGround, kind: string, expected: Readonly<R
   return Object.fromEntries(ground.states.map((state) => [state, outcome(state)]));
 }
 
-/** Each kind of step from each start state. */
 function testSteps(ground: ContractGround): void {
   for (const [kind, stepFor, expected] of guestCells) {
-    test(`${kind} leads from each start state where it should, and may be repeated`, async () => {
+    test(`${kind} gives the expected result from each start state, and can be repeated`, async () => {
       const outcomes = await Promise.all(
         ground.states.map(async (state, index) => {
           const name = `${kind.replaceAll(" ", "-")}-${index}`;
@@ -65,7 +66,7 @@ function testSteps(ground: ContractGround): void {
     });
   }
 
-  test("define-domain makes any start state persistent and leaves what runs alone", async () => {
+  test("define-domain makes a guest persistent from any start state, without changing its power state", async () => {
     const outcomes = await Promise.all(
       ground.states.map(async (state, index) => {
         const name = `define-${index}`;
@@ -84,10 +85,9 @@ function testSteps(ground: ContractGround): void {
   });
 }
 
-/** The same for networks. */
 function testNetworkSteps(ground: ContractGround): void {
   for (const [kind, stepFor, expected] of networkCells) {
-    test(`${kind} leads from each start state where it should, and may be repeated`, async () => {
+    test(`${kind} gives the expected result from each start state, and can be repeated`, async () => {
       const outcomes: [string, string][] = [];
       const repeats: [string, string][] = [];
       for (const [index, state] of networkStates.entries()) {

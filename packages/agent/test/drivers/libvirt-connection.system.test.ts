@@ -1,4 +1,4 @@
-/** What a process with many passes lives through: warm passes, changes by others, and libvirtd going away. */
+/** Tests a long-lived libvirt connection: cached runs, external changes, and libvirtd restarts. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,12 +30,12 @@ function converge(host: BerthHost, lines: readonly GuestLine[]) {
 const guests = (count: number, type: "kvm" | "test"): GuestLine[] =>
   Array.from({ length: count }, (_, index) => {
     const name = `guest-${index}`;
-    // On a machine without /dev/kvm, guests of type kvm are QEMU's own.
+    // Without /dev/kvm, guests of type kvm run under QEMU's emulation.
     const xml = tinyGuestXml(type === "test" ? { name, type } : { name });
     return { name, type, state: "create", resources: { env_spec: xml } };
   });
 
-test("a warm pass makes eight calls, however many guests there are, and a cold one another for each", async () => {
+test("a run with a warm cache makes eight calls for any number of guests, and a cold run reads each guest's XML once", async () => {
   await using libvirtd = await startTestDriverLibvirtd();
   await using proxy = await startRecordingProxy(libvirtd.socketPath);
   const uri = `test+unix:///default?socket=${proxy.socketPath}`;
@@ -53,7 +53,7 @@ test("a warm pass makes eight calls, however many guests there are, and a cold o
   }
 });
 
-test("what libvirt refuses to tell of one guest fails that guest alone, with libvirt's reason", async () => {
+test("a rejected XML request fails only that guest, with libvirt's reason", async () => {
   await using libvirtd = await startTestDriverLibvirtd();
   await using keeper = new BerthHost({ config: configWith({ test: libvirtd.testUri() }) });
   await converge(keeper, guests(3, "test"));
@@ -73,7 +73,7 @@ test("what libvirt refuses to tell of one guest fails that guest alone, with lib
   expect(report.promises[1]?.reason).toContain("unsupported flags (0x40000000)");
 });
 
-test("a warm pass sees what another tool defined, started or stopped meanwhile", async () => {
+test("a run with a warm cache sees guests that another tool redefined or stopped", async () => {
   await using libvirtd = await startTestDriverLibvirtd();
   await using host = new BerthHost({ config: configWith({ test: libvirtd.testUri() }) });
   const lines = guests(3, "test");
@@ -93,7 +93,7 @@ test("a warm pass sees what another tool defined, started or stopped meanwhile",
   expectQuiet(await converge(host, lines));
 });
 
-test("how many interfaces are on a network that runs is read anew each time: no event tells of it", async () => {
+test("an active network's connection count is reread each time, because no event reports it", async () => {
   await using libvirtd = await startLibvirtd();
   writeFileSync(join(directory, "lan.xml"), "<network><name>lan</name><bridge name='virbr7'/></network>");
   const devices = "<interface type='network'><source network='lan'/></interface>";
@@ -115,7 +115,7 @@ test("how many interfaces are on a network that runs is read anew each time: no 
   }
 });
 
-test("guests that ignore the request to shut down are waited for all at once", async () => {
+test("guests that ignore the shutdown request are awaited concurrently", async () => {
   await using libvirtd = await startLibvirtd();
   const config = { ...configWith({ kvm: libvirtd.qemuUri() }), shutdownTimeoutMs: 1500 };
   await using host = new BerthHost({ config });
@@ -134,7 +134,7 @@ test("guests that ignore the request to shut down are waited for all at once", a
   expect(log.slice(0, 11)).toEqual([...Array.from({ length: 10 }, () => "begins"), "ends"]);
 });
 
-test("the classes of a host tell its libvirt and the hypervisors that answer, and a remote one is not asked", async () => {
+test("host classes include the libvirt version and the reachable local hypervisors, but no remote ones", async () => {
   await using libvirtd = await startLibvirtd();
   const uris = { kvm: libvirtd.qemuUri(), test: libvirtd.uri("test:///default"), xen: libvirtd.uri("xen:///system") };
   const classes = await hostClasses(configWith({ ...uris, esx: "esx://192.0.2.1/" }), ["from_flag"]);
@@ -149,7 +149,7 @@ test("the classes of a host tell its libvirt and the hypervisors that answer, an
   expect(classes).toContain("from_flag");
 });
 
-test("while libvirtd is away the pass fails with the reason; when it is back the next one finds its guests running", async () => {
+test("a run fails with the reason while libvirtd is down, and finds its guests running once it is back", async () => {
   await using libvirtd: PrivateLibvirtd = await startLibvirtd();
   await using host = new BerthHost({ config: configWith({ kvm: libvirtd.qemuUri() }) });
   const lines = guests(2, "kvm");

@@ -6,7 +6,6 @@ import { connect } from "node-libvirt";
 import type { ContractHost } from "../../../../test/support/drivers/contract-host.ts";
 import type { PrivateLibvirtd } from "../../../../test/support/libvirtd.ts";
 
-/** What differs between the drivers of one libvirtd. */
 export interface LibvirtContractInit {
   readonly libvirtd: PrivateLibvirtd;
   readonly uri: string;
@@ -14,11 +13,10 @@ export interface LibvirtContractInit {
   readonly networkXml: ContractHost["networkXml"];
   readonly undefineOfActiveNetwork: ContractHost["undefineOfActiveNetwork"];
   readonly volumeFolder: string;
-  /** Ends the guest as a crash does. */
   readonly crash: (virsh: (...args: string[]) => Promise<string>, name: string) => Promise<void>;
 }
 
-/** The contract's host on a private libvirtd: what no step can do is done with virsh. */
+/** Returns a contract host on a private libvirtd. States that no step can produce are arranged with virsh. */
 export function libvirtContractHost(init: LibvirtContractInit): ContractHost {
   const directory = mkdtempSync(join(tmpdir(), "berth-contract-"));
   let files = 0;
@@ -36,14 +34,14 @@ export function libvirtContractHost(init: LibvirtContractInit): ContractHost {
     undefineOfActiveNetwork: init.undefineOfActiveNetwork,
     volumeFolder: init.volumeFolder,
     arrangeTransient: async (name) => void (await virsh("create", fileWith(init.guestXml(name)))),
-    // Not with virsh: now and then its managedsave waits for ever for a job that has ended.
+    // `virsh managedsave` is avoided, because it sometimes waits forever for a job that has ended.
     arrangeManagedSave: async (name) => {
       const connection = await connect(init.uri);
       await connection.domains.managedSave(await connection.domains.lookupByName(name));
       await connection.close();
     },
     arrangeCrashed: (name) => init.crash(virsh, name),
-    // The guests of the test driver end with the daemon.
+    // Not for the test driver, whose guests are lost with the daemon.
     ...(!init.uri.startsWith("test") && {
       arrangeUnknown: async () => {
         await init.libvirtd.stopDaemon("SIGKILL");

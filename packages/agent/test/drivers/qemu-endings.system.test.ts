@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { ContractGround } from "../../../../test/support/drivers/contract-host.ts";
 import { qemuHost } from "./qemu-host.ts";
 
-test("a guest that ends at the moment at which it is asked to shut down is off, and its stop no failure", async () => {
+test("a shutdown step succeeds if the guest exits while the request is being sent", async () => {
   const ground = new ContractGround();
   await ground.open(qemuHost);
   const domain = "ending";
   await ground.perform({ kind: "define-domain", domain, xml: ground.host.guestXml(domain, { deaf: true }) });
-  // libvirt may lose its line to the guest before, while or after it passes the request on: one time in fifteen it is while.
+  // libvirt may lose the guest's monitor before, during or after the request; about one time in fifteen it is during.
   for (let round = 0; round < 10; round += 1) {
     await ground.perform({ kind: "start-domain", domain, paused: false, discardSave: false });
     const shutdown = ground.perform({ kind: "shutdown-domain", domain, timeoutMs: 600_000 });

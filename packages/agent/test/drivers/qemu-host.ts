@@ -3,7 +3,6 @@ import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { libvirtContractHost } from "./libvirt-contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
-/** QEMU on a private libvirtd. */
 export async function qemuHost(): Promise<MatrixHost> {
   const libvirtd = await startLibvirtd();
   const contract = libvirtContractHost({

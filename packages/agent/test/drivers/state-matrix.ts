@@ -1,6 +1,6 @@
 /**
- * Every promised state from every start state, for guests and networks: what a pass leaves behind, that the pass after
- * it does nothing and says nothing, and that a guest that is not promised is as it was.
+ * Tests every promised state from every start state, for guests and networks: the state after one convergence run, that
+ * a second run does and reports nothing, and that unpromised guests are unchanged.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,19 +28,19 @@ import {
   settleSupport,
 } from "./support-record.ts";
 
-/** A contract host that policy can reach. */
+/** A contract host with the configuration that convergence runs need. */
 export interface MatrixHost extends ContractHost {
   readonly type: "kvm" | "test" | "xen" | "zone" | "esx" | "ec2";
-  /** @default as the configuration says */
+  /** @default the driver that the configuration selects */
   readonly openHypervisor?: HypervisorOpener;
   readonly config: Partial<BerthConfig>;
-  /** What the table of types calls it. @default its type */
+  /** The host's name in the support table. @default its type */
   readonly supportName?: string;
-  /** What a promise without XML says at least. @default the memory */
+  /** The minimal resources of a promise without XML. @default only a memory size */
   readonly resources?: Readonly<Record<string, string>>;
-  /** An image that a new guest could start from. @default a qcow2 file */
+  /** An image that a new guest can start from. @default a qcow2 file */
   readonly baseline?: string;
-  /** One that guests can be plugged into. @default "lab" */
+  /** A network that guests can be connected to. @default "lab" */
   readonly network?: string;
 }
 
@@ -61,7 +61,7 @@ const expectedGuests: Readonly<Record<PromisedState, Readonly<Record<StartState,
   create: allTo("running"),
   running: allTo("running"),
   suspended: allTo("paused"),
-  // What is not there is down already; saved memory is no running guest.
+  // An absent guest, or one with a managed save image, already counts as down.
   down: { ...allTo("off"), absent: "absent", "managed save": "off saved" },
   delete: allTo("absent"),
 };
@@ -78,7 +78,6 @@ const expectedNetworks: Readonly<Record<Exclude<PromisedState, "suspended">, Rea
 
 const opener = ({ openHypervisor }: MatrixHost) => (openHypervisor === undefined ? {} : { openHypervisor });
 
-/** Declares the matrix for one kind of host. */
 export function describeStateMatrix(
   title: string,
   startHost: () => Promise<MatrixHost>,
@@ -138,7 +137,7 @@ export function describeStateMatrix(
 
     const states: Record<string, string> = {};
     for (const promised of promisedStates) {
-      test(`${promised} is reached from every start state, and then there is nothing to do`, async () => {
+      test(`${promised} is reached from every start state, and a second run does nothing`, async () => {
         const starts = statesOf(host);
         const names = starts.map((_, index) => `${promised}-${index}`);
         await Promise.all(starts.map((state, index) => arrange(names[index] ?? "", state)));
@@ -166,7 +165,7 @@ export function describeStateMatrix(
       });
     }
 
-    test("states and attributes do what docs/policy.md says of the type", async ({ skip }) => {
+    test("states and attributes behave as docs/policy.md documents for the type", async ({ skip }) => {
       if (Object.keys(states).length < promisedStates.length) skip("needs the tests of all states");
       const { supportName = host.type, resources = { env_memory: "1048576" } } = host;
       const { baseline = "/images/base.qcow2", network = "lab" } = host;
@@ -179,11 +178,11 @@ export function describeStateMatrix(
       settleSupport(supportName, { states, attributes });
     });
 
-    // Whose guests belong to no host, and have no UUID of their own, is tested by itself.
+    // The remaining tests assume host-local guests and networks. Cloud and vSphere guests have their own tests.
     if (inCloud || inVsphere) return;
 
     for (const promised of ["create", "running", "down", "delete"] as const) {
-      test(`a network is brought to ${promised} from every start state, and then there is nothing to do`, async () => {
+      test(`a network reaches ${promised} from every start state, and a second run does nothing`, async () => {
         const names = networkStates.map((_, index) => `n-${promised}-${index}`);
         for (const [index, state] of networkStates.entries()) await arrangeNetwork(names[index] ?? "", state);
         const lines = names.map(
@@ -219,7 +218,7 @@ export function describeStateMatrix(
       ["down", ["off", "off", "absent"]],
       ["suspended", ["paused", "paused", "absent"]],
     ] as const)(
-      "where the class does not hold, create and running go %s as the host is configured",
+      "guests promised create or running go %s, as configured, if their class is undefined",
       async (notOwnedState, expected) => {
         const names = ["elsewhere-create", "elsewhere-running", "elsewhere-absent"];
         await arrange("elsewhere-create", "running");
@@ -242,7 +241,7 @@ export function describeStateMatrix(
       },
     );
 
-    test("a guest that fails does not stop the others, and its reason is the hypervisor's own", async () => {
+    test("a failing guest does not affect the others, and its reason names the cause", async () => {
       const lines = ["bad-machine", "good-1", "good-2"].map(
         (name): GuestLine => ({
           name,
@@ -272,7 +271,7 @@ export function describeStateMatrix(
   });
 }
 
-/** Everything kept, without a step and without a word. */
+/** Asserts that every promise was kept, without steps or pending changes. */
 export function expectQuiet(report: PassReport): void {
   const loud = report.promises.filter(
     ({ outcome, steps, pending }) => outcome !== "kept" || steps.length > 0 || pending.length > 0,

@@ -1,6 +1,7 @@
 /**
- * What each type of guest can do, as its suite has just seen it. It is written down beside the tests, one file for each hypervisor, and from there
- * comes the table in docs/policy.md. A suite that sees something else fails; `npm run support-table` writes both anew.
+ * Records what each guest type supports, as observed by its test suite. There is one JSON file per hypervisor in
+ * `support/`, and the table in docs/policy.md is generated from them. A suite that observes something else fails; `npm
+ * run support-table` regenerates both.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,16 +10,19 @@ import type { PassReport } from "../../src/converge/pass-report.ts";
 
 const directory = join(import.meta.dirname, "support");
 
-/** What was seen of one hypervisor: the state that a promise led to, and what became of each attribute. */
+/**
+ * The observed support of one hypervisor: the state that each promise led to, and the effect of each attribute. Stored
+ * as JSON.
+ */
 export interface SupportSeen {
   readonly states: Readonly<Record<string, string>>;
   readonly attributes: Readonly<Record<string, AttributeSupport>>;
 }
 
-/** `noted`: in the guest's metadata only. */
+/** `noted` means that the attribute is only recorded in the guest's metadata. */
 export type AttributeSupport = "yes" | "no" | "noted";
 
-/** Compares with what is written down, or writes it. */
+/** Compares the observed support with the recorded file, or rewrites the file if BERTH_SUPPORT is `write`. */
 export function settleSupport(hypervisor: string, seen: SupportSeen): void {
   const file = join(directory, `${hypervisor}.json`);
   if (process.env.BERTH_SUPPORT === "write") {
@@ -30,7 +34,6 @@ export function settleSupport(hypervisor: string, seen: SupportSeen): void {
   expect(seen, `${hypervisor} does something else than docs/policy.md says: npm run support-table`).toEqual(written);
 }
 
-/** What is written down, by hypervisor. */
 export function writtenSupport(): ReadonlyMap<string, SupportSeen> {
   const files = readdirSync(directory).sort();
   return new Map(
@@ -38,13 +41,12 @@ export function writtenSupport(): ReadonlyMap<string, SupportSeen> {
   );
 }
 
-/** Body attributes of a guest. */
 export interface AttributeTrial {
   readonly resources: Readonly<Record<string, string>>;
   readonly interface?: Readonly<Record<string, string>>;
 }
 
-/** What trials are made of: what a promise says at least, an image, a network, a definition. */
+/** The inputs of the trials: minimal resources, an image, a network and a definition. */
 export interface TrialDependencies {
   readonly resources: Readonly<Record<string, string>>;
   readonly baseline: string;
@@ -52,7 +54,7 @@ export interface TrialDependencies {
   readonly spec: string;
 }
 
-/** For each attribute a guest without it, and one with it. */
+/** Returns, for each attribute, a guest without it and a guest with it. */
 export function attributeTrials(
   deps: TrialDependencies,
 ): ReadonlyMap<string, readonly [AttributeTrial, AttributeTrial]> {
@@ -72,7 +74,7 @@ export function attributeTrials(
   ]);
 }
 
-/** Of a dry run without the attribute, and of one with it: an attribute counts where the plan is another one. */
+/** Compares dry runs without and with an attribute. The attribute is supported if it changes the plan. */
 export function attributeSupport(without: PassReport, having: PassReport): AttributeSupport {
   const [before, after] = [planText(without), planText(having)];
   if (after === undefined || after === before) return "no";
@@ -88,7 +90,6 @@ function planText({ promises: [first], diagnostics }: PassReport): string | unde
 
 const order = ["kvm", "test", "xen", "zone", "esx", "ec2", "embedded"];
 
-/** The table for people, in Markdown. */
 export function supportTable(seen: ReadonlyMap<string, SupportSeen>): string {
   const names = [...seen.keys()].sort((left, right) => order.indexOf(left) - order.indexOf(right));
   const row = (title: string, cells: readonly string[]) => `| ${[title, ...cells].join(" | ")} |`;

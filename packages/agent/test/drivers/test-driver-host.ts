@@ -3,7 +3,6 @@ import { tinyGuestXml } from "../../../../test/support/tiny-guest.ts";
 import { libvirtContractHost } from "./libvirt-contract-host.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
-/** Libvirt's test driver on a private libvirtd. */
 export async function testDriverHost(): Promise<MatrixHost> {
   const libvirtd = await startTestDriverLibvirtd();
   const contract = libvirtContractHost({
@@ -13,7 +12,7 @@ export async function testDriverHost(): Promise<MatrixHost> {
     networkXml: (name) => `<network><name>${name}</name></network>`,
     volumeFolder: "/contract-pool",
     undefineOfActiveNetwork: "OPERATION_INVALID",
-    // virsh is not waited for: now and then it waits for ever for a dump that has ended.
+    // virsh is not awaited, because it sometimes waits forever for a dump that has ended.
     crash: async (virsh, name) => {
       void virsh("dump", "--crash", name, "/dev/null").catch(() => undefined);
       while ((await virsh("domstate", name)) === "running");

@@ -1,20 +1,20 @@
-/** As much of libvirt's daemon as a host is asked by to know whether it is there: it lets every client in and tells its version. */
+/** A minimal fake libvirtd for host probes: it accepts every client and reports its version. */
 import { createServer, type Server, type Socket } from "node:net";
 
-/** Payloads of the answers by procedure number (libvirt's `remote_protocol.x`). */
+/** Reply payloads by procedure number (libvirt's `remote_protocol.x`). */
 const answers = (version: number): ReadonlyMap<number, readonly number[]> =>
   new Map([
-    [66, [1, 0]], // AUTH_LIST: one way in, none
+    [66, [1, 0]], // AUTH_LIST: one method, "none"
     [60, [0]], // CONNECT_SUPPORTS_FEATURE: no keepalive
     [1, []], // CONNECT_OPEN
     [2, []], // CONNECT_CLOSE
     [157, [0, version]], // CONNECT_GET_LIB_VERSION
   ]);
 
-/** Length, program, version, procedure, type, serial, status. */
+/** Number of 32-bit header words: length, program, version, procedure, type, serial, status. */
 const headerWords = 7;
 
-/** A listening daemon; `await using` ends it. */
+/** A listening fake daemon; `await using` closes it. */
 export class VersionDaemon {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -36,7 +36,7 @@ export class VersionDaemon {
     return daemon;
   }
 
-  /** As a daemon that stops. */
+  /** Drops all connections, as a stopping daemon does. */
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));
@@ -47,7 +47,7 @@ export class VersionDaemon {
   }
 }
 
-/** The reply to the call that begins at this byte: its header again, as a reply, and the payload. */
+/** Builds the reply to the call at byte offset `at`: the call's header marked as a reply, and the payload. */
 function answer(call: Buffer, at: number, payloads: ReadonlyMap<number, readonly number[]>): Buffer {
   const [, program, version, procedure = 0, , serial] = Array.from({ length: headerWords }, (_, word) =>
     call.readUInt32BE(at + 4 * word),

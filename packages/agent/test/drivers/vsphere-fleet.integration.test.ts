@@ -11,13 +11,13 @@ import { type SimulatedVsphere, startVsphere } from "../../../../test/support/vs
 import { DaemonFleet } from "../daemon/daemon-fleet.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 
-/** The guests of the hosts themselves are in files. */
+/** Opens the real vSphere driver for `esx:` URIs, and the embedded hypervisor for the hosts' own guests. */
 const open: HypervisorOpener = async (uri, { stateDir }) =>
   uri.startsWith("esx:")
     ? openVsphere(uri)
     : new EmbeddedHypervisor({ store: new StateStore(join(stateDir, "embedded.json")) });
 
-describe("a fleet beside vSphere", () => {
+describe("a fleet that manages vSphere guests", () => {
   const promises = (state: string): readonly GuestLine[] => [
     { name: "web1", type: "esx", state, resources: { env_cpus: "1", env_memory: "65536" } },
     {
@@ -41,7 +41,7 @@ describe("a fleet beside vSphere", () => {
     await vsphere?.stop();
   });
 
-  /** State and moment of the last start, of each guest called web1. */
+  /** Returns the power state and boot time of each guest named web1. */
   const lives = async () => {
     const paths = ["name", "runtime.powerState", "summary.runtime.bootTime"];
     const found = await session.retrieveAll("VirtualMachine", paths);
@@ -56,7 +56,7 @@ describe("a fleet beside vSphere", () => {
       return view?.owned === true && view.phase === "running" ? [host] : [];
     });
 
-  test("one host makes the guest, another one takes over its management and starts nothing, and does what policy says then", async () => {
+  test("one host creates the guest, and another takes over its management after a failure and applies later policy", async () => {
     await expect.poll(lives, { timeout: 60_000 }).toEqual([expect.stringMatching(/^poweredOn/)]);
     const [life] = await lives();
     await fleet.until(() => managers().length, 1);

@@ -10,7 +10,7 @@ import { BerthHost } from "../../src/converge/converge.ts";
 import type { PassReport } from "../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 
-/** A policy's way to one simulated server. */
+/** A Berth host connected to one simulated vSphere server through a relay. */
 export class Ground {
   readonly vsphere: SimulatedVsphere;
   readonly relay: VsphereRelay;
@@ -30,7 +30,7 @@ export class Ground {
     return new BerthHost({ config });
   }
 
-  /** Later runs use a new session. */
+  /** Replaces the host, so that later runs use a new session. */
   async reconnect(): Promise<void> {
     await this.host.close();
     this.host = this.#newHost();

@@ -1,4 +1,7 @@
-/** What is particular about guests of vSphere: their devices, what has to wait, networks, sizes, and a vCenter with several hosts. */
+/**
+ * Tests what is specific to vSphere guests: devices, pending changes, networks, sizes, and a vCenter with several
+ * hosts.
+ */
 
 import { openVsphere } from "@berth/drivers/esx/vsphere-hypervisor";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -14,7 +17,7 @@ describe("an ESX host", () => {
   });
   afterAll(() => ground?.stop());
 
-  test("a guest is made from sizes, with its disk, and made again from the disk that its deletion left", async () => {
+  test("creates a guest and its disk from sizes, and recreates the guest from the disk that its deletion left", async () => {
     const line = { name: "sized", state: "create", resources: sized, interface: { env_network: "VM Network" } };
     expect((await ground.converge(line)).counts).toMatchObject({ repaired: 1 });
     expectQuiet(await ground.converge(line));
@@ -27,7 +30,7 @@ describe("an ESX host", () => {
     expect(again.promises[0]?.steps.map(({ step }) => step.kind)).toEqual(["define-domain", "start-domain"]);
   });
 
-  test("disks, drives and cards come and go with the policy's XML, and a disk that goes stays a file", async () => {
+  test("adds and removes disks, drives and NICs with the policy's XML, and keeps a detached disk's file", async () => {
     const path = "[LocalDS_0] data/data.vmdk";
     const step = { kind: "create-volume", domain: "parts", path, capacityBytes: 1024 ** 2 } as const;
     await ground.hypervisor.perform({ ...step, reason: "test", tag: "live" });
@@ -49,7 +52,7 @@ describe("an ESX host", () => {
     expectQuiet(await converge(card));
   });
 
-  test("what vSphere changes only while the guest is off waits, with its words, and is done at the next start", async () => {
+  test("a change that needs the guest off stays pending with vSphere's reason, and is applied once it is off", async () => {
     const line = (vcpus: number, state = "create") => {
       return { name: "waits", state, resources: { env_spec: machine("waits", vcpus, "") } };
     };
@@ -64,7 +67,7 @@ describe("an ESX host", () => {
     expect(await ground.xmlOf("waits")).toContain("<vcpu>2</vcpu>");
   });
 
-  test("where the class does not hold a guest is left alone: it is the same one from every host", async () => {
+  test("leaves a guest alone if its class is undefined, because every host sees the same guest", async () => {
     const line = { name: "elsewhere", state: "create", resources: { env_spec: machine("elsewhere", 1, "") } };
     await ground.converge(line);
     expectQuiet(await ground.converge({ ...line, host: "no_such_class" }));
@@ -80,7 +83,7 @@ describe("a switch of an ESX host", () => {
   });
   afterAll(() => ground?.stop());
 
-  test("a network is a switch with port groups, which is active for as long as it is there", async () => {
+  test("represents a network with port groups, and is active as long as it exists", async () => {
     const line = (state: string, groups: string) => {
       return { name: "lab-net", state, resources: { env_spec: `<network><name>lab-net</name>${groups}</network>` } };
     };
@@ -107,14 +110,14 @@ describe("a vCenter", () => {
   });
   afterAll(() => ground?.stop());
 
-  test("keeps guests in the cluster that the URI names, also on a switch that its hosts share", async () => {
+  test("creates guests in the cluster that the URI names, including on a distributed switch", async () => {
     const line = { name: "shared", state: "create", resources: sized, interface: { env_network: "DC0_DVPG0" } };
     expect((await ground.converge(line)).counts).toMatchObject({ repaired: 1 });
     expectQuiet(await ground.converge(line));
     expect(await ground.xmlOf("shared")).toContain("<source bridge='DC0_DVPG0'/>");
   });
 
-  test("has no switches of its own, and no guesses where it is not said where guests are made", async () => {
+  test("rejects virtual switches, and guests whose cluster the URI does not name", async () => {
     const spec = "<network><name>lab-net</name></network>";
     const { promises } = await ground.converge({ name: "lab-net", state: "create", resources: { env_spec: spec } });
     expect(promises[0]).toMatchObject({ outcome: "failed", reason: expect.stringContaining("no virtual switches") });

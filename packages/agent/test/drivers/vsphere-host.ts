@@ -3,7 +3,6 @@ import { editObjects, startRelay, withConnectionState } from "../../../../test/s
 import { startVsphere } from "../../../../test/support/vsphere/start.ts";
 import type { MatrixHost } from "./state-matrix.ts";
 
-/** A simulated ESX host. */
 export async function vsphereHost(): Promise<MatrixHost> {
   const vsphere = await startVsphere();
   const relay = await startRelay(vsphere);
@@ -14,7 +13,7 @@ export async function vsphereHost(): Promise<MatrixHost> {
     baseline: "[LocalDS_0] images/base.vmdk",
     guestXml: machineXml,
     networkXml: (name) => `<network><name>${name}</name><portgroup name='${name} guests'/></network>`,
-    // A guest that crashed is off.
+    // vSphere reports a crashed guest as off.
     arrangeCrashed: async (name) => {
       const hypervisor = await openVsphere(vsphere.uri);
       await hypervisor.perform({ kind: "destroy-domain", domain: name, reason: "crash", tag: "live" });
@@ -28,7 +27,7 @@ export async function vsphereHost(): Promise<MatrixHost> {
     },
     undefineOfActiveNetwork: "OPERATION_INVALID",
     differs: {
-      // A guest that runs stays in the inventory.
+      // A running guest cannot be unregistered.
       "undefine-domain": { running: "OPERATION_INVALID", paused: "absent" },
       "set-vcpus of the next boot": { running: "OPERATION_FAILED" },
     },
@@ -41,7 +40,7 @@ export async function vsphereHost(): Promise<MatrixHost> {
   };
 }
 
-/** A guest without disks. `deaf`: it ignores the request to shut down, as the simulator reads in its notes. */
+/** Returns a guest without disks. With `deaf`, its description tells the simulator to ignore shutdown requests. */
 const machineXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, deaf } = {}) => `<domain type='vmware'>
   <name>${name}</name>
   ${uuid === undefined ? "" : `<uuid>${uuid}</uuid>`}

@@ -1,4 +1,7 @@
-/** Convergence on a vCenter whose inventory others change: snapshots, namesakes, moves, and guests that cannot be read. */
+/**
+ * Tests convergence on a vCenter whose inventory others change: snapshots, duplicate names, moves, and unreadable
+ * guests.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { newElement, type XmlElement } from "@berth/domain-xml";
@@ -57,13 +60,13 @@ async function moveToFolder(guest: ManagedObject): Promise<void> {
   await task("MoveIntoFolder_Task", await objectNamed(guest.id, "Folder"), reference("list", guest));
 }
 
-/** Names are unique per folder, so the machine moves to a new one. */
+/** Renames a machine. Names are unique per folder, so it is first moved to a new folder. */
 async function rename(guest: ManagedObject, name: string): Promise<void> {
   await moveToFolder(guest);
   await task("Rename_Task", guest, newElement("newName", {}, [name]));
 }
 
-/** Converges, and requires that nothing was sent that changes a machine. */
+/** Converges, and asserts that no call was sent that changes a machine. */
 async function untouched(line: Line) {
   const first = ground.relay.calls.length;
   const [report] = (await ground.converge(line)).promises;
@@ -77,7 +80,7 @@ const edit = ({ id }: ManagedObject, change: (guest: string) => string) => {
   ground.relay.rule = editObjects(`>${id}</obj>`, change);
 };
 
-describe("a guest that vSphere cannot vouch for", () => {
+describe("a guest whose data in vSphere is unreliable", () => {
   let guest: ManagedObject;
   beforeAll(async () => {
     guest = await created(sized("shaky"));
@@ -131,8 +134,8 @@ describe("a guest that vSphere cannot vouch for", () => {
   });
 });
 
-describe("names", () => {
-  test("of two guests with one name neither is touched, but a Fault Tolerance pair is one guest", async () => {
+describe("guest names", () => {
+  test("two guests with one name are not touched, but a Fault Tolerance pair counts as one guest", async () => {
     await rename(await objectNamed("DC0_C0_RP0_VM0"), "twin");
     const second = await objectNamed("DC0_C0_RP0_VM1");
     await rename(second, "twin");
@@ -146,7 +149,7 @@ describe("names", () => {
       expect(await untouched(sized("DC0_H0_VM0", state))).toMatchObject(failure("outside DC0_C0"));
   });
 
-  test("a namesake outside the cluster is ignored, unless it is a running copy", async () => {
+  test("a guest of the same name outside the cluster is ignored, unless it is a running copy", async () => {
     const own = await created(sized("local"));
     const other = await objectNamed("DC0_H0_VM1");
     await rename(other, "local");
@@ -167,7 +170,7 @@ describe("names", () => {
     expect(await untouched(sized("golden"))).toMatchObject(failure("template"));
   });
 
-  test("a guest in another folder is still the guest", async () => {
+  test("a guest is still found after it moves to another folder", async () => {
     await moveToFolder(await created(sized("filed")));
     expect(await untouched(sized("filed"))).toMatchObject({ outcome: "kept" });
   });
@@ -175,7 +178,7 @@ describe("names", () => {
   test("a guest that appears in another folder just before its creation is not created", async () => {
     const guest = await created(sized("late"));
     await moveToFolder(guest);
-    // The pool is looked up once for the list of guests, and again for the creation.
+    // The resource pool is looked up once to list the guests, and again for the creation.
     const hide = editObjects(`>${guest.id}</obj>`, () => "");
     const hypervisor = await openVsphere(ground.relay.uri.replace("/?", "/DC0/DC0_C0?"));
     onTestFinished(() => hypervisor.close());
@@ -197,7 +200,7 @@ describe("names", () => {
     expect(await untouched(sized(name))).toMatchObject(failure("may be the same guest"));
   });
 
-  test("an escaped name is found again", async () => {
+  test("a guest whose name vSphere escapes is found again", async () => {
     expect((await ground.converge(sized("50%2f"))).counts).toMatchObject({ repaired: 1 });
     expectQuiet(await ground.converge(sized("50%2f")));
   });
@@ -251,7 +254,7 @@ describe("disks", () => {
 });
 
 describe("a guest that was moved to another datacenter", () => {
-  /** The simulator cannot move a guest that far, so the relay removes it from the views of the datacenter. */
+  /** The simulator cannot move a guest between datacenters, so the relay removes it from the datacenter's views. */
   const moved = async (guest: ManagedObject) => {
     const views: string[] = [];
     const hide = editObjects(`>${guest.id}</obj>`, () => "");
@@ -278,7 +281,7 @@ describe("a guest that was moved to another datacenter", () => {
     expect(await untouched(sized("emigrant"))).toMatchObject(failure("'immigrant'"));
   });
 
-  test("does not hinder its namesake here", async () => {
+  test("does not affect a guest of the same name in this datacenter", async () => {
     await created(sized("native"));
     const other = await created(sized("foreign"));
     await rename(other, "native");

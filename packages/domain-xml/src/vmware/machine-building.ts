@@ -1,16 +1,16 @@
-/** A guest of vSphere of which policy states only resources: with the devices that VMware's own tools give to a new one. */
+/** Builds a vSphere guest whose policy states only resources, with the default devices of VMware's own tools. */
 import { guestMac, guestUuid } from "../uuid.ts";
 import { newElement, type XmlElement } from "../xml-tree.ts";
 import { memoryMibOf } from "./machine-reading.ts";
 import { machineElement } from "./machine-writing.ts";
 
-/** @default 1 GiB */
+/** 1 GiB. */
 const memoryKibDefault = 1 << 20;
 
-/** The port group that every ESX host has when it is new. */
+/** The default port group of a new ESX host. */
 export const portGroupDefault = "VM Network";
 
-/** What is stated of a new guest; the rest of what there may be is for other hypervisors. */
+/** The subset of a build request that applies to vSphere. */
 export interface MachineRequest {
   readonly name: string;
   readonly cpus?: number;
@@ -20,7 +20,6 @@ export interface MachineRequest {
   readonly identitySeed: string;
 }
 
-/** The definition of a new guest. */
 export function builtMachine(request: MachineRequest): XmlElement {
   const { name, cpus = 1, memoryKib = memoryKibDefault, diskPath, network, identitySeed } = request;
   const mac = guestMac(name, 0, identitySeed);
@@ -38,7 +37,7 @@ export function builtMachine(request: MachineRequest): XmlElement {
   });
 }
 
-/** What resources and interface say of a guest that is there. */
+/** Returns a partial definition with the policy's resources and interface, for comparison with an existing guest. */
 export function machinePart(wanted: {
   readonly cpus?: number | undefined;
   readonly memoryKib?: number | undefined;

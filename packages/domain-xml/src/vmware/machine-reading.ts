@@ -1,6 +1,6 @@
 /**
- * Reads `<domain type='vmware'>`, libvirt's form for guests of vSphere. What vSphere has no place for is a mistake and not dropped: a guest
- * would else lack what its policy promises, and no operator would be told.
+ * Parses `<domain type='vmware'>`, libvirt's format for vSphere guests. Anything that vSphere cannot represent is an
+ * error: dropping it would leave the guest silently without something that its policy promises.
  *
  * Source: https://libvirt.org/drvesx.html
  */
@@ -20,25 +20,24 @@ import {
   scsiModels,
 } from "./machine.ts";
 
-/** What a definition says, and what is wrong with it. */
 export interface MachineReading {
   readonly machine: Machine;
   readonly mistakes: readonly SpecError[];
 }
 
-/** vSphere takes memory in pieces of 4 MiB. */
+/** Converts KiB to MiB, rounded up to the multiple of 4 MiB that vSphere requires. */
 export function memoryMibOf(kib: number): number {
   return Math.ceil(kib / 4096) * 4;
 }
 
-/** Reads the root of a definition. A part with a mistake is left out of the machine. */
+/** Parses a definition's root element. Parts with errors are omitted from the machine. */
 export function readMachine(root: XmlElement): MachineReading {
   const reader = new MachineReader();
   const machine = reader.read(root);
   return { machine, mistakes: reader.mistakes };
 }
 
-/** Elements that say what is so for every guest of vSphere, with the one value that each may have. */
+/** Elements whose value is fixed for every vSphere guest, each with a check for that value. */
 const fixed: Readonly<Record<string, (element: XmlElement) => boolean>> = {
   on_poweroff: (element) => textOf(element) === "destroy",
   on_reboot: (element) => textOf(element) === "restart",
@@ -48,7 +47,7 @@ const fixed: Readonly<Record<string, (element: XmlElement) => boolean>> = {
 
 const known = new Set(["name", "uuid", "description", "memory", "currentMemory", "vcpu", "os", "devices"]);
 
-/** Devices, with what may be said of each. */
+/** Supported devices, with the child elements that each may have. */
 const deviceParts: Readonly<Record<string, readonly string[]>> = {
   disk: ["source", "target", "address", "readonly"],
   controller: ["address"],
@@ -112,7 +111,7 @@ class MachineReader {
 
   #controller(controller: XmlElement): readonly (readonly [number, ScsiModel])[] {
     const [type, index] = [attributeOf(controller, "type"), Number(attributeOf(controller, "index") ?? 0)];
-    // Those of the other buses are there without a word.
+    // IDE and SATA controllers are implicit.
     if (type === "ide" || type === "sata") return [];
     const model = attributeOf(controller, "model") ?? "lsilogic";
     if (type !== "scsi" || !isOneOf(scsiModels, model) || !(index >= 0 && index < 4)) {

@@ -1,8 +1,7 @@
-/** Writes a guest of vSphere as `<domain type='vmware'>`, in one way for one guest. */
+/** Writes a vSphere guest as canonical `<domain type='vmware'>` XML. */
 import { newElement, type XmlElement } from "../xml-tree.ts";
 import { driveName, type Machine, type MachineCard, type MachineDrive } from "./machine.ts";
 
-/** The definition as elements. */
 export function machineElement(machine: Machine): XmlElement {
   const memory = String(machine.memoryMib * 1024);
   return newElement("domain", { type: "vmware" }, [

@@ -1,60 +1,57 @@
-/** A guest of vSphere in the few words that its policy and its inventory have in common. */
-
-/** How a drive is connected. */
 export type DriveBus = "scsi" | "ide" | "sata";
 
-/** SCSI controllers, as libvirt calls them. */
+/** SCSI controller models, by libvirt's names. */
 export const scsiModels = ["lsilogic", "lsisas1068", "buslogic", "vmpvscsi"] as const;
 export type ScsiModel = (typeof scsiModels)[number];
 
-/** Network cards, as libvirt calls them. */
+/** NIC models, by libvirt's names. */
 export const cardModels = ["vmxnet3", "vmxnet2", "vlance", "e1000", "e1000e"] as const;
 export type CardModel = (typeof cardModels)[number];
 
-/** One disk, or a drive for CDs. */
 export interface MachineDrive {
   readonly bus: DriveBus;
   readonly controller: number;
   readonly unit: number;
   readonly kind: "disk" | "cdrom";
-  /** `[datastore] folder/file.vmdk`. Absent in an empty drive. */
+  /** A datastore path such as `[datastore] directory/file.vmdk`. Absent for an empty drive. */
   readonly file?: string;
 }
 
-/** One network card. */
 export interface MachineCard {
   readonly model: CardModel;
-  /** The port group that it is plugged into. */
+  /** The port group that the NIC is connected to. */
   readonly network: string;
-  /** Lower case. @default the host chooses one */
+  /** The MAC address in lower case. @default chosen by the host */
   readonly mac?: string;
 }
 
-/** What a guest is made of. */
 export interface Machine {
   readonly name: string;
-  /** @default the host chooses one */
+  /** @default chosen by the host */
   readonly uuid?: string;
   readonly is64Bit: boolean;
   readonly firmware: "bios" | "efi";
-  /** vSphere's notes. */
+  /** The guest's annotation in vSphere. */
   readonly notes: string;
   readonly memoryMib: number;
   readonly vcpus: number;
-  /** Models of its SCSI controllers by their numbers. */
+  /** SCSI controller models by bus number. */
   readonly scsi: ReadonlyMap<number, ScsiModel>;
   readonly drives: readonly MachineDrive[];
   readonly cards: readonly MachineCard[];
 }
 
-/** Drives on one controller of a bus, and controllers of it in one guest. */
+/** For each bus, the maximum number of drives per controller and of controllers per guest. */
 const roomOf: Readonly<Record<DriveBus, { readonly drives: number; readonly controllers: number }>> = {
   scsi: { drives: 15, controllers: 4 },
   ide: { drives: 2, controllers: 2 },
   sata: { drives: 30, controllers: 4 },
 };
 
-/** The name of a drive: `sda`, `hda`, `sata0`. SATA has names of its own, for libvirt's are those of SCSI. */
+/**
+ * Returns a drive's name: `sda`, `hda` or `sata0`. SATA has its own naming, because libvirt's names would collide with
+ * SCSI's.
+ */
 export function driveName({ bus, controller, unit }: Pick<MachineDrive, "bus" | "controller" | "unit">): string {
   // Unit 7 of a SCSI bus is the controller.
   const place = bus === "scsi" && unit > 7 ? unit - 1 : unit;
@@ -62,7 +59,7 @@ export function driveName({ bus, controller, unit }: Pick<MachineDrive, "bus" | 
   return bus === "sata" ? `sata${index}` : `${bus === "ide" ? "hd" : "sd"}${letters(index)}`;
 }
 
-/** Where a drive of that name is; undefined where the bus has no such name. */
+/** Returns the controller and unit of a drive name, or undefined if the name is not valid on that bus. */
 export function drivePlace(bus: DriveBus, name: string): Pick<MachineDrive, "controller" | "unit"> | undefined {
   const { drives, controllers } = roomOf[bus];
   for (let index = 0; index < drives * controllers; index += 1) {

@@ -1,5 +1,6 @@
 /**
- * A virtual switch of an ESX host, as libvirt's form has it: a network with port groups. It hands out no addresses and is always there.
+ * A virtual switch of an ESX host, which libvirt's format represents as a network with port groups. A switch assigns no
+ * addresses and is always active.
  *
  * Source: https://libvirt.org/formatnetwork.html
  */
@@ -14,22 +15,20 @@ import {
   type XmlElement,
 } from "../xml-tree.ts";
 
-/** A group of ports that guests are plugged into by its name. */
 export interface PortGroup {
   readonly name: string;
-  /** 0: untagged. */
+  /** The VLAN ID; 0 means untagged. */
   readonly vlan: number;
 }
 
-/** One switch. */
 export interface VirtualSwitch {
   readonly name: string;
-  /** Cards of the host that lead outside, such as `vmnic1`. */
+  /** The host's physical NICs on this switch, such as `vmnic1`. */
   readonly uplinks: readonly string[];
   readonly portGroups: readonly PortGroup[];
 }
 
-/** Reads `<network>`. What a switch has no place for is a mistake. */
+/** Parses `<network>`. Anything that a switch cannot represent is an error. */
 export function readSwitch(root: XmlElement): {
   readonly virtualSwitch: VirtualSwitch;
   readonly mistakes: readonly SpecError[];
@@ -71,7 +70,7 @@ function vlanOf(group: XmlElement, lacks: (at: XmlElement, message: string, hint
   return 0;
 }
 
-/** Writes a switch as `<network>`, in one way for one switch. */
+/** Writes a switch as canonical `<network>` XML. */
 export function switchElement({ name, uplinks, portGroups }: VirtualSwitch, uuid: string): XmlElement {
   const cards = uplinks.map((dev) => newElement("interface", { dev }));
   return newElement("network", {}, [

@@ -1,10 +1,10 @@
 /**
- * Writes `fixtures/`: what a real libvirt makes of each `NAME.wanted.xml` there. Run it as root after adding a wanted
- * definition, and look at the difference:
+ * Regenerates `fixtures/` with a real libvirt's output for each `NAME.wanted.xml`. Run it as root after adding a wanted
+ * definition, and review the diff:
  *
- *     node packages/domain-xml/test/support/capture-fixtures.ts
+ * `node packages/domain-xml/test/support/capture-fixtures.ts`
  *
- * A definition that this host cannot start has no `NAME.active.xml`; the reason is printed.
+ * A definition that this host cannot start gets no `NAME.active.xml`; the reason is printed.
  */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
@@ -52,7 +52,7 @@ async function captureQemu(): Promise<void> {
 
 async function captureTestDriver(): Promise<void> {
   await using host = await startTestDriverLibvirtd();
-  // The test driver forgets everything when its last client goes.
+  // The test driver loses its state when its last client disconnects.
   const holder = spawn("virsh", ["-q", "-c", host.testUri()], { stdio: ["pipe", "pipe", "ignore"] });
   holder.stdin.write("uri\n");
   await new Promise((resolve) => holder.stdout.once("data", resolve));

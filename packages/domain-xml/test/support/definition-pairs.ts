@@ -3,19 +3,18 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseXml, type XmlElement } from "@berth/domain-xml";
 
-/** What policy wants, and what libvirt 9.0 made of it. `capture-fixtures.ts` writes them. */
+/** A policy definition and libvirt 9.0's normalized form of it, as captured by `capture-fixtures.ts`. */
 export interface DefinitionPair {
   readonly driver: "qemu" | "test" | "network";
   readonly name: string;
   readonly wanted: string;
   readonly inactive: string;
-  /** Absent where the capturing host could not start it. */
+  /** The live definition. Absent if the capturing host could not start the guest or network. */
   readonly active?: string;
 }
 
 export const fixturesDirectory: string = fileURLToPath(new URL("../fixtures", import.meta.url));
 
-/** All captured pairs of a driver. */
 export function definitionPairs(driver: DefinitionPair["driver"]): DefinitionPair[] {
   const directory = join(fixturesDirectory, driver);
   return readdirSync(directory)
@@ -34,7 +33,7 @@ export function definitionPairs(driver: DefinitionPair["driver"]): DefinitionPai
     });
 }
 
-/** The root of an XML text that must be well-formed. */
+/** Parses XML that must be well-formed, and returns its root. */
 export function root(xml: string): XmlElement {
   const parse = parseXml(xml);
   if (!parse.ok) throw new Error(`${parse.problem.line}:${parse.problem.column} ${parse.problem.message}`);

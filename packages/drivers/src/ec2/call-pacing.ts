@@ -1,9 +1,12 @@
 import { setTimeout as wait } from "node:timers/promises";
 
-/** How long a kind of call stays paced after it was last throttled. */
+/** How long an API action stays paced after it was last throttled. */
 const pacedForMs = 60_000;
 
-/** EC2 limits each kind of call separately. Once one is throttled, its calls go out one interval apart instead of together. */
+/**
+ * Client-side rate limiting. EC2 limits each API action separately; once an action is throttled, its calls are sent one
+ * interval apart.
+ */
 export class CallPacing {
   readonly #intervalMs: number;
   readonly #paced = new Map<string, { nextMs: number; untilMs: number }>();

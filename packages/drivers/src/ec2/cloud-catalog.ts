@@ -1,4 +1,4 @@
-/** What a region offers: images, instance types and subnets. Answers are cached, since they rarely change. */
+/** Cache lifetime for a region's images, instance types and subnets, which rarely change. */
 import type { Image, InstanceTypeInfo, Subnet } from "@aws-sdk/client-ec2";
 import type { CloudClient, Filters } from "./cloud-client.ts";
 import { codeOf, isUnknownCall } from "./cloud-failure.ts";
@@ -13,13 +13,15 @@ export class CloudCatalog {
     this.#client = client;
   }
 
-  /** `undefined` for an image that never existed, was deregistered or is not shared with this account. */
+  /** Returns `undefined` for an image that never existed, was deregistered or is not shared with this account. */
   image(id: string): Promise<Image | undefined> {
     const isMissing = (error: unknown) => /^InvalidAMIID\.(?:NotFound|Unavailable)$/.test(codeOf(error));
     return this.#cached(`image ${id}`, () => orElse(this.#client.image(id), isMissing, undefined));
   }
 
-  /** None where the cloud has no such list. */
+  /**
+   * Returns the current virtualized instance types of an architecture, or none if the cloud does not support the call.
+   */
   types(architecture: string): Promise<readonly InstanceTypeInfo[]> {
     const filters = {
       "current-generation": ["true"],
@@ -29,7 +31,10 @@ export class CloudCatalog {
     return this.#cached(`types ${architecture}`, () => orElse(this.#client.types(filters), isUnknownCall, []));
   }
 
-  /** Tests whether a zone offers a type. Where the cloud does not say, every type passes and the launch decides. */
+  /**
+   * Returns a predicate for whether a zone offers a type. If the cloud does not report offerings, every type passes and
+   * the launch decides.
+   */
   async offeredIn(zone: string | undefined): Promise<(type: string) => boolean> {
     if (zone === undefined) return () => true;
     const offered = await this.#cached(`zone ${zone}`, () => orElse(this.#client.offerings(zone), isWithheld, []));
@@ -40,7 +45,7 @@ export class CloudCatalog {
     return this.#cached(`subnets ${JSON.stringify(filters)}`, () => this.#client.subnets(filters));
   }
 
-  /** With its zone, where the cloud tells it. */
+  /** Returns a subnet, including its zone if the cloud reports it. */
   async subnet(SubnetId: string): Promise<Subnet> {
     const found = await orElse(this.subnets({ "subnet-id": [SubnetId] }), isWithheld, []);
     return found.find((subnet) => subnet.SubnetId === SubnetId) ?? { SubnetId };
@@ -51,14 +56,17 @@ export class CloudCatalog {
     if (known !== undefined && performance.now() < known.untilMs) return known.answer as Promise<Answer>;
     const answer = ask();
     this.#known.set(what, { answer, untilMs: performance.now() + keptMs });
-    // What is not there yet may be there at the next pass.
+    // Empty results and errors are not cached: the resource may exist by the next convergence run.
     const forget = () => this.#known.delete(what);
     answer.then((found) => (found === undefined || (Array.isArray(found) && found.length === 0)) && forget(), forget);
     return answer;
   }
 }
 
-/** Accounts that were set up for an earlier release lack the permission for these calls. */
+/**
+ * Whether a call is unsupported or not permitted. Accounts that were set up for an earlier release lack the permission
+ * for these calls.
+ */
 function isWithheld(error: unknown): boolean {
   return isUnknownCall(error) || codeOf(error) === "UnauthorizedOperation";
 }

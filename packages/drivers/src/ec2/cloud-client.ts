@@ -1,4 +1,4 @@
-/** EC2's calls as this driver needs them: all pages of an answer, retries where the documentation asks for them, readable errors. */
+/** A wrapper around the EC2 API that adds pagination, the retries that AWS recommends, and readable errors. */
 import { setTimeout as wait } from "node:timers/promises";
 import type {
   EC2Client,
@@ -16,30 +16,40 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { CallPacing } from "./call-pacing.ts";
 import { cloudFailure, codeOf, isCredentialsRefusal, isThrottled } from "./cloud-failure.ts";
 
-/** The SDK, loaded when a policy needs it. */
 export type CloudSdk = typeof import("@aws-sdk/client-ec2");
 
-/** Called right before each attempt of a call that changes something; what it throws is thrown, and nothing is sent. */
+/**
+ * Called immediately before each attempt of a mutating call. If it throws, the error propagates and nothing is sent.
+ */
 export type MayBegin = () => void;
 
 export type Filters = Readonly<Record<string, readonly string[]>>;
 
-/** Throttled and broken calls are repeated, later each time. @default 5: the SDK's own three give up after a second */
+/**
+ * Number of SDK attempts, with backoff, for throttled and failed calls. The SDK's default of three gives up after a
+ * second.
+ */
 const maxAttempts = 5;
 
-/** How often a change is repeated beyond that, while it is throttled or its instance is too new to be known. */
+/**
+ * Number of retries of a mutating call beyond the SDK's own, while the call is throttled or its instance is too new to
+ * be known.
+ */
 const maxRepeats = 10;
 
 export interface CloudClientDependencies {
   readonly sdk: CloudSdk;
   readonly config: EC2ClientConfig;
-  /** Such as `ec2:eu-central-1`, for messages. */
+  /** The cloud and region for messages, such as `ec2:eu-central-1`. */
   readonly place: string;
-  /** Between throttled calls. @default 500: EC2 allows two launches a second */
+  /** Interval between throttled calls. @default 500, because EC2 allows two launches per second */
   readonly paceMs?: number;
 }
 
-/** One region of one account. All methods throw AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST or OPERATION_FAILED. */
+/**
+ * A client for one region of one account. All methods throw AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST or
+ * OPERATION_FAILED.
+ */
 export class CloudClient {
   readonly place: string;
   readonly #sdk: CloudSdk;
@@ -59,7 +69,10 @@ export class CloudClient {
     this.#client = new sdk.EC2Client(this.#config);
   }
 
-  /** Each one once, though it may move to the next page while the list is read. */
+  /**
+   * Lists the matching instances without duplicates, although an instance may move to the next page while the list is
+   * read.
+   */
   async instances(filters: Filters): Promise<readonly Instance[]> {
     const pages = await this.#call("DescribeInstances", (client) =>
       allOf(this.#sdk.paginateDescribeInstances({ client, pageSize: 1000 }, { Filters: filtersOf(filters) })),
@@ -73,7 +86,7 @@ export class CloudClient {
     return [...new Map(found.map((instance) => [instance.InstanceId, instance])).values()];
   }
 
-  /** All types that fit: there are some hundred, in pages of one hundred at most. */
+  /** Lists all matching instance types. There are several hundred, and a page holds at most 100. */
   async types(filters: Filters): Promise<readonly InstanceTypeInfo[]> {
     const pages = await this.#call("DescribeInstanceTypes", (client) =>
       allOf(this.#sdk.paginateDescribeInstanceTypes({ client, pageSize: 100 }, { Filters: filtersOf(filters) })),
@@ -81,7 +94,6 @@ export class CloudClient {
     return pages.flatMap(({ InstanceTypes = [] }) => InstanceTypes);
   }
 
-  /** Names of the types that a zone offers. */
   async offerings(zone: string): Promise<readonly string[]> {
     const request = { LocationType: "availability-zone" as const, Filters: filtersOf({ location: [zone] }) };
     const pages = await this.#call("DescribeInstanceTypeOfferings", (client) =>
@@ -102,7 +114,7 @@ export class CloudClient {
     return pages.flatMap(({ Subnets = [] }) => Subnets);
   }
 
-  /** The instance that was made, or that an earlier call with this client token has made. */
+  /** Returns the instance that this call, or an earlier call with the same client token, has launched. */
   async run(request: RunInstancesRequest, mayBegin: MayBegin): Promise<Instance | undefined> {
     const command = new this.#sdk.RunInstancesCommand(request);
     return (await this.#change("RunInstances", command, mayBegin, (client) => client.send(command))).Instances?.[0];
@@ -147,7 +159,9 @@ export class CloudClient {
     this.#client.destroy();
   }
 
-  /** Pacing and `mayBegin` sit behind the SDK's own retries, so that they apply to each attempt. */
+  /**
+   * Sends a mutating call. Pacing and `mayBegin` run inside the SDK's retry loop, so that they apply to each attempt.
+   */
   async #change<Answer>(
     action: string,
     command: { readonly middlewareStack: { add(middleware: never, options: never): void } },
@@ -174,13 +188,16 @@ export class CloudClient {
     }
   }
 
-  /** A call whose credentials are refused is repeated once, with credentials read again: they may have been rotated. */
+  /**
+   * Sends a call. If the credentials are rejected, retries once with reloaded credentials, since they may have been
+   * rotated.
+   */
   async #call<Answer>(action: string, send: (client: EC2Client) => Promise<Answer>): Promise<Answer> {
     const client = this.#client;
     try {
       return await send(client).catch((error: unknown) => {
         if (!isCredentialsRefusal(error)) throw error;
-        // The connections are shared, so calls that are under way continue.
+        // The new client shares the request handler, so calls in progress continue.
         const { requestHandler } = client.config;
         if (this.#client === client) this.#client = new this.#sdk.EC2Client({ ...this.#config, requestHandler });
         return send(this.#client);
@@ -191,7 +208,7 @@ export class CloudClient {
   }
 }
 
-/** In a filter `*` and `?` are wildcards. */
+/** Escapes `*` and `?`, which are wildcards in a filter. */
 export function literalFilter(text: string): string {
   return text.replace(/[*?\\]/g, "\\$&");
 }

@@ -1,4 +1,3 @@
-/** From what the SDK throws to the errors of this package, in the cloud's own words. */
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 
 /** The code that EC2 gives an error, such as `IdempotentParameterMismatch`; empty for anything else. */
@@ -7,13 +6,13 @@ export function codeOf(error: unknown): string {
   return cause instanceof Error ? cause.name : "";
 }
 
-/** Errors of the connection: the next pass opens another one. */
+/** Error codes that count as a lost connection. The next convergence run connects again. */
 const lost = /^(?:TimeoutError|NetworkingError|ServiceUnavailable|Unavailable|InternalError|InternalFailure)$/;
 const socketFault = /ECONNREFUSED|ECONNRESET|EPIPE|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EHOSTUNREACH|socket hang up/;
 const noCredentials =
   /^(?:CredentialsProviderError|AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|RequestExpired|ExpiredToken.*)$/;
 
-/** EC2 answers an expired session token with `RequestExpired`. */
+/** Whether the credentials were rejected. EC2 reports an expired session token as `RequestExpired`. */
 export function isCredentialsRefusal(error: unknown): boolean {
   return noCredentials.test(codeOf(error));
 }
@@ -22,19 +21,19 @@ export function isThrottled(error: unknown): boolean {
   return /^(?:RequestLimitExceeded|RequestResourceCountExceeded|Throttling)/.test(codeOf(error));
 }
 
-/** The cloud rejected the request itself, so it did not carry it out. */
+/** Whether the cloud rejected the request with a 4xx status, and so did not execute it. */
 export function isClientError(error: unknown): boolean {
   const cause = error instanceof AgentError ? error.cause : error;
   const status = (cause as { $metadata?: { httpStatusCode?: number } } | undefined)?.$metadata?.httpStatusCode ?? 0;
   return status >= 400 && status < 500;
 }
 
-/** What clouds answer that do not know a call, or its parameters. */
+/** Whether the error means that the cloud does not support a call or its parameters. */
 export function isUnknownCall(error: unknown): boolean {
   return /^(?:InvalidAction|InvalidParameter|InvalidFilter|Unknown|Unsupported|NotImplemented)/.test(codeOf(error));
 }
 
-/** By call and error code. */
+/** Remedies, keyed by API action and error code. */
 const remedies: Readonly<Record<string, string>> = {
   "StopInstances OperationNotPermitted": "turn off the instance's stop protection (DisableApiStop)",
   "StopInstances UnsupportedOperation": "an instance that cannot be stopped can only run or be deleted",

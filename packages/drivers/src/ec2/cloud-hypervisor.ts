@@ -16,7 +16,10 @@ import { SpentTokens } from "./spent-tokens.ts";
 
 export interface CloudHypervisorDependencies {
   readonly client: CloudClient;
-  /** Shared by connections that are to see each other's definitions without an instance. @default its own */
+  /**
+   * Definitions of guests that have no instance yet. Connections that share the map see each other's definitions.
+   * @default a new map
+   */
   readonly drafts?: Map<string, InstanceRequest>;
 }
 
@@ -26,7 +29,7 @@ export interface CloudHypervisorInit {
   readonly settings: CloudSettings;
   /** @default 3 s: a state change takes about ten seconds, and polling is rate-limited */
   readonly pollMs?: number;
-  /** How long the lists may lag behind a change. @default 5 minutes */
+  /** How long instance lists may lag behind a change. @default 5 minutes */
   readonly lagMs?: number;
   /** Where recent launches and the client tokens of terminated instances are recorded. @default nowhere */
   readonly tokenDirectory?: string;
@@ -37,7 +40,7 @@ const nothingTold: XmlResults = { texts: new Map(), refused: new Map() };
 export class CloudHypervisor implements Hypervisor {
   readonly uri: string;
   readonly alive = true;
-  /** EC2 rate-limits each account and kind of call; low concurrency rarely reaches the limit. */
+  /** EC2 rate-limits each account and API action; low concurrency rarely reaches the limit. */
   readonly concurrency = { changes: 4, stops: 8 };
   readonly #client: CloudClient;
   readonly #list: InstanceList;
@@ -46,9 +49,9 @@ export class CloudHypervisor implements Hypervisor {
   readonly #drafts: Map<string, InstanceRequest>;
   readonly #seed: string;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
-  /** Memory by type. */
+  /** Memory in MiB by instance type. */
   readonly #mebibytes = new Map<string, number>();
-  /** As of the last poll, with which every convergence run begins. */
+  /** Instances by guest name at the last poll. Every convergence run begins with a poll. */
   #seen: ReadonlyMap<string, readonly KnownInstance[]> = new Map();
 
   constructor({ client, drafts = new Map() }: CloudHypervisorDependencies, init: CloudHypervisorInit) {
@@ -97,7 +100,7 @@ export class CloudHypervisor implements Hypervisor {
     return { texts, refused };
   }
 
-  /** The request with its gaps filled. Nothing is changed by that. */
+  /** Returns the request with its missing parameters filled in. Changes nothing in the cloud. */
   async readDefinition(text: string): Promise<ReadDefinition> {
     const parsed = parseRequest(text);
     if ("fault" in parsed) return { refused: parsed.fault };
@@ -120,7 +123,7 @@ export class CloudHypervisor implements Hypervisor {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Of what was done through this connection. What others do is seen at the next pass. */
+  /** Reports only changes made through this connection. Other changes are noticed by the next convergence run. */
   async onLifecycle(listener: (event: LifecycleEvent) => void): Promise<() => void> {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
@@ -136,7 +139,7 @@ export class CloudHypervisor implements Hypervisor {
   efiImages = async () => new Set<string>();
   capabilitiesXml = async () => "<capabilities/>";
 
-  /** EC2 reports only the name of an instance type, not its memory. */
+  /** Looks up the memory of new instance types, because DescribeInstances reports only the type's name. */
   async #learnSizes(): Promise<void> {
     const names = [...this.#seen.values()].flat().flatMap(({ InstanceType }) => InstanceType ?? []);
     const unknown = [...new Set(names)].filter((name) => !this.#mebibytes.has(name));

@@ -1,4 +1,4 @@
-/** Launches a guest only when no earlier instance of it is still running, or can still turn up in the lists. */
+/** Launches a guest only if no earlier instance of it is still running or can still appear in the instance lists. */
 import { createHash } from "node:crypto";
 import { setTimeout as wait } from "node:timers/promises";
 import type { InstanceRequest } from "@berth/planner";
@@ -11,11 +11,13 @@ import type { RecentLaunches } from "./recent-launches.ts";
 
 export interface GuardedLaunch extends Launch {
   readonly launches: RecentLaunches;
-  /** The guest's instance, if one is listed. */
   readonly find: () => Promise<KnownInstance | undefined>;
 }
 
-/** @returns the instance, new or not. @throws AgentError as the client does */
+/**
+ * @returns the new or existing instance
+ * @throws AgentError as {@link CloudClient} does
+ */
 export async function launchOnce(
   launch: GuardedLaunch,
   request: InstanceRequest,
@@ -30,13 +32,14 @@ export async function launchOnce(
   if (found !== undefined) return found;
   await awaitShutdown(launch, owner);
   await launches.record(name, { digest, instanceId: "" });
-  // With the current client token.
+  // Number of attempts with the current client token.
   let attempts = 0;
   const mayBegin = () => {
     launch.mayBegin();
     attempts += 1;
   };
-  // The time of the last attempt counts. If this write fails, the first record still stands.
+  // Rewriting the record restarts the lag period at the last attempt. If this write fails, the first record is still
+  // there.
   const update = (instanceId: string) => launches.record(name, { digest, instanceId }).catch(() => undefined);
   try {
     const made = await createInstance({ ...launch, mayBegin }, request, owner, () => {
@@ -50,12 +53,15 @@ export async function launchOnce(
   }
 }
 
-/** A refusal says nothing about earlier attempts, except for lack of capacity: a repeated request needs none. */
+/**
+ * Whether a failed launch certainly created no instance. A rejection proves nothing about earlier attempts, unless it
+ * is for lack of capacity: repeating a successful request needs no capacity.
+ */
 function launchedNothing(error: unknown, attempts: number): boolean {
   return attempts === 0 || (attempts === 1 && isClientError(error)) || /^Insufficient.*Capacity$/.test(codeOf(error));
 }
 
-/** The instance of the earlier launch, or `undefined` once it is certain that there is none. */
+/** Waits for the instance of an earlier launch. Returns `undefined` once it is certain that there is none. */
 async function awaitEarlier(
   launch: GuardedLaunch,
   name: string,
@@ -77,7 +83,10 @@ async function awaitEarlier(
   }
 }
 
-/** An instance that is being terminated executes until its operating system has shut down. */
+/**
+ * Waits until no instance of the guest is shutting down. A terminated instance keeps running until its operating system
+ * has shut down.
+ */
 async function awaitShutdown(launch: Launch, { seed, name }: InstanceOwner): Promise<void> {
   const endMs = performance.now() + launch.lagMs;
   for (;;) {

@@ -1,8 +1,9 @@
 /**
- * Makes the one instance of a guest, however often and from however many hosts it is asked for.
+ * Launches exactly one instance per guest, however often and from however many hosts the launch is requested.
  *
- * Two managers in a row, one of which may have been cut off from the answer, send the same client token: it is made of the fleet's seed, the
- * guest's name and a number, and of nothing that a host has for itself. The number goes up only when the token's instance is known to be gone.
+ * Two successive managers send the same client token, even if the first never got its response. The token is derived
+ * from the fleet's seed, the guest's name and a sequence number, and from no host-local state. The number increases
+ * only when the token's instance is known to be gone.
  */
 import { createHash } from "node:crypto";
 import { setTimeout as wait } from "node:timers/promises";
@@ -18,7 +19,7 @@ export interface Launch {
   readonly client: CloudClient;
   readonly spent: SpentTokens;
   readonly pollMs: number;
-  /** How long a new instance may be missing from the lists. */
+  /** How long a new instance may be missing from the instance lists. */
   readonly lagMs: number;
   readonly mayBegin: MayBegin;
   readonly signal: AbortSignal | undefined;
@@ -29,10 +30,16 @@ export interface InstanceOwner {
   readonly name: string;
 }
 
-/** EC2 forgets a token some time after its instance is gone, so no guest comes near this number. */
+/**
+ * Limit on client tokens tried per guest. EC2 forgets a token some time after its instance is gone, so no guest comes
+ * near it.
+ */
 const numbersMax = 100;
 
-/** @returns the instance, new or not. @throws AgentError as the client does */
+/**
+ * @returns the new or existing instance
+ * @throws AgentError as {@link CloudClient} does
+ */
 export async function createInstance(
   launch: Launch,
   request: InstanceRequest,
@@ -60,21 +67,24 @@ export async function createInstance(
   );
 }
 
-/** Not every cloud takes tags with the request, and without its own the instance would not be found again. */
+/**
+ * Tags the instance if the cloud ignored the tags in the request. Without its guest tag the instance could not be found
+ * again.
+ */
 async function tagged({ client, mayBegin }: Launch, made: KnownInstance, tags: readonly Tag[]): Promise<KnownInstance> {
   if (tagOn(made, guestTag) !== undefined) return made;
   await client.tag(made.InstanceId, tags, mayBegin);
   return { ...made, Tags: [...(made.Tags ?? []), ...tags] };
 }
 
-/** At most 64 characters are taken. */
+/** Returns a hash, because EC2 accepts tokens of at most 64 characters. */
 function clientToken({ seed, name }: InstanceOwner, number: number): string {
   return createHash("sha256")
     .update(JSON.stringify([seed, name, number]))
     .digest("hex");
 }
 
-/** The token's instance, or `undefined` where it is gone. */
+/** Calls RunInstances. Returns the client token's instance, or `undefined` if that instance is gone. */
 async function once(
   launch: Launch,
   request: RunInstancesRequest & { readonly ClientToken: string },
@@ -90,8 +100,8 @@ async function once(
 }
 
 /**
- * The token was used with other parameters; its instance is the guest all the same. One that is not listed is either very new or
- * terminated long ago, and only waiting tells which.
+ * Finds the instance of a client token that was used with other parameters; that instance is still the guest. An
+ * unlisted instance is either very new or was terminated long ago, and only waiting shows which.
  */
 async function earlierInstance(
   { client, spent, pollMs, lagMs, signal }: Launch,

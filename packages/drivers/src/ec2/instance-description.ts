@@ -1,10 +1,13 @@
 import type { Instance } from "@aws-sdk/client-ec2";
 import type { InstanceRequest } from "@berth/planner";
 
-/** An instance in the terms of RunInstances, as far as DescribeInstances shows them, and what the plan says about deleting it. */
+/**
+ * Describes an instance as RunInstances parameters, as far as DescribeInstances reports them. Adds `ElasticIps`, which
+ * the plan mentions when it deletes the instance.
+ */
 export function describeInstance(instance: Instance): InstanceRequest {
   const { SecurityGroups: groups, IamInstanceProfile: profile, Monitoring, Licenses, Tags, ...sameNames } = instance;
-  // An address that belongs to the account and not to the instance outlives it.
+  // An Elastic IP address belongs to the account, and outlives the instance.
   const elastic = (instance.NetworkInterfaces ?? []).flatMap(({ Association: address }) =>
     address?.PublicIp === undefined || address.IpOwnerId === "amazon" ? [] : [address.PublicIp],
   );

@@ -1,23 +1,24 @@
 /**
- * The instances of a fleet's guests. They are known by a tag with the fleet's seed and the guest's name; nothing without it is ever touched.
+ * The instances of a fleet's guests, identified by a tag with the fleet's seed and the guest's name. Instances without
+ * that tag are never touched.
  *
- * EC2's lists lag behind its answers by seconds. So what an answer said counts until the lists say it too: an instance that was just made is
- * there, and one that was just terminated is not.
+ * EC2's lists are eventually consistent, and lag behind a change by seconds. The response to a change therefore
+ * overrides the lists until they catch up: a just-launched instance exists, and a just-terminated instance does not.
  */
 import type { Instance } from "@aws-sdk/client-ec2";
 import { type CloudClient, literalFilter } from "./cloud-client.ts";
 
-/** `SEED/NAME` of the guest. */
+/** Tag whose value is `SEED/NAME` of the guest. */
 export const guestTag = "berth:guest";
-/** On an instance that was stopped to be suspended. */
+/** Tag of an instance that was stopped in order to suspend its guest. */
 export const suspendedTag = "berth:suspended";
 
 export type KnownInstance = Instance & { readonly InstanceId: string };
 
-/** Lists are up to date after this long: the five minutes for which the API reference advises to retry. */
+/** Maximum lag of the instance lists: the five minutes for which the API reference advises retrying. */
 export const listLagMs = 300_000;
 
-/** Such an instance never runs again, but stays in the lists for an hour. */
+/** A terminated instance never runs again, but stays in the lists for an hour. */
 export function isTerminated({ State }: Instance): boolean {
   return State?.Name === "terminated" || State?.Name === "shutting-down";
 }
@@ -38,7 +39,7 @@ export class InstanceList {
     this.#seed = init.seed;
   }
 
-  /** All guests of the fleet in one request, and in as many answers as it takes. */
+  /** Returns the instances of all the fleet's guests, by guest name, from one paginated request. */
   async all(): Promise<ReadonlyMap<string, readonly KnownInstance[]>> {
     const prefix = guestMark(this.#seed, "");
     const found = await this.#find(`${literalFilter(prefix)}*`);
@@ -46,14 +47,13 @@ export class InstanceList {
     return Map.groupBy(own, (instance) => (tagOn(instance, guestTag) ?? "").slice(prefix.length));
   }
 
-  /** Those of one guest, as of now. */
   async of(name: string): Promise<readonly KnownInstance[]> {
     const mark = guestMark(this.#seed, name);
     const found = await this.#find(literalFilter(mark));
     return found.filter((instance) => tagOn(instance, guestTag) === mark);
   }
 
-  /** An answer of RunInstances is believed before the lists have it. */
+  /** Records an instance that RunInstances returned, so that it counts before the lists show it. */
   made(instance: KnownInstance): void {
     this.#made.set(instance.InstanceId, { instance, untilMs: performance.now() + listLagMs });
   }

@@ -1,10 +1,9 @@
-/** From EC2's state names to what they mean for a guest. */
 import type { Instance } from "@aws-sdk/client-ec2";
 import { type KnownInstance, suspendedTag, tagOn } from "./instance-list.ts";
 
 export type InstanceState = "running" | "stopping" | "stopped" | "suspended" | "unknown";
 
-/** One that begins to run is running: it costs money from then on. */
+/** A pending instance counts as running, because it costs money from then on. */
 export function stateOf(instance: KnownInstance): InstanceState {
   const name = instance.State?.Name;
   if (name === "pending" || name === "running") return "running";
@@ -13,7 +12,7 @@ export function stateOf(instance: KnownInstance): InstanceState {
   return tagOn(instance, suspendedTag) === undefined ? "stopped" : "suspended";
 }
 
-/** Why a guest with these instances has no known state; `undefined` if it has one. */
+/** Returns why the state of a guest with these instances is unknown, or `undefined` if the state is known. */
 export function whyStateUnknown(name: string, instances: readonly KnownInstance[]): string | undefined {
   const [first] = instances;
   const ids = instances.map(({ InstanceId }) => InstanceId).join(", ");
@@ -24,7 +23,6 @@ export function whyStateUnknown(name: string, instances: readonly KnownInstance[
   return `the instance ${ids} is in the unrecognized state "${first.State?.Name ?? ""}"`;
 }
 
-/** The cloud's reason for the last change of state. */
 export function reasonText({ StateReason, StateTransitionReason }: Instance): string {
   return StateReason?.Message || StateReason?.Code || StateTransitionReason || "the cloud gives no reason";
 }

@@ -1,4 +1,6 @@
-/** Carries out the steps of a plan on instances. Each looks first, for another host may have been here. */
+/**
+ * Performs plan steps on instances. Each step first queries the instance, because another host may have acted already.
+ */
 
 import { setTimeout as wait } from "node:timers/promises";
 import { canStop, type DomainStep, type InstanceRequest, parseRequest, sizeTag, tagOf } from "@berth/planner";
@@ -18,19 +20,20 @@ export interface InstanceStepsDependencies {
   readonly resolver: RequestResolver;
   readonly launches: RecentLaunches;
   readonly spent: SpentTokens;
-  /** Requests of guests that have no instance yet, from their definition to their start. */
   readonly drafts: Map<string, InstanceRequest>;
 }
 
 export interface InstanceStepsInit {
   readonly seed: string;
-  /** Between two looks at an instance that is on its way to another state. */
   readonly pollMs: number;
-  /** How long the lists may lag behind a change. */
+  /** How long instance lists may lag behind a change. */
   readonly lagMs: number;
 }
 
-/** An instance that is still on its way after this long is left to the next pass. @default 10 minutes: EC2 ends a guest that does not stop by itself */
+/**
+ * Timeout of a state change, after which the instance is left to the next convergence run. Ten minutes suffice, because
+ * EC2 forces off a guest that does not stop by itself.
+ */
 const patienceMs = 600_000;
 
 export interface StepLeave {
@@ -38,7 +41,6 @@ export interface StepLeave {
   readonly signal: AbortSignal | undefined;
 }
 
-/** Steps that instances know. Anything else is refused. */
 export class InstanceSteps {
   readonly #deps: InstanceStepsDependencies;
   readonly #init: InstanceStepsInit;
@@ -77,7 +79,7 @@ export class InstanceSteps {
     }
   }
 
-  /** Of an instance that is there only the type can be changed, and only while it is stopped. */
+  /** Defines a guest. Only the type of an existing instance can be changed, and only while the instance is stopped. */
   async #define(name: string, text: string, leave: StepLeave): Promise<void> {
     const parsed = parseRequest(text);
     if ("fault" in parsed)
@@ -123,7 +125,7 @@ export class InstanceSteps {
     const request = drafts.get(name);
     if (request === undefined) throw new AgentError("NOT_FOUND", `${name} has no instance in ${client.place}`);
     const launch = { client, spent, launches, pollMs, lagMs, find: () => this.#find(name), ...leave };
-    // After a refusal the next request is built from what policy says by then.
+    // The draft is dropped even on failure, so that the next request is built from the then current policy.
     const made = await launchOnce(launch, request, { seed, name }).finally(() => drafts.delete(name));
     list.made(made);
     await this.#untilStarted(name, made, leave);
@@ -152,7 +154,7 @@ export class InstanceSteps {
     await this.#until(name, instance, "suspended", leave);
   }
 
-  /** EC2 asks the guest to power off. It cannot take that back, and forces the stop by itself after some minutes. */
+  /** EC2 asks the guest to power off. The request cannot be withdrawn, and EC2 forces the stop after some minutes. */
   async #shutDown(step: Extract<DomainStep, { kind: "shutdown-domain" }>, leave: StepLeave): Promise<void> {
     const { domain: name, timeoutMs, askOnly } = step;
     const instance = await this.#beginStop(name, false, leave);
@@ -182,7 +184,7 @@ export class InstanceSteps {
     return instance;
   }
 
-  /** First the disks are made to stay: an instance takes with it those that it was told to. */
+  /** Clears DeleteOnTermination on the instance's volumes before terminating it, so that its disks are kept. */
   async #terminate(name: string, { mayBegin }: StepLeave): Promise<void> {
     const { client, list, drafts, spent, launches } = this.#deps;
     drafts.delete(name);
@@ -214,14 +216,17 @@ export class InstanceSteps {
     await this.#deps.client.untag(instance.InstanceId, suspendedTag, mayBegin);
   }
 
-  /** A start can be accepted and then fall back to `stopped`, for lack of capacity or of a volume's key. */
+  /**
+   * Waits until the instance runs. An accepted start can fall back to `stopped`, for lack of capacity or of a volume's
+   * encryption key.
+   */
   async #untilStarted(name: string, before: KnownInstance, leave: StepLeave): Promise<void> {
     const staleUntilMs = performance.now() + this.#init.lagMs / 10;
     const history = ({ State, StateReason, StateTransitionReason, LaunchTime }: KnownInstance) =>
       JSON.stringify([State?.Name, StateReason, StateTransitionReason, LaunchTime]);
     let hasChanged = false;
     await this.#until(name, before, "running", leave, (now) => {
-      // Until something differs, the list may only be lagging behind the start.
+      // While nothing has changed, the list may simply be lagging behind the start.
       hasChanged ||= history(now) !== history(before);
       if (now.State?.Name !== "stopped" || (!hasChanged && performance.now() < staleUntilMs)) return;
       throw new AgentError("OPERATION_FAILED", `${name} did not start, and is stopped again: ${reasonText(now)}`);
@@ -243,7 +248,10 @@ export class InstanceSteps {
     throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${patienceMs / 60_000} minutes`);
   }
 
-  /** @returns false after `limitMs`. An instance that is missing from one answer is not taken for terminated. */
+  /**
+   * Polls until `isReached`. An instance that is missing from one response does not count as terminated.
+   * @returns false after `limitMs`
+   */
   async #poll(
     name: string,
     { InstanceId }: KnownInstance,

@@ -1,8 +1,7 @@
-/** Picks an instance type for a size. The choice depends only on its inputs, so every host makes the same one. */
+/** Picks an instance type for a size. The choice is deterministic, so every host picks the same type. */
 import type { InstanceTypeInfo } from "@aws-sdk/client-ec2";
 import type { AskedSize } from "@berth/planner";
 
-/** What a type must support. An undefined value rules nothing out. */
 export interface TypeNeeds {
   readonly architecture: string;
   readonly bootMode: string | undefined;
@@ -13,13 +12,16 @@ export interface TypeNeeds {
   readonly spot: boolean;
 }
 
-/** General-purpose families, then those for computing and memory. The others have devices that are paid for. */
+/**
+ * Families by preference: general purpose, then compute- and memory-optimized. The other families include extra devices
+ * that cost money.
+ */
 const familyOrder = [/^[tm]\d/, /^[cr]\d/, /^/];
 
 /** Variants with local disks, more bandwidth or a faster clock, such as `m5dn`. */
 const costlyVariant = /^[a-z]+\d+[a-z]*[bdnz][a-z]*\./;
 
-/** The smallest fitting type of the first family that has one: by memory, then CPUs, then name. */
+/** Returns the smallest suitable type of the first family that has one, ordered by memory, then CPUs, then name. */
 export function chooseType(types: readonly InstanceTypeInfo[], size: AskedSize, needs: TypeNeeds): string | undefined {
   const fitting = types.flatMap((type) => {
     const [name, cpus, mib] = [type.InstanceType, type.VCpuInfo?.DefaultVCpus ?? 0, type.MemoryInfo?.SizeInMiB ?? 0];

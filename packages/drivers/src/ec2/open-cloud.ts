@@ -6,9 +6,10 @@ import { CloudHypervisor } from "./cloud-hypervisor.ts";
 import { tokenDirectoryOf } from "./recent-launches.ts";
 
 /**
- * A region of a cloud as a hypervisor. Credentials are found by the SDK when the first call is made; the region has to be known before.
+ * Opens a cloud region as a hypervisor. The SDK finds credentials at the first call, but the region must be known in
+ * advance.
  *
- * @param uri the address of the cloud's API, or `ec2` or `ec2:REGION` for the one that the SDK knows
+ * @param uri the address of the cloud's API, or `ec2` or `ec2:REGION` for the SDK's default endpoint
  * @throws AgentError CONFIG_INVALID without a region, HYPERVISOR_UNREACHABLE without the SDK
  */
 export async function openCloud(type: CloudType, uri: string, config: BerthConfig): Promise<CloudHypervisor> {
@@ -48,7 +49,7 @@ function endpointOf(type: CloudType, uri: string): string | undefined {
   });
 }
 
-/** The SDK would only find out at the first call. */
+/** Resolves the region up front; the SDK would report a missing region only at the first call. */
 async function regionOf(
   type: CloudType,
   stated: string | undefined,
@@ -69,13 +70,15 @@ async function regionOf(
   }
 }
 
-/** Half a second and 80 MiB, which only hosts with guests in a cloud should spend. */
+/**
+ * Loads the SDK on demand, because it costs half a second and 80 MiB that only hosts with cloud guests should spend.
+ */
 async function loadSdk(type: CloudType): Promise<CloudSdk> {
   try {
     return await import("@aws-sdk/client-ec2");
   } catch (cause) {
     if (!/^(?:ERR_)?MODULE_NOT_FOUND$/.test((cause as NodeJS.ErrnoException).code ?? "")) throw cause;
-    // Beside Berth and not in it: an upgrade replaces what is in it.
+    // The SDK is installed next to Berth's directory, because an upgrade replaces the directory's contents.
     const place = import.meta.dirname.replace(/(?:\/node_modules)?\/[^/]+\/packages\/.*$/, "");
     throw new AgentError(
       "HYPERVISOR_UNREACHABLE",

@@ -1,6 +1,6 @@
 /**
- * Launches whose instance may not be listed yet. A client token counts only within one zone, so it does not stop a second launch
- * after a change of subnet, zone or type. Each launch is therefore recorded before it is sent.
+ * Records of launches whose instance may not be listed yet. A client token applies only within one zone, so it does not
+ * prevent a second launch after a change of subnet, zone or type. Each launch is therefore recorded before it is sent.
  */
 import { createHash } from "node:crypto";
 import { mkdir, rm, stat, writeFile } from "node:fs/promises";
@@ -12,11 +12,13 @@ import { readBytesAsync } from "@berth/runtime/state/read-file";
 export interface RecordedLaunch {
   /** Digest of the request. Empty if it is unknown, as for a launch that another host may have sent. */
   readonly digest: string;
-  /** Empty until the cloud has answered. */
+  /** Empty until the cloud has responded. */
   readonly instanceId: string;
 }
 
-/** Shared with the spent client tokens, whose expiry also removes these records. */
+/**
+ * The directory of launch records. It also holds the spent client tokens, whose cleanup removes old launch records too.
+ */
 export const tokenDirectoryOf = ({ stateDir }: Pick<BerthConfig, "stateDir">) => join(stateDir, "spent-client-tokens");
 
 export class RecentLaunches {
@@ -27,7 +29,10 @@ export class RecentLaunches {
     this.#directory = directory;
   }
 
-  /** The guest's last launch, and how long its instance may still be unlisted. @throws AgentError OPERATION_FAILED */
+  /**
+   * Returns the guest's last launch, and how much longer its instance may be unlisted.
+   * @throws AgentError OPERATION_FAILED
+   */
   async find(name: string, lagMs: number): Promise<(RecordedLaunch & { readonly leftMs: number }) | undefined> {
     return this.#use(name, async (file) => {
       const leftMs = lagMs - Math.abs(Date.now() - (await stat(file)).mtimeMs);
@@ -40,7 +45,10 @@ export class RecentLaunches {
     });
   }
 
-  /** A torn write leaves a record that matches no request, which only delays a launch. @throws AgentError OPERATION_FAILED */
+  /**
+   * Records a launch. A torn write leaves a record that matches no request, which only delays a launch.
+   * @throws AgentError OPERATION_FAILED
+   */
   async record(name: string, { digest, instanceId }: RecordedLaunch): Promise<void> {
     await this.#use(name, async (file, directory) => {
       await mkdir(directory, { recursive: true });
@@ -48,12 +56,15 @@ export class RecentLaunches {
     });
   }
 
-  /** The guest's previous manager may have launched it with any request. @throws AgentError OPERATION_FAILED */
+  /**
+   * Records a launch with an unknown request, since the guest's previous manager may have sent one.
+   * @throws AgentError OPERATION_FAILED
+   */
   recordTakeover(name: string): Promise<void> {
     return this.record(name, { digest: "", instanceId: "" });
   }
 
-  /** A record that stays only delays a launch. */
+  /** Removes a guest's record. Errors are ignored, because a leftover record only delays a launch. */
   async forget(name: string): Promise<void> {
     await this.#use(name, (file) => rm(file, { force: true })).catch(() => undefined);
   }

@@ -1,6 +1,6 @@
 /**
- * Fills the gaps of a request for an instance: a type for a size, the id of a subnet for its name, the device of the root disk. All that a second
- * host would fill in must come out the same there, or its request would count as another one.
+ * Completes a launch request: picks a type for the size, resolves the subnet name to an ID, and names the root device.
+ * The result must be the same on every host, or EC2 would treat a repeated request as a different one.
  */
 import type { Image, Instance, RunInstancesRequest, Subnet } from "@aws-sdk/client-ec2";
 import { type InstanceRequest, sizeOf } from "@berth/planner";
@@ -12,7 +12,7 @@ import { chooseType, type TypeNeeds } from "./instance-type-choice.ts";
 
 type Request = Partial<RunInstancesRequest>;
 
-/** A subnet, or only a zone, or neither where the request leaves no choice to Berth. */
+/** A subnet or only a zone. Both are absent if the request leaves Berth no choice. */
 type Location = Pick<Subnet, "SubnetId" | "AvailabilityZone" | "AvailabilityZoneId" | "DefaultForAz">;
 
 export class RequestResolver {
@@ -26,7 +26,10 @@ export class RequestResolver {
     this.#settings = settings;
   }
 
-  /** The request without gaps; once more it comes out as it is. @throws AgentError XML_INVALID where something that it names is not there */
+  /**
+   * Returns the completed request. Resolving it again changes nothing.
+   * @throws AgentError XML_INVALID if the request names something that does not exist
+   */
   async resolve(stated: InstanceRequest): Promise<InstanceRequest> {
     const request = stated as Request;
     const { ImageId, UserData, KeyName = this.#settings.key } = request;
@@ -47,7 +50,7 @@ export class RequestResolver {
     };
   }
 
-  /** The type for an existing instance. It does not depend on the image, which may have been deregistered. */
+  /** Picks the type for an existing instance, without requiring its image, which may have been deregistered. */
   async typeForResize(request: InstanceRequest, instance: Instance): Promise<string | undefined> {
     if (typeof request.InstanceType === "string") return request.InstanceType;
     const { Architecture, ImageId, CurrentInstanceBootMode, BootMode, InstanceLifecycle } = instance;
@@ -74,7 +77,6 @@ export class RequestResolver {
     );
   }
 
-  /** The first location whose zone offers the type. */
   async #offering(type: string | undefined, locations: readonly Location[]): Promise<Location> {
     for (const location of locations) {
       if (type === undefined || (await this.#catalog.offeredIn(location.AvailabilityZone))(type)) return location;
@@ -83,7 +85,7 @@ export class RequestResolver {
     throw invalid(`the type ${type} is not offered in ${zones}; state another type, or a subnet in another zone`);
   }
 
-  /** Where the instance may be launched, best first; never empty. */
+  /** Returns the locations in which the instance may be launched, best first. The list is never empty. */
   async #locations({ Placement, NetworkInterfaces, LaunchTemplate, SubnetId }: Request): Promise<readonly Location[]> {
     const open = [{ AvailabilityZone: Placement?.AvailabilityZone }];
     const first = NetworkInterfaces?.[0];
@@ -134,12 +136,12 @@ function needsOf(
   };
 }
 
-/** Pins the zone, which was chosen because it offers the type. */
+/** Returns network parameters that pin the instance to the chosen location, whose zone offers its type. */
 function networkOf(request: Request, { SubnetId, AvailabilityZone, DefaultForAz }: Location): Request {
   if (SubnetId === undefined) return {};
   const { NetworkInterfaces: interfaces, SecurityGroupIds: Groups, SecurityGroups, Placement } = request;
   if (interfaces === undefined) {
-    // EC2 refuses group names together with a subnet. A zone selects its default subnet.
+    // EC2 rejects security group names together with a subnet ID. Naming the zone selects its default subnet instead.
     if (SecurityGroups === undefined || DefaultForAz !== true) return { SubnetId };
     const zone = Placement?.AvailabilityZoneId === undefined && { AvailabilityZone };
     return { SubnetId: undefined, Placement: { ...Placement, ...zone } };
@@ -149,7 +151,10 @@ function networkOf(request: Request, { SubnetId, AvailabilityZone, DefaultForAz 
   return { NetworkInterfaces: [own, ...rest], SubnetId: undefined, SecurityGroupIds: undefined };
 }
 
-/** No disk goes with its instance: Berth deletes none. Some clouds refuse a root disk without a size. */
+/**
+ * Returns the disk mappings with DeleteOnTermination off, because Berth never deletes a disk. Sizes default to the
+ * image's, because some clouds reject a root disk without a size.
+ */
 function disksOf(request: Request, image: Image | undefined): Request["BlockDeviceMappings"] {
   const root = image?.RootDeviceName;
   const stated = (request.BlockDeviceMappings ?? []).map((disk) =>

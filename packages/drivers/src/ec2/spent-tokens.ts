@@ -1,11 +1,12 @@
 /**
- * Client tokens whose instance this host knows to be terminated. EC2 keeps a token for a day but lists its instance for an hour,
- * and after that cannot say whether the instance is gone or too new to be listed. Losing this record only makes a launch wait.
+ * Client tokens whose instance this host knows to be terminated. EC2 keeps a token for a day but lists its terminated
+ * instance for only an hour; after that, a terminated instance looks the same as one that is too new to be listed.
+ * Losing this record only delays a launch.
  */
 import { mkdir, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-/** After this long EC2 may accept the token again, for a new instance. */
+/** Time after which EC2 may accept a token again, for a new instance. */
 const keptMs = 86_400_000;
 
 export class SpentTokens {
@@ -30,7 +31,7 @@ export class SpentTokens {
       for (const old of await readdir(directory)) if (!(await this.has(old))) await rm(join(directory, old));
       await writeFile(join(directory, token), "", { flag: "wx" });
     } catch {
-      // It is recorded already, or cannot be. Neither is a reason to fail the step.
+      // The token is already recorded, or cannot be recorded. Neither is a reason to fail the step.
     }
   }
 }

@@ -1,4 +1,4 @@
-/** What the embedded hypervisor says of itself in libvirt's capabilities format: one x86_64 host that runs every type. */
+/** The embedded hypervisor's capabilities in libvirt's format: one x86_64 host that supports every domain type. */
 export const embeddedCapabilitiesXml = `<capabilities>
   <host>
     <uuid>00000000-0000-4000-8000-000000000000</uuid>

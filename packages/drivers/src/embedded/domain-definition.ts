@@ -18,9 +18,9 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { EmbeddedDefinition } from "./embedded-state.ts";
 
 /**
- * Reads the XML of a definition and prints it the way libvirt's QEMU driver does: sizes in KiB, UUID and MAC addresses
- * made up where absent, machine, clock, emulator, balloon and what happens on power off filled in. A comparison that
- * is blind to such additions on the embedded hypervisor is blind to them on libvirt.
+ * Parses a domain definition and normalizes it as libvirt's QEMU driver does: converts sizes to KiB, generates a
+ * missing UUID and MAC addresses, and adds defaults for the machine, clock, emulator, balloon and lifecycle actions. A
+ * comparison that ignores these additions on the embedded hypervisor therefore ignores them on libvirt too.
  */
 export function readDomainDefinition(xml: string, name: string): { uuid: string; definition: EmbeddedDefinition } {
   const root = parseRoot(xml, "domain", name);
@@ -39,7 +39,10 @@ export function readDomainDefinition(xml: string, name: string): { uuid: string;
   return { uuid, definition };
 }
 
-/** Writes the definition's processors and memory into its XML. @throws AgentError OPERATION_INVALID above the maximum */
+/**
+ * Writes the definition's vCPU count and memory size into its XML.
+ * @throws AgentError OPERATION_INVALID above the maximum
+ */
 export function resizeDefinition(definition: EmbeddedDefinition): EmbeddedDefinition {
   const { vcpus, memoryKib } = definition;
   if (vcpus.current > vcpus.maximum) {
@@ -64,7 +67,7 @@ export function resizeDefinition(definition: EmbeddedDefinition): EmbeddedDefini
   return { ...definition, xml: writeXml(root) };
 }
 
-/** The root of a definition's XML, checked as libvirt does before it looks any further. */
+/** Parses a definition and checks its root element and name, as libvirt does first. */
 export function parseRoot(xml: string, kind: "domain" | "network", name: string): XmlElement {
   const parsed = parseXml(xml);
   if (!parsed.ok) {
@@ -163,7 +166,7 @@ function fillInDevices(devices: XmlElement): XmlElement {
   return childNamed(withEmulator, "memballoon") === undefined ? withChild(withEmulator, balloon) : withEmulator;
 }
 
-/** An address of QEMU's own range, 52:54:00. */
+/** Generates a MAC address in QEMU's range, 52:54:00. */
 export function newMac(): string {
   return `52:54:00:${[...randomBytes(3)].map((byte) => byte.toString(16).padStart(2, "0")).join(":")}`;
 }

@@ -6,8 +6,8 @@ import type { EmbeddedDefinition, EmbeddedDomain, EmbeddedState } from "./embedd
 import { changedWhileRunning } from "./live-changes.ts";
 
 /**
- * What each step does to a domain of the embedded hypervisor, by the rules that libvirt's drivers follow. Every step
- * may be asked again after its effect is there (a pass that was killed between effect and report) and then succeeds.
+ * Applies a step to a domain of the embedded hypervisor, by the rules of libvirt's drivers. Steps are idempotent,
+ * because a convergence run may be killed between a step's effect and its report.
  */
 export function applyDomainStep(state: EmbeddedState, step: DomainStep): void {
   const next = afterStep(state, step);
@@ -15,7 +15,6 @@ export function applyDomainStep(state: EmbeddedState, step: DomainStep): void {
   else state.domains.set(step.domain, next);
 }
 
-/** The domain after the step; undefined when there is none then. */
 function afterStep(state: EmbeddedState, step: DomainStep): EmbeddedDomain | undefined {
   const domain = state.domains.get(step.domain);
   if (step.kind === "define-domain") return defineDomain(state, step.domain, step.xml);
@@ -26,7 +25,7 @@ function afterStep(state: EmbeddedState, step: DomainStep): EmbeddedDomain | und
   return changed(state, domain, step);
 }
 
-/** Steps whose effect is there where the domain is not: a transient one vanishes by stopping. */
+/** Steps that succeed if the domain does not exist. A transient domain, for example, disappears when it stops. */
 const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
   "shutdown-domain",
   "destroy-domain",
@@ -36,7 +35,6 @@ const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
 
 type ExistingDomainStep = Exclude<DomainStep, { kind: "define-domain" }>;
 
-/** The domain after the step; undefined when it vanishes with it. */
 function changed(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDomainStep): EmbeddedDomain | undefined {
   switch (step.kind) {
     case "start-domain":
@@ -44,7 +42,7 @@ function changed(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDom
     case "resume-domain":
       return { ...requireActive(domain), state: "running" };
     case "wake-domain":
-      // Guests of this hypervisor never put themselves to sleep, so only one that is awake already can be meant.
+      // Embedded guests never suspend themselves, so the step is valid only for a guest that is already awake.
       if (domain.state !== "running") throw invalid("domain is not suspended by power management");
       return domain;
     case "suspend-domain":
@@ -77,7 +75,7 @@ function changed(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDom
   }
 }
 
-/** Makes or replaces the definition that the next start uses; a transient domain becomes persistent. */
+/** Creates or replaces the definition that the next start uses. A transient domain becomes persistent. */
 function defineDomain(state: EmbeddedState, name: string, xml: string): EmbeddedDomain {
   const existing = state.domains.get(name);
   const { uuid, definition } = readDomainDefinition(xml, name);
@@ -93,7 +91,7 @@ function defineDomain(state: EmbeddedState, name: string, xml: string): Embedded
   return { name, uuid, state: "shutoff", autostart: false, managedSave: false, inactive: definition };
 }
 
-/** An active domain lives on without its definition until it stops. */
+/** An active domain becomes transient, and exists until it stops. */
 function undefineDomain(domain: EmbeddedDomain): EmbeddedDomain | undefined {
   if (domain.active === undefined) return undefined;
   const { inactive: _, ...rest } = domain;
@@ -112,11 +110,11 @@ function startDomain(state: EmbeddedState, domain: EmbeddedDomain, paused: boole
       throw new AgentError("OPERATION_FAILED", `network '${network}' is not active`);
     }
   }
-  // A managed save image is used up by the start or dropped before it: either way it is gone.
+  // A start either consumes the managed save image or discards it.
   return { ...domain, state: wanted, active: domain.inactive, run: randomUUID(), managedSave: false };
 }
 
-/** The domain once it has stopped; undefined for a transient one, which vanishes. */
+/** Returns the stopped domain, or undefined for a transient domain, which disappears. */
 export function stopDomain(domain: EmbeddedDomain): EmbeddedDomain | undefined {
   if (domain.inactive === undefined) return undefined;
   const { active: _, run: __, ...rest } = domain;

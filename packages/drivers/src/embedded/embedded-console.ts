@@ -1,4 +1,4 @@
-/** An embedded guest's serial console: a shell that knows `hostname` and `yes`. */
+/** An embedded guest's serial console: a shell that supports only `hostname` and `yes`. */
 import { Duplex } from "node:stream";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type ConsoleRequest, notRunning } from "../guest-console.ts";
@@ -33,7 +33,7 @@ class Shell extends Duplex {
   #line = "";
   #previous = "";
   #repeats = false;
-  /** Input waits while its echo is not read. */
+  /** Backpressure: input is held until its echo has been read. */
   #resumeInput: (() => void) | undefined;
 
   constructor(guest: string) {

@@ -1,6 +1,6 @@
 /**
- * The fencing driver for the embedded hypervisor's guests. It shares the state file with the agent, which may be frozen at any
- * moment: a suspend has little patience with the file's lock, and a kill takes no lock at all.
+ * The fence driver for the embedded hypervisor. It shares the state file with the agent, which may be frozen at any
+ * time, so a suspend waits only briefly for the file lock, and a kill takes no lock.
  */
 import { join } from "node:path";
 import type { DeadManObservation } from "@berth/claims";
@@ -11,10 +11,10 @@ import { appendExecutions, monotonicMs } from "./execution-journal.ts";
 import { killRun } from "./killed-runs.ts";
 import { StateStore } from "./state-store.ts";
 
-/** A lock that is held longer is held by a process that does not run. @default 300 ms: over before K1 */
+/** Timeout for the state file's lock; a process that holds the lock longer is frozen. The wait ends before K1. */
 const lockWaitMs = 300;
 
-/** The state file may be created later. */
+/** The state file need not exist yet. */
 export function openEmbeddedFenceDriver(stateDir: string): FenceDriver {
   return new EmbeddedFenceDriver({ store: new StateStore(join(stateDir, "embedded.json"), { lockWaitMs }) });
 }
@@ -51,7 +51,7 @@ class EmbeddedFenceDriver implements FenceDriver {
     }
   }
 
-  /** Guests of this hypervisor lock nothing. */
+  /** Embedded guests hold no disk locks. */
   async releaseDisks(): Promise<"done" | "failed"> {
     return "done";
   }
@@ -60,7 +60,7 @@ class EmbeddedFenceDriver implements FenceDriver {
     return "done";
   }
 
-  /** They have no storage of their own either. */
+  /** Embedded guests have no storage connections. */
   recordStorage(): void {}
 
   sever(): void {}
@@ -101,7 +101,7 @@ class EmbeddedFenceDriver implements FenceDriver {
   }
 }
 
-/** By UUID where that is known, as libvirt finds a domain. */
+/** Finds a domain by UUID if that is known, as libvirt does, and otherwise by name. */
 function find(domains: Iterable<EmbeddedDomain>, { guest, uuid }: NamedGuest): EmbeddedDomain | undefined {
   return [...domains].find((domain) => (uuid === "" ? domain.name === guest : domain.uuid === uuid.toLowerCase()));
 }

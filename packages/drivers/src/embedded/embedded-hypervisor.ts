@@ -23,26 +23,28 @@ import type { StateStore } from "./state-store.ts";
 import { knownDomains, lifecycleDifferences, watchStateFile } from "./state-watch.ts";
 
 export interface EmbeddedDependencies {
-  /** Where the state is kept; shared by every process that opens the same file. */
   readonly store: StateStore;
 }
 
 /**
- * A hypervisor in this process, for trying Berth where there is no libvirt. It runs no code of any guest: it keeps
- * what libvirt would keep, in a file, and answers as libvirt would answer.
+ * An in-process hypervisor for trying Berth without libvirt. It runs no guest code: it keeps libvirt's state in a file
+ * and responds as libvirt would.
  *
  * A guest whose XML has `<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>`
- * does not react to a shutdown request, as a hung guest would.
+ * ignores shutdown requests, like a hung guest.
  */
 export class EmbeddedHypervisor implements Hypervisor {
   readonly uri = "embedded:///";
-  /** Changes that come together share one write of the state file, which grows with the guests: so many may come together. */
+  /**
+   * The limits are high because concurrent changes share one write of the state file, whose size grows with the number
+   * of guests.
+   */
   readonly concurrency: StepConcurrency = { changes: 4096, stops: 4096 };
-  /** A file does not go away. */
+  /** There is no connection that could be lost. */
   readonly alive = true;
   readonly #store: StateStore;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
-  /** What the listeners know, and the state that it was last compared with: own changes reach both, step by step. */
+  /** The domains as last reported to listeners. This process's own steps update the map as they happen. */
   #known = new Map<string, EmbeddedDomain>();
   #compared: EmbeddedState | undefined;
   #unwatch: (() => void) | undefined;
@@ -164,7 +166,9 @@ export class EmbeddedHypervisor implements Hypervisor {
     this.#unwatch = undefined;
   }
 
-  /** Reports this process's own step immediately, so that the file watch finds nothing new. */
+  /**
+   * Reports this process's own step immediately, and updates `#known` so that the file watch does not report it again.
+   */
   #emitOwn({ name, before, after, change }: DomainChange): void {
     if (after === undefined) this.#known.delete(name);
     else this.#known.set(name, after);
@@ -172,7 +176,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     if (change !== undefined && uuid !== undefined) this.#emit({ domain: name, uuid, change });
   }
 
-  /** Reports other processes' changes since the last poll. A read error surfaces at the next query. */
+  /** Reports other processes' changes since the last check. A read error surfaces at the next query instead. */
   #emitForeign(): void {
     let state: EmbeddedState;
     try {
@@ -181,7 +185,7 @@ export class EmbeddedHypervisor implements Hypervisor {
       if (error instanceof AgentError) return;
       throw error;
     }
-    // Only another process's change yields a new state object; this skips comparing all guests.
+    // Only another process's change yields a new state object, so an unchanged object needs no comparison.
     if (state === this.#compared) return;
     this.#compared = state;
     const now = knownDomains(state);
@@ -194,7 +198,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** Where a simulation asks for it, a start takes its time before it has any effect. */
+  /** Waits for the simulated start duration, if one is configured, before the start takes effect. */
   async #startTime(name: string, signal: AbortSignal | undefined): Promise<void> {
     const { startMs } = this.#store.options;
     if (startMs === 0 || this.#store.read().domains.get(name)?.active !== undefined) return;
@@ -205,11 +209,11 @@ export class EmbeddedHypervisor implements Hypervisor {
     }
   }
 
-  /** Waits out the time that a guest has which does not react: the caller then stops it. */
+  /** Waits for the shutdown timeout if the guest ignores the request. The caller then stops the guest. */
   async #graceOf(name: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     const domain = this.#store.read().domains.get(name);
     if (domain?.active === undefined) return;
-    // A paused guest runs no code, so it cannot react either.
+    // A paused guest runs no code, so it also ignores the request.
     if (!domain.active.ignoresShutdown && domain.state === "running") return;
     const stopped = this.#stopOf(name);
     try {
@@ -221,7 +225,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     }
   }
 
-  /** It runs on after it was asked: it does not react, or runs no code. */
+  /** Whether the guest stays active after a shutdown request, because it ignores the request or is paused. */
   #isDeaf(name: string): boolean {
     const domain = this.#store.read().domains.get(name);
     return domain?.active !== undefined && (domain.active.ignoresShutdown || domain.state !== "running");
@@ -300,7 +304,7 @@ function observedDomain(domain: EmbeddedDomain): ObservedDomain {
   };
 }
 
-/** The event that libvirt would send for a step: none where nothing of the domain's life changed. */
+/** Returns the lifecycle event that libvirt would send for a step, or undefined if it would send none. */
 function lifecycleChange(
   before: EmbeddedDomain | undefined,
   after: EmbeddedDomain | undefined,

@@ -1,4 +1,7 @@
-/** Guests of the embedded hypervisor have neither memory nor disks. One byte for each KiB of memory goes over the real link, at the pace of a real move. */
+/**
+ * Simulated live migration. Embedded guests have neither memory nor disks, so one byte per KiB of memory is sent over
+ * the real link, at the pace of a real migration.
+ */
 import { hash } from "node:crypto";
 import { once } from "node:events";
 import { connect, createServer, type Server } from "node:net";
@@ -20,7 +23,7 @@ import type {
 } from "../migration-driver.ts";
 import { readDomainDefinition } from "./domain-definition.ts";
 
-/** MiB/s without a limit: a link of 10 Gbit/s. */
+/** Transfer rate in MiB/s without a bandwidth limit, equivalent to a 10 Gbit/s link. */
 const linkSpeed = 1_100;
 const stepMs = 50;
 
@@ -30,7 +33,7 @@ export class EmbeddedMover implements MigrationDriver {
   readonly #step: { readonly domain: string; readonly reason: string; readonly tag: "live" };
   readonly #aborted = new AbortController();
   #memory: MigrationProgress["memory"] | undefined;
-  /** Listens while a copy is not whole. */
+  /** Listens while an incoming copy is incomplete. */
   #server: Server | undefined;
   #hurries = false;
 
@@ -82,7 +85,7 @@ export class EmbeddedMover implements MigrationDriver {
       startPostCopy: async () => {
         this.#hurries = true;
       },
-      // All is sent before the guest stops.
+      // All data is sent before the guest is paused, so post-copy cannot break.
       isPostCopyBroken: async () => false,
       confirm: () => this.destroy(),
       cancel: () => this.#hypervisor.perform({ kind: "resume-domain", ...this.#step }),

@@ -2,9 +2,9 @@ import { dirname, join } from "node:path";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
-/** What a simulation asks of the embedded hypervisor, in `embedded-options.json` beside its state file. */
+/** Simulation options of the embedded hypervisor, stored in `embedded-options.json` next to its state file. */
 export interface EmbeddedOptions {
-  /** How long a start takes, ms. @default 0; a real guest takes some hundred */
+  /** Duration of a start; a real guest takes several hundred milliseconds. @default 0 */
   readonly startMs: number;
   /** Whether to record when each guest executed (`execution-journal.ts`). @default false */
   readonly journal: boolean;
@@ -14,7 +14,7 @@ export function embeddedOptionsPath(statePath: string): string {
   return join(dirname(statePath), "embedded-options.json");
 }
 
-/** @throws AgentError STATE_FILE_CORRUPT where the file is there and is not what it should be */
+/** @throws AgentError STATE_FILE_CORRUPT if the file exists but cannot be read or parsed */
 export function readEmbeddedOptions(statePath: string): EmbeddedOptions {
   const path = embeddedOptionsPath(statePath);
   const defaults: EmbeddedOptions = { startMs: 0, journal: false };

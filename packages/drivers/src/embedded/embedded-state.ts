@@ -1,13 +1,14 @@
 import type { DomainState } from "@berth/model";
 
 /**
- * What the embedded hypervisor remembers: for each domain and network the definition that the next start uses, the
- * one that runs now, and the flags that libvirt keeps beside them. A record without `inactiveXml` is transient.
+ * The embedded hypervisor's state: for each domain and network, the persistent definition, the live definition and
+ * libvirt's flags. A record without a persistent definition is transient. The records are stored as JSON, so their
+ * field names are fixed.
  */
 export interface EmbeddedState {
   readonly domains: Map<string, EmbeddedDomain>;
   readonly networks: Map<string, EmbeddedNetwork>;
-  /** Volumes by path. No file is made: a guest of the embedded hypervisor has nothing to read it with. */
+  /** Volumes by path. No files are created, since embedded guests never read them. */
   readonly volumes: Map<string, EmbeddedVolume>;
 }
 
@@ -16,7 +17,7 @@ export interface EmbeddedSize {
   readonly memoryKib: { readonly current: number; readonly maximum: number };
 }
 
-/** One domain. Active where it has a definition that runs now, persistent where it has one for the next start. */
+/** A domain. It is active if it has an `active` definition, and persistent if it has an `inactive` one. */
 export interface EmbeddedDomain {
   readonly name: string;
   readonly uuid: string;
@@ -25,20 +26,22 @@ export interface EmbeddedDomain {
   readonly managedSave: boolean;
   readonly inactive?: EmbeddedDefinition;
   readonly active?: EmbeddedDefinition;
-  /** Names one run, from its start to its stop: what a process id is to a real guest. Present while it is active. */
+  /**
+   * Identifies one run from start to stop, as a process ID does for a real guest. Present while the domain is active.
+   */
   readonly run?: string;
 }
 
-/** A definition as libvirt would print it, with the numbers that a bulk call needs. */
+/** A definition as libvirt would print it, with the sizes that `observe` reports. */
 export interface EmbeddedDefinition extends EmbeddedSize {
   readonly xml: string;
   /** Networks that must be active before the guest starts. */
   readonly networks: readonly string[];
-  /** The guest does not answer the power button. */
+  /** The guest ignores the power button. */
   readonly ignoresShutdown: boolean;
 }
 
-/** One network: active and persistent by the same rule as a domain. */
+/** A network. It is active if it has `activeXml`, and persistent if it has `inactiveXml`. */
 export interface EmbeddedNetwork {
   readonly name: string;
   readonly uuid: string;
@@ -49,7 +52,7 @@ export interface EmbeddedNetwork {
 
 export interface EmbeddedVolume {
   readonly path: string;
-  /** Absent: as large as the backing image. */
+  /** If absent, the volume is as large as its backing image. */
   readonly capacityBytes?: number;
   readonly backing?: string;
 }

@@ -1,9 +1,9 @@
 /**
- * When each embedded guest executed, by the machine's monotonic clock, which all processes of a simulation share. Two hosts'
- * journals side by side show for how long a guest executed on both.
+ * A log of when each embedded guest executed, by the machine's monotonic clock, which all processes of a simulation
+ * share. Comparing two hosts' logs shows how long a guest executed on both.
  *
- * A beginning is written before the state file says so and an end after it does: whatever happens in between, an interval is
- * too long rather than too short, and an overlap is over-reported rather than missed.
+ * A start is logged before the state file is written, and an end after it. Whatever happens in between, an interval can
+ * only be too long, so an overlap is over-reported rather than missed.
  */
 import { appendFileSync, closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { EmbeddedState } from "./embedded-state.ts";
@@ -13,7 +13,7 @@ export interface ExecutionEntry {
   readonly ms: number;
   readonly guest: string;
   readonly run: string;
-  /** `killed` and `stopped` end the run for good; after `suspended` it may execute again. */
+  /** `killed` and `stopped` end the run permanently; after `suspended` it may execute again. */
   readonly change: "executes" | "suspended" | "stopped" | "killed";
 }
 
@@ -25,7 +25,9 @@ export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000;
 }
 
-/** Appends lines in one write, so that those of several processes do not mix. Throws what the file system throws. */
+/**
+ * Appends entries in one write, so that lines of different processes do not interleave. File system errors propagate.
+ */
 export function appendExecutions(statePath: string, entries: readonly ExecutionEntry[]): void {
   if (entries.length === 0) return;
   const text = entries.map((entry) => `${JSON.stringify(entry)}\n`).join("");
@@ -66,7 +68,7 @@ export function executionChanges(
   return { begins, ends };
 }
 
-/** Reads a journal from a byte on. A line that is still being written is left for the next time. */
+/** Reads the execution log from a byte offset. An incomplete last line is left for the next call. */
 export function readExecutions(
   statePath: string,
   fromByte = 0,

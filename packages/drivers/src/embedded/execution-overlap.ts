@@ -1,7 +1,9 @@
-/** For how long guests executed on two hosts at once: intervals from each host's journal, laid over each other. */
+/**
+ * Computes how long guests executed on two hosts at once, by overlaying the intervals from each host's execution log.
+ */
 import type { ExecutionEntry } from "./execution-journal.ts";
 
-/** One stretch in which a guest executed on a host. `toMs` is absent while it still does. */
+/** An interval in which a guest executed on a host. `toMs` is absent while the guest is still executing. */
 export interface ExecutionInterval {
   readonly host: string;
   readonly guest: string;
@@ -17,14 +19,13 @@ export interface ExecutionOverlap {
   readonly durationMs: number;
 }
 
-/** The intervals of one host, in the order of their beginnings. */
 export function executionIntervals(host: string, entries: readonly ExecutionEntry[]): readonly ExecutionInterval[] {
   const done: ExecutionInterval[] = [];
   const open = new Map<string, ExecutionInterval>();
   const ended = new Set<string>();
   for (const { ms, guest, run, change } of entries) {
     if (change === "executes") {
-      // A kill waits for no lock, so its line may come before that of a resume which it made void.
+      // A kill takes no lock, so its entry may precede that of a resume that the kill voided.
       if (!ended.has(run) && !open.has(run)) open.set(run, { host, guest, run, fromMs: ms });
       continue;
     }
@@ -37,7 +38,7 @@ export function executionIntervals(host: string, entries: readonly ExecutionEntr
   return [...done, ...open.values()].toSorted((left, right) => left.fromMs - right.fromMs);
 }
 
-/** Every pair of intervals of one guest on different hosts that share some time. `nowMs` ends those that are open. */
+/** Returns every pair of overlapping intervals of one guest on different hosts. Open intervals end at `nowMs`. */
 export function executionOverlaps(intervals: readonly ExecutionInterval[], nowMs: number): readonly ExecutionOverlap[] {
   const overlaps: ExecutionOverlap[] = [];
   for (const ofGuest of Map.groupBy(intervals, ({ guest }) => guest).values()) {

@@ -1,7 +1,7 @@
 /**
- * Kills that wait for no other process. A dead-man must be able to end a guest while the agent that holds the state file's lock is
- * frozen, as a SIGKILL ends a QEMU without asking libvirtd. So a kill is one appended line, the name of the run, in a file
- * beside the state; each reader of the state counts such a run as stopped, whatever the state says.
+ * Lock-free kills. The dead-man must be able to kill a guest while a frozen agent holds the state file's lock, just as
+ * SIGKILL ends QEMU without libvirtd. A kill therefore appends the run's ID to a file next to the state file, and every
+ * reader counts such a run as stopped, whatever the state file says.
  */
 import { appendFileSync } from "node:fs";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -12,12 +12,12 @@ export function killedRunsPath(statePath: string): string {
   return `${statePath}.kills`;
 }
 
-/** Ends a run for good. Throws what the file system throws. */
+/** Ends a run permanently. File system errors propagate. */
 export function killRun(statePath: string, run: string): void {
   appendFileSync(killedRunsPath(statePath), `${run}\n`, { mode: 0o600 });
 }
 
-/** Takes the killed runs out of a state that was just read. */
+/** Stops the domains of killed runs in a state that was just read. */
 export function applyKills(statePath: string, state: EmbeddedState): void {
   const killed = readKills(statePath);
   if (killed.size === 0) return;

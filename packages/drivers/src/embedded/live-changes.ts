@@ -1,4 +1,3 @@
-/** What changes in a guest or network of the embedded hypervisor while it runs: its definition of now, which is all that there is of it. */
 import {
   attributeOf,
   childNamed,
@@ -16,13 +15,16 @@ import {
 import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** Steps that change what runs without a word on its size. */
+/** Steps that change a running guest, other than its vCPU count and memory size. */
 export type EmbeddedLiveStep = Extract<
   DomainStep,
   { kind: "change-device" | "set-metadata" | "limit-disk" | "limit-guest" | "set-iothreads" | "pin-thread" }
 >;
 
-/** The XML of what runs after the step. @throws AgentError NOT_FOUND where a device is not there */
+/**
+ * Returns the live XML after the step.
+ * @throws AgentError NOT_FOUND if a device does not exist
+ */
 export function changedWhileRunning(xml: string, step: EmbeddedLiveStep): string {
   const root = rootOf(xml);
   const devices = childNamed(root, "devices") ?? newElement("devices");

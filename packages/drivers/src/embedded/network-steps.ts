@@ -4,19 +4,18 @@ import type { EmbeddedNetwork, EmbeddedState } from "./embedded-state.ts";
 import { changedNetwork } from "./live-changes.ts";
 import { readNetworkDefinition } from "./network-definition.ts";
 
-/** What each step does to a network of the embedded hypervisor; asked again after its effect is there, it succeeds. */
+/** Applies a step to a network of the embedded hypervisor. Steps are idempotent. */
 export function applyNetworkStep(state: EmbeddedState, step: NetworkStep): void {
   const next = afterStep(state, step);
   if (next === undefined) state.networks.delete(step.network);
   else state.networks.set(step.network, next);
 }
 
-/** The network after the step; undefined when there is none then. */
 function afterStep(state: EmbeddedState, step: NetworkStep): EmbeddedNetwork | undefined {
   const network = state.networks.get(step.network);
   if (step.kind === "define-network") return defineNetwork(state, step.network, step.xml);
   if (network !== undefined) return changed(network, step);
-  // A transient network vanishes by stopping, and an undefined one is gone.
+  // Both steps may have taken effect already: a transient network disappears when it stops.
   if (step.kind === "undefine-network" || step.kind === "stop-network") return undefined;
   throw new AgentError("NOT_FOUND", `no network with matching name '${step.network}'`);
 }

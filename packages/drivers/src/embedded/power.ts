@@ -1,9 +1,8 @@
-/** What a power cut and a boot do to the guests of an embedded hypervisor: nothing runs after the one, autostart after the other. */
 import { stopDomain } from "./domain-steps.ts";
 import { applyNetworkStep } from "./network-steps.ts";
 import type { StateStore } from "./state-store.ts";
 
-/** Every guest and network is gone at once; definitions stay, as they are on a disk. */
+/** Stops every guest and network at once. Persistent definitions remain, as they would on disk. */
 export function cutPower(store: StateStore): Promise<void> {
   return store.change((state) => {
     for (const domain of [...state.domains.values()].filter(({ active }) => active !== undefined)) {
@@ -19,7 +18,7 @@ export function cutPower(store: StateStore): Promise<void> {
   });
 }
 
-/** What libvirtd does when it starts with the host: networks marked so come up. Guests that Berth promises are never marked. */
+/** Starts the autostart networks, as libvirtd does at boot. Guests that Berth manages never have autostart set. */
 export function bootNetworks(store: StateStore): Promise<void> {
   return store.change((state) => {
     for (const network of [...state.networks.values()]) {
@@ -29,7 +28,7 @@ export function bootNetworks(store: StateStore): Promise<void> {
   });
 }
 
-/** The network `default`, as libvirt installs it, but already started. */
+/** Adds the network `default` as libvirt installs it, and starts it. */
 export function addDefaultNetwork(store: StateStore): Promise<void> {
   const step = { network: "default", reason: "simulation", tag: "live" } as const;
   const xml = "<network><name>default</name><forward mode='nat'/><ip address='192.168.122.1' prefix='24'/></network>";

@@ -12,15 +12,18 @@ import {
 } from "./embedded-state.ts";
 
 /**
- * The state as one file: a header line with the format and a checksum, then the state as JSON. Whatever is not exactly
- * what Berth wrote is refused: reading a damaged file as empty would make every guest of it "absent" and start it anew.
+ * The state file: a header line with the format and a checksum, followed by the state as JSON. A damaged file is
+ * rejected, because treating it as empty would make all its guests look absent and start them again.
  */
 const format = "berth-embedded-1";
 
-/** Which write of the file a state was read from; equal stamps mean that no process wrote since. */
+/** Identifies one version of the state file. Equal stamps mean that no process has written the file in between. */
 export type FileStamp = string;
 
-/** The state in the file with its stamp; the empty state where there is no file. @throws AgentError STATE_FILE_CORRUPT */
+/**
+ * Returns the state and the file's stamp, or an empty state if there is no file.
+ * @throws AgentError STATE_FILE_CORRUPT
+ */
 export function readStateFile(path: string): { state: EmbeddedState; stamp: FileStamp } {
   const stamp = stampOf(path);
   if (stamp === "") return { state: emptyState(), stamp };
@@ -38,7 +41,7 @@ export function writeStateFile(path: string, state: EmbeddedState): FileStamp {
   return stampOf(path);
 }
 
-/** The stamp of the file as it is now; empty where there is none. */
+/** Returns the file's current stamp, or an empty string if the file does not exist. */
 export function stampOf(path: string): FileStamp {
   const status: BigIntStats | undefined = statSync(path, { bigint: true, throwIfNoEntry: false });
   return status === undefined ? "" : `${status.ino} ${status.mtimeNs} ${status.size}`;
@@ -54,7 +57,7 @@ function parseState(path: string, text: string): EmbeddedState {
       remedy: "restore the file, or move it away to begin with no guests",
     });
   }
-  // The checksum says that Berth wrote this text, so its shape is the one of `writeStateFile`.
+  // The checksum shows that `writeStateFile` wrote this JSON, so its shape needs no validation.
   const content = JSON.parse(body) as {
     domains: EmbeddedDomain[];
     networks: EmbeddedNetwork[];

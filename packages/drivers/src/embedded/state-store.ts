@@ -20,14 +20,16 @@ interface PendingChange {
   readonly reject: (error: unknown) => void;
 }
 
-/** That many changes are worth a write at once. @default 32: applying them takes as long as writing a thousand guests */
+/**
+ * Number of pending changes that are written without delay. Applying 32 changes takes as long as writing a thousand
+ * guests.
+ */
 const worthWriting = 32;
 
 /**
- * The state file with its lock, for any number of processes. Changes that wait at the same moment are applied together and
- * cost one write: the promise of each settles only after its effect is on the disk, so a process killed at any point has
- * lost nothing that it had reported. Between taking the lock and giving it back nothing is waited for: a process that is
- * stopped while it waits keeps no other process out.
+ * The state file and its lock, shared by any number of processes. Pending changes are batched into one write, and each
+ * change's promise settles only after that write, so a killed process loses nothing that it has reported. Nothing is
+ * awaited while the lock is held, so a process that is stopped while it waits blocks no other process.
  */
 export class StateStore {
   readonly path: string;
@@ -45,19 +47,18 @@ export class StateStore {
     this.#lockWaitMs = init.lockWaitMs;
   }
 
-  /** What a simulation asks of this hypervisor; read once. */
   get options(): EmbeddedOptions {
     this.#options ??= readEmbeddedOptions(this.path);
     return this.#options;
   }
 
   /**
-   * The state as of now, changes of other processes included. Do not change it: use {@link change}.
+   * Returns the current state, including other processes' changes. Modify it only through {@link change}.
    * @throws AgentError STATE_FILE_CORRUPT, STATE_FILE_UNAVAILABLE
    */
   read(): EmbeddedState {
     try {
-      // Kills are read first: one that arrives between the two reads is found by the next call.
+      // The kill file's stamp is read first, so a kill that arrives between the two reads is found by the next call.
       const killStamp = stampOf(killedRunsPath(this.path));
       const known = this.#state;
       if (known !== undefined && killStamp === this.#killStamp && stampOf(this.path) === this.#stamp) return known;
@@ -72,11 +73,12 @@ export class StateStore {
     }
   }
 
-  /** Applies a change under the lock and writes it. What `apply` throws rejects this change alone. */
+  /** Applies a change under the lock and writes it. If `apply` throws, only this change is rejected. */
   change(apply: (state: EmbeddedState) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ apply, resolve, reject });
-      // Begun in a later turn: a flush that failed at once would end before it stands here, and never be forgotten.
+      // The flush is deferred: if it failed synchronously, it would clear `#flushing` before this assignment, and the
+      // field would stay set forever.
       this.#flushing ??= Promise.resolve().then(() => this.#flush());
     });
   }
@@ -96,16 +98,16 @@ export class StateStore {
         } finally {
           lock.release();
         }
-        // Lets those who waited for this batch ask for their next change, so that it joins the next batch.
+        // Yield, so that this batch's callers can add their next changes to the next batch.
         const tookMs = performance.now() - began;
         await new Promise(setImmediate);
-        // Where changes come a few at a time, writing takes half of the time and no more.
+        // If changes arrive only a few at a time, this delay limits writing to half of the time.
         if (this.#waiting.length > 0 && this.#waiting.length < worthWriting) await delay(tookMs);
       }
     } catch (error) {
       for (const change of this.#waiting.splice(0)) change.reject(stateFileError(this.path, error));
     } finally {
-      // In the same turn in which nothing was found waiting: a change that comes later begins a new flush.
+      // Cleared in the same tick in which the queue was found empty, so a later change starts a new flush.
       this.#flushing = undefined;
     }
   }
@@ -119,7 +121,7 @@ export class StateStore {
       if (applied.length > 0) this.#write(state, before);
       for (const change of applied) change.resolve();
     } catch (error) {
-      // Memory is ahead of the disk now, so reload next time.
+      // The cached state may contain unwritten changes, so the next read reloads it.
       this.#state = undefined;
       for (const change of batch) change.reject(stateFileError(this.path, error));
     }
@@ -146,7 +148,7 @@ export class StateStore {
   }
 }
 
-/** A change checks before it changes anything, so one that throws has left the state as it was. */
+/** A change validates before it modifies anything, so a change that throws leaves the state intact. */
 function applyOrReject(change: PendingChange, state: EmbeddedState): boolean {
   try {
     change.apply(state);

@@ -1,6 +1,6 @@
 /**
- * Changes that other processes make to a state file, as lifecycle events: the kernel tells that the file was replaced, and what
- * is in it now is compared with what was known.
+ * Turns other processes' changes of the state file into lifecycle events. A file watch reports that the file was
+ * replaced, and the new state is compared with the previous one.
  */
 import { watch } from "node:fs";
 import { basename, dirname } from "node:path";
@@ -10,24 +10,26 @@ import type { LifecycleEvent } from "../hypervisor.ts";
 import type { EmbeddedDomain, EmbeddedState } from "./embedded-state.ts";
 import { killedRunsPath } from "./killed-runs.ts";
 
-/** The kernel drops notices when too many come at once; a look in passing finds what was dropped. @default 1 s */
+/** Interval of the fallback poll, needed because the kernel drops file notifications when its queue overflows. */
 const pollMs = 1_000;
 
 export type KnownDomains = ReadonlyMap<string, EmbeddedDomain>;
 
-/** A copy that later changes of the state do not reach. */
+/** Returns a copy of the domain map that later state changes do not affect. */
 export function knownDomains(state: EmbeddedState): Map<string, EmbeddedDomain> {
   return new Map(state.domains);
 }
 
-/** Calls back whenever the state file, or the kills beside it, may have changed; returns the function that ends it. */
+/**
+ * Calls `onChange` whenever the state file or its kill file may have changed. Returns a function that stops watching.
+ */
 export function watchStateFile(path: string, onChange: () => void): () => void {
   makeStateDirectory(path);
   const names = new Set([basename(path), basename(killedRunsPath(path))]);
   const watcher = watch(dirname(path), { persistent: false }, (_kind, name) => {
     if (name === null || names.has(name)) onChange();
   });
-  // A folder that is taken away under the watch: the timer goes on, and finds no guests there.
+  // If the watched directory is removed, the poll continues and finds no guests.
   watcher.on("error", () => watcher.close());
   const ticks = new WallTicks(pollMs, onChange);
   return () => {
@@ -36,7 +38,7 @@ export function watchStateFile(path: string, onChange: () => void): () => void {
   };
 }
 
-/** The events that lead from what was known to what is there now, each domain's in the order of its life. */
+/** Returns the lifecycle events that lead from `before` to `after`, in lifecycle order for each domain. */
 export function lifecycleDifferences(before: KnownDomains, after: KnownDomains): readonly LifecycleEvent[] {
   const names = new Set([...before.keys(), ...after.keys()]);
   return [...names].flatMap((name) => {

@@ -1,30 +1,32 @@
-/** Decides which virtual machine a name stands for, and whether its state is known. */
+/** Decides which virtual machine a guest name refers to, and whether its state is known. */
 import { childrenNamed, descend } from "@berth/domain-xml";
 import type { DomainState } from "@berth/model";
 import { type ManagedObject, nameOf, type ObjectProperties, textAt, textIn } from "./vsphere-objects.ts";
 
 export interface ListedGuest {
   readonly name: string;
-  /** Empty if its configuration cannot be read. */
+  /** Empty if the machine's configuration cannot be read. */
   readonly uuid: string;
   readonly state: DomainState;
-  /** Present exactly if the state is `unknown`. */
+  /** Present if and only if the state is `unknown`. */
   readonly unknownReason?: string;
   readonly vcpus: number;
   readonly memoryKib: number;
   readonly object: ManagedObject;
-  /** The id of its ESX host. */
   readonly host: string;
-  /** The name of its `.vmx` file without the extension, which a rename leaves as it is. Empty if unknown. */
+  /**
+   * The name of the machine's `.vmx` file without the extension; renaming the machine does not change it. Empty if
+   * unknown.
+   */
   readonly fileStem: string;
   readonly isTemplate: boolean;
-  /** The standby of a Fault Tolerance pair, which has the name of its primary and follows it. */
+  /** Whether the machine is the standby of a Fault Tolerance pair, which has the same name as its primary. */
   readonly isSecondary: boolean;
 }
 
 /** The part of the inventory that the URI names. */
 export interface GuestScope {
-  /** The ids of the machines in the datacenter. Absent if the server has no other. */
+  /** The datacenter and the IDs of its machines. Absent for a standalone ESX host, which has only one datacenter. */
   readonly datacenter?: { readonly name: string; readonly machines: ReadonlySet<string> } | undefined;
   /** The cluster or host, if the URI names one. */
   readonly compute?: { readonly name: string; readonly hosts: ReadonlySet<string> } | undefined;
@@ -50,11 +52,11 @@ export const listPaths = [
 const states: Readonly<Record<string, DomainState>> = {
   poweredOn: "running",
   poweredOff: "shutoff",
-  // Its memory is in a file, and the guest goes on from there: what other hypervisors call paused.
+  // A suspended guest resumes from its memory file, so it corresponds to a paused guest on other hypervisors.
   suspended: "paused",
 };
 
-/** In these connection states, `runtime.powerState` is only the last one that vSphere saw. */
+/** Explanations for the connection states in which `runtime.powerState` is only the last state that vSphere saw. */
 const connectionFaults: Readonly<Record<string, string>> = {
   disconnected: "vCenter has no connection to its host; reconnect the host",
   orphaned: "its host no longer has it registered; register it again, or remove it from the inventory",
@@ -83,7 +85,7 @@ export function listedGuest(found: ObjectProperties): ListedGuest {
   return reason === undefined ? guest : unknown(guest, reason);
 }
 
-/** Why vSphere's data about a machine cannot be relied on, if so. */
+/** Returns why vSphere's data about a machine is unreliable, or undefined if it is reliable. */
 export function whyUnreliable(found: ObjectProperties): string | undefined {
   const connection = textAt(found, "runtime.connectionState");
   if (connection !== "connected" && connection !== "")
@@ -95,7 +97,10 @@ export function whyUnreliable(found: ObjectProperties): string | undefined {
   return pendingQuestion(found);
 }
 
-/** A question halts the guest and its tasks. Berth never answers, since a wrong answer can change the guest's identity or lose data. */
+/**
+ * Describes a pending vSphere question, which blocks the guest and its tasks. Berth never answers a question, since a
+ * wrong answer can change the guest's identity or lose data.
+ */
 export function pendingQuestion({ properties }: ObjectProperties): string | undefined {
   const question = properties.get(questionPath);
   if (question === undefined) return undefined;
@@ -120,7 +125,10 @@ export function mayBeGuest({ uuid, name, fileStem }: ListedGuest, guest: string)
   return uuid === "" && (fileStem === guest || (fileStem === "" && placeholderName.test(name)));
 }
 
-/** One guest per name, without templates. Names are unique only within a folder, and a guest can be moved out of the scope. */
+/**
+ * Returns one guest per name, excluding templates. Names are unique only within a folder, and a guest can be moved out
+ * of the scope.
+ */
 export function guestsByName(all: readonly ListedGuest[], scope: GuestScope): ReadonlyMap<string, ListedGuest> {
   const guests = all.filter(({ isTemplate }) => !isTemplate);
   const groups = [...Map.groupBy(guests, ({ name }) => name)];
@@ -149,10 +157,10 @@ function chooseAmong(all: readonly ListedGuest[], scope: GuestScope): ListedGues
   return unknown(guest, `a copy of it may be running ${where}; remove or rename one`);
 }
 
-/** The part of the scope that a machine is not in, if any. */
+/** Returns the datacenter, cluster or host of the scope that a machine is outside of, if any. */
 function leftPlace({ object, host }: ListedGuest, { datacenter, compute }: GuestScope): string | undefined {
   if (datacenter?.machines.has(object.id) === false) return `the datacenter ${datacenter.name}`;
-  // One without a host cannot be ruled out.
+  // A machine with an unknown host may be inside the scope.
   return host !== "" && compute?.hosts.has(host) === false ? compute.name : undefined;
 }
 

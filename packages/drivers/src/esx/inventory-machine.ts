@@ -1,4 +1,7 @@
-/** A guest as vSphere's inventory has it, in the words of its definition; its devices are kept as they were told, to be changed with all that they are. */
+/**
+ * Converts a guest in vSphere's inventory to a `Machine`. The original device elements are kept, because a change must
+ * send a device back with all its properties.
+ */
 import {
   type CardModel,
   childNamed,
@@ -61,7 +64,7 @@ const busOf: Readonly<Record<string, DriveBus>> = {
   ...Object.fromEntries(Object.values(scsiTypes).map((type) => [type, "scsi" as const])),
 };
 
-/** @param networkNames of port groups of a vCenter's distributed switches, by their keys */
+/** @param networkNames names of a vCenter's distributed port groups, by key */
 export function readInventory(found: ObjectProperties, networkNames: ReadonlyMap<string, string>): InventoryMachine {
   const text = (path: string) => textAt(found, path);
   const devices = elementsOf(found.properties.get("config.hardware.device") ?? nothing);
@@ -110,7 +113,10 @@ function driveOf(device: XmlElement, controllers: readonly InventoryController[]
   return [[drive, device] as const];
 }
 
-/** A drive's files, newest first. Each snapshot adds a delta whose `parent` is the file before it, for every type of backing. */
+/**
+ * Returns a drive's files, newest first. For every type of backing, each snapshot adds a delta file whose `parent` is
+ * the previous file.
+ */
 export function backingChain(device: XmlElement): readonly string[] {
   const files: string[] = [];
   for (let link = childNamed(device, "backing"); link !== undefined; link = childNamed(link, "parent"))

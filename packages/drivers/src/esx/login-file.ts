@@ -1,5 +1,3 @@
-/** User and password for vSphere, from a file that no one else can read. */
-
 import type { Stats } from "node:fs";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
@@ -10,20 +8,23 @@ import { z } from "zod";
 export interface VsphereLogin {
   readonly user: string;
   readonly password: string;
-  /** Changes whenever the file is written or replaced, and reveals no password. */
+  /** Changes whenever the file is written or replaced, and reveals nothing about the password. */
   readonly version: string;
 }
 
 const shape = z.strictObject({ user: z.string().min(1), password: z.string() });
 
-/** Reads it anew for each login, so that a changed password needs no restart. @throws AgentError HYPERVISOR_UNREACHABLE */
+/**
+ * Reads the credentials. Called for each login, so that a changed password needs no restart.
+ * @throws AgentError HYPERVISOR_UNREACHABLE
+ */
 export function readLogin(path: string): VsphereLogin {
   const { text, version } = readPrivately(path);
   let content: unknown;
   try {
     content = parse(text);
   } catch {
-    // A parser quotes the line with its mistake, which may be the password.
+    // The parser's error is dropped: it quotes the offending line, which may contain the password.
   }
   const login = shape.safeParse(content);
   if (login.success) return { ...login.data, version };
@@ -34,7 +35,7 @@ export function readLogin(path: string): VsphereLogin {
   );
 }
 
-/** Looked at and read through one descriptor: no other process can put another file in between. */
+/** Checks and reads the file through one descriptor, so that it cannot be swapped in between. */
 function readPrivately(path: string): { text: string; version: string } {
   let version = "";
   const inspect = ({ uid, mode, ino, ctimeMs, size }: Stats) => {

@@ -9,20 +9,26 @@ import { readLogin, type VsphereLogin } from "./login-file.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 
-/** Longer than a lockout, so that a correct password that was refused during one succeeds at its next attempt. */
+/**
+ * Delay before retrying rejected credentials. It exceeds the lockout, so that a correct password that was rejected
+ * during a lockout succeeds at the next attempt.
+ */
 const retryAfterMs = 30 * 60_000;
 
 const refusalShape = z.object({ version: z.string(), at: z.number(), message: z.string() });
 type Refusal = z.infer<typeof refusalShape>;
 
-/** By server and login file. They outlive connections, since each pass opens a new one after a failure. */
+/**
+ * Rejected logins by server and login file. They outlive connections, since each convergence run reconnects after a
+ * failure.
+ */
 const refusals = new Map<string, Refusal>();
 const attempts = new Map<string, Promise<unknown>>();
 
 /**
- * Calls `logIn`, unless the server recently refused this version of the login file.
+ * Calls `logIn`, unless the server recently rejected this version of the login file.
  *
- * @param stateDir where a refusal is recorded for other processes, such as the next `berth converge`
+ * @param stateDir where a rejection is recorded for other processes, such as the next `berth converge`
  * @throws AgentError HYPERVISOR_UNREACHABLE
  */
 export function guardedLogin(
@@ -50,7 +56,7 @@ export function guardedLogin(
     }
     recordRefusal(file, undefined);
   };
-  // One at a time, or connections that open together would each use up an attempt.
+  // Logins are serialized; otherwise each concurrently opened connection would use up an attempt.
   const next = (attempts.get(key) ?? Promise.resolve()).then(attempt, attempt);
   attempts.set(key, next);
   return next;
@@ -70,7 +76,7 @@ function recordRefusal(file: string | undefined, refusal: Refusal | undefined): 
     if (refusal === undefined) rmSync(file, { force: true });
     else writeFileSync(file, JSON.stringify(refusal), { mode: 0o600 });
   } catch {
-    // This process still remembers it, and the refusal is the error to report.
+    // The write error is ignored: this process still remembers the rejection, which is the error to report.
   }
 }
 

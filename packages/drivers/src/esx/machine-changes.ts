@@ -1,6 +1,6 @@
 /**
- * From what a guest is to what it should be, as vSphere's API wants it: `VirtualMachineConfigSpec`, whose parts have a fixed order. Files are
- * never made and never deleted here: a disk that goes from the guest stays in its datastore.
+ * Computes the `VirtualMachineConfigSpec` that turns a guest's current configuration into the desired one. The spec's
+ * elements have a fixed order. No files are created or deleted: a detached disk stays in its datastore.
  */
 import {
   childNamed,
@@ -16,14 +16,14 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { backingChain, cardTypes, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
 import { encodeName } from "./vsphere-objects.ts";
 
-/** How a card is plugged into the port group of a name: its `<backing>`. */
+/** Returns the `<backing>` element that connects a NIC to the named port group. */
 export type CardBacking = (network: string) => XmlElement;
 
 /**
- * The parts of the specification; none where nothing is to be changed.
+ * Returns the elements of the spec, or none if nothing needs to change.
  *
- * @param now undefined for a guest that is to be made
- * @throws AgentError CHANGE_WAITS for what vSphere does not change in a guest that is there
+ * @param current undefined for a guest that is to be created
+ * @throws AgentError CHANGE_WAITS for changes that vSphere cannot make to an existing guest
  */
 export function machineChanges(wanted: Machine, now: InventoryMachine | undefined, backing: CardBacking): XmlElement[] {
   const before = now?.machine;
@@ -42,7 +42,7 @@ export function machineChanges(wanted: Machine, now: InventoryMachine | undefine
   ];
 }
 
-/** Policy may name a disk by any file of its snapshot chain. */
+/** Returns the drives to detach and to attach. Policy may name a disk by any file of its snapshot chain. */
 export function driveChanges(wanted: Machine, now: InventoryMachine | undefined) {
   const present = [...(now?.drives ?? [])];
   const matches = ([drive, device]: (typeof present)[number], other: MachineDrive) =>
@@ -65,7 +65,10 @@ export function refuseDiskLoss({ detached, attached }: ReturnType<typeof driveCh
   }
 }
 
-/** An ESX host starts no guest with an address beyond VMware's range, unless it is told not to look. Source: libvirt.org/drvesx.html */
+/**
+ * Disables the MAC address check for new NICs whose address is outside VMware's range; ESX would otherwise refuse to
+ * start the guest. Source: libvirt.org/drvesx.html
+ */
 function ownAddresses({ cards }: Machine, before: Machine | undefined): readonly XmlElement[] {
   const known = new Set(before?.cards.map(({ mac }) => mac));
   return cards.flatMap(({ mac }, index) => {
@@ -81,7 +84,7 @@ class DeviceChanges {
   readonly #wanted: Machine;
   readonly #now: InventoryMachine | undefined;
   readonly #backing: CardBacking;
-  /** Keys of new devices are negative until the server has given them others. */
+  /** New devices have temporary negative keys until the server assigns real ones. */
   #key = -100;
   readonly #controllers = new Map<string, number>();
 
@@ -135,7 +138,7 @@ class DeviceChanges {
     if (kind === "disk") {
       const mode = newElement("diskMode", {}, ["persistent"]);
       const backing = newElement("backing", { "xsi:type": "VirtualDiskFlatVer2BackingInfo" }, [fileName(file), mode]);
-      // Of a disk that is there already the server knows the size.
+      // The capacity can be 0, because the server knows the size of an existing disk.
       return newElement("device", { "xsi:type": "VirtualDisk" }, [key, backing, ...place, value("capacityInKB", 0)]);
     }
     const backing =
@@ -149,7 +152,7 @@ class DeviceChanges {
     return newElement("device", { "xsi:type": "VirtualCdrom" }, parts);
   }
 
-  /** A card is known by its address, and one without by its place among the others. */
+  /** Matches NICs by MAC address, and NICs without one by position. */
   #cards(): readonly XmlElement[] {
     const left = new Map(this.#now?.cards ?? []);
     const take = (fits: (card: MachineCard) => boolean) => {
@@ -189,7 +192,7 @@ class DeviceChanges {
 
 const inVsphere = "change it in vSphere, or delete the guest and create it again";
 
-/** Every guest has these from the start. */
+/** The two IDE controllers that every guest is created with. */
 const idePair = [
   { bus: "ide", index: 0, key: 200 },
   { bus: "ide", index: 1, key: 201 },
@@ -212,10 +215,10 @@ function change(operation: "add" | "edit" | "remove", device: XmlElement): XmlEl
   return newElement("deviceChange", type, [newElement("operation", {}, [operation]), device]);
 }
 
-/** What the server told of a device, to be sent back. */
+/** Renames a device element from the server, so that it can be sent back in a spec. */
 const asDevice = (told: XmlElement): XmlElement => ({ ...told, name: "device" });
 
-/** A part in the place of the one that is there: their order counts. */
+/** Replaces the child element of the same name in place, because element order matters. */
 function withPart(device: XmlElement, part: XmlElement): XmlElement {
   const at = childNamed(device, part.name);
   return { ...device, children: device.children.map((node) => (node === at ? part : node)) };

@@ -1,4 +1,3 @@
-/** Guests that an ESX host starts by itself when it boots. */
 import { childNamed, elementsOf, newElement, textOf } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import { type ManagedObject, objectIn, reference, textAt, textIn } from "./vsphere-objects.ts";
@@ -23,7 +22,7 @@ export class StartWithHost {
     return new Set(starting.map((entry) => textIn(entry, "key")));
   }
 
-  /** @throws AgentError OPERATION_FAILED where the guest's host has no such list */
+  /** @throws AgentError OPERATION_FAILED if the guest's host has no autostart list */
   async set(guest: ManagedObject, starts: boolean): Promise<void> {
     const [found] = await this.#session.retrieve([guest], "VirtualMachine", ["runtime.host"]);
     const host = textOf(found?.properties.get("runtime.host") ?? newElement("none"));
@@ -41,7 +40,7 @@ export class StartWithHost {
       newElement("stopDelay", {}, ["-1"]),
       newElement("stopAction", {}, ["systemDefault"]),
     ]);
-    // The list counts only where the host is told to heed it.
+    // The list takes effect only if autostart is enabled on the host.
     const heed = newElement("defaults", {}, [newElement("enabled", {}, ["true"])]);
     await this.#session.call("ReconfigureAutostart", manager, [
       newElement("spec", {}, starts ? [heed, entry] : [entry]),
@@ -61,8 +60,8 @@ export class StartWithHost {
   }
 }
 
-/** A host that does not respond must not fail the observation of all others. Its own guests are unknown. */
+/** An unresponsive host must not fail the observation of all other hosts. Its own guests are reported as unknown. */
 const partial = { partial: true };
 
-/** Order and delays are the operator's: -1 leaves them to the host. */
+/** Start order and delays are left to the operator: -1 selects the host's defaults. */
 const asTheHostHasIt = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };

@@ -13,7 +13,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { type ManagedObject, objectIn, textIn } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 
-/** Ports that a switch has at least; the host gives it more as guests need them. */
+/** Initial number of ports of a switch; the host adds more as guests need them. */
 const portsLeast = 128;
 
 export class VirtualSwitches {
@@ -47,7 +47,7 @@ export class VirtualSwitches {
     });
   }
 
-  /** vSphere gives a switch no UUID: it is made of the host's name and its own. */
+  /** vSphere gives a switch no UUID, so one is derived from the host's name and the switch's name. */
   uuidOf(name: string): string {
     return guestUuid(name, `switch of ${this.#session.target.host}`);
   }
@@ -56,7 +56,10 @@ export class VirtualSwitches {
     return { name, uuid: this.uuidOf(name), active: true, persistent: true, autostart: true, alwaysActive: true };
   }
 
-  /** Makes the switch, or its port groups. @throws AgentError CHANGE_WAITS for what guests on it would notice */
+  /**
+   * Creates the switch, or updates its port groups.
+   * @throws AgentError CHANGE_WAITS for a change that would disrupt connected guests
+   */
   async define(wanted: VirtualSwitch): Promise<void> {
     const system = await this.#networkSystem();
     if (system === undefined) {
@@ -83,7 +86,7 @@ export class VirtualSwitches {
       await this.#removeGroup(name);
   }
 
-  /** vSphere refuses while a guest is on it. */
+  /** Removes a switch and its port groups. vSphere refuses while a guest is connected. */
   async remove(name: string): Promise<void> {
     const [system, now] = [await this.#networkSystem(), (await this.list()).find((each) => each.name === name)];
     if (system === undefined || now === undefined) return;
@@ -113,7 +116,7 @@ export class VirtualSwitches {
   }
 }
 
-/** Cards and VLANs of a switch that carries guests are changed by a person who sees what is on it. */
+/** Rejects changes of a switch's NICs or VLANs. They can disconnect guests, so they are left to the operator. */
 function refuseChange(now: VirtualSwitch, wanted: VirtualSwitch): void {
   const vlans = new Map(now.portGroups.map(({ name, vlan }) => [name, vlan]));
   const moved = wanted.portGroups.find(({ name, vlan }) => vlans.has(name) && vlans.get(name) !== vlan);

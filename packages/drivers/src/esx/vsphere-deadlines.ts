@@ -1,15 +1,15 @@
 export interface VsphereDeadlines {
-  /** For one request, from connecting to the end of its response. */
+  /** Timeout of one request, from connecting to the end of its response. */
   readonly requestMs: number;
-  /** For all pages of one query. */
+  /** Timeout for all pages of one query. */
   readonly queryMs: number;
   readonly taskMs: number;
-  /** For tasks that write a whole disk or a guest's memory. */
+  /** Timeout of tasks that write a whole disk or a guest's memory. */
   readonly bulkTaskMs: number;
 }
 
 export const defaultDeadlines: VsphereDeadlines = {
-  // A busy vCenter may take half of it to list guests.
+  // A busy vCenter may need half of this time to list its guests.
   requestMs: 60_000,
   queryMs: 300_000,
   taskMs: 120_000,

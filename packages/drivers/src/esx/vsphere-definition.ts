@@ -1,7 +1,7 @@
 import { parseXml, readMachine, readSwitch, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 
-/** What a guest can be built for; vSphere does not say it in this form. */
+/** Fixed capabilities in libvirt's format, which vSphere does not provide. */
 export const capabilities = `<capabilities><host><cpu><arch>x86_64</arch></cpu></host>
 <guest><os_type>hvm</os_type><arch name='x86_64'><domain type='vmware'/></arch></guest></capabilities>`;
 
@@ -12,7 +12,10 @@ export function readRoot(xml: string): XmlElement {
   throw new AgentError("XML_INVALID", `the XML cannot be read: ${parse.problem.message}`);
 }
 
-/** The guest in a definition. @throws AgentError XML_INVALID with everything that vSphere has no place for */
+/**
+ * Parses a domain definition into a `Machine`.
+ * @throws AgentError XML_INVALID listing everything that vSphere cannot represent
+ */
 export function machineIn(root: XmlElement, name?: string) {
   const { machine, mistakes } = readMachine(root);
   const wrong = mistakes.map(({ message }) => message);
@@ -22,7 +25,10 @@ export function machineIn(root: XmlElement, name?: string) {
   throw new AgentError("XML_INVALID", wrong.join(" "));
 }
 
-/** The virtual switch in a definition of a network. @throws AgentError XML_INVALID */
+/**
+ * Parses a network definition into a virtual switch.
+ * @throws AgentError XML_INVALID
+ */
 export function switchIn(root: XmlElement) {
   const read = readSwitch(root);
   if (read.mistakes.length === 0) return read;

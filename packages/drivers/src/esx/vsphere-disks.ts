@@ -1,4 +1,3 @@
-/** Disks as files of vSphere's datastores, such as `[datastore1] web1/web1.vmdk`. */
 import { childrenNamed, newElement } from "@berth/domain-xml";
 import type { VolumeStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -18,13 +17,15 @@ export class VsphereDisks {
     this.#places = places;
   }
 
-  /** Those of the paths at which there is a disk. */
   async existing(paths: readonly string[]): Promise<ReadonlySet<string>> {
     const found = await Promise.all(paths.map((path) => this.#isThere(path)));
     return new Set(paths.filter((_, index) => found[index]));
   }
 
-  /** Makes a disk that grows as it is written to, and its folder; one that is there stays. */
+  /**
+   * Creates a thin-provisioned disk, or a copy of the backing disk, and its directory. An existing disk is left
+   * unchanged.
+   */
   async create({ path, capacityBytes = 0, backing }: VolumeStep, signal: AbortSignal | undefined): Promise<void> {
     if (await this.#isThere(path)) return;
     const datacenter = reference("datacenter", await this.#places.datacenter());
@@ -50,7 +51,8 @@ export class VsphereDisks {
   }
 
   /**
-   * An unregistered guest leaves its snapshots behind. Attaching their base would start from old data and invalidate the deltas.
+   * Rejects a disk that is the base of snapshots, which an unregistered guest leaves behind. Attaching the base would
+   * start the guest from old data and invalidate the deltas.
    *
    * @throws AgentError OPERATION_FAILED
    */

@@ -1,9 +1,9 @@
-/** vSphere's faults in the agent's words. VMware's own text stays the message. */
+/** A vSphere fault as an AgentError. The message keeps VMware's own text. */
 import { childNamed, elementsOf, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError, type AgentErrorCode } from "@berth/runtime/agent-error";
 
 export class VsphereFault extends AgentError {
-  /** VMware's name of it, such as `InvalidPowerState`. */
+  /** VMware's name for the fault, such as `InvalidPowerState`. */
   readonly fault: string;
 
   constructor(fault: string, text: string) {
@@ -22,7 +22,6 @@ const codes: Readonly<Record<string, AgentErrorCode>> = {
   NoPermission: "OPERATION_FAILED",
 };
 
-/** For faults that come without a text. */
 const texts: Readonly<Record<string, string>> = {
   DuplicateName: "vSphere has something else of that name",
   FileNotFound: "a file that it names does not exist; create the disk in vSphere first",
@@ -35,7 +34,6 @@ function explain(fault: string): string {
   return text === undefined ? `vSphere refused: ${fault}` : text.includes(fault) ? text : `${text} (${fault})`;
 }
 
-/** Whether the object of a call no longer exists. */
 export function isGone(error: unknown): boolean {
   return error instanceof VsphereFault && error.fault === "ManagedObjectNotFound";
 }

@@ -10,10 +10,13 @@ import type { VspherePlaces } from "./vsphere-places.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 
-/** The devices of one guest take tens of kilobytes, and a response must fit the XML parser's limit of 1 MiB. */
+/**
+ * Batch size of device queries. One guest's devices take tens of kilobytes, and a response must fit the XML parser's
+ * limit of 1 MiB.
+ */
 const machinesPerQuery = 10;
 
-/** What vSphere says where a change has to wait for the guest to be off. */
+/** Faults by which vSphere reports that a change requires the guest to be off. */
 const onlyWhileOff: ReadonlySet<string> = new Set([
   "InvalidPowerState",
   "CpuHotPlugNotSupported",
@@ -27,7 +30,10 @@ export class VsphereGuests {
   readonly #places: VspherePlaces;
   readonly #disks: VsphereDisks;
   #known: ReadonlyMap<string, ListedGuest> = new Map();
-  /** Changes that a running guest did not take, by its name: each try is an error in vSphere's list of tasks. */
+  /**
+   * Changes that vSphere rejected for a running guest, by guest name. They are not retried while it runs, because each
+   * attempt adds an error to vSphere's task list.
+   */
   readonly #waiting = new Map<string, { readonly wanted: string; readonly why: string }>();
 
   constructor(session: VsphereSession, places: VspherePlaces, disks: VsphereDisks) {
@@ -36,16 +42,20 @@ export class VsphereGuests {
     this.#disks = disks;
   }
 
-  /** One guest for each name on the server, without templates. */
+  /** Returns one guest for each name on the server, excluding templates. */
   async list(): Promise<readonly ListedGuest[]> {
-    // In this order, a machine that is created in between is not taken for one outside the scope.
+    // The inventory is read before the scope, so that a machine created in between does not appear to be outside the
+    // scope.
     const all = await this.#inventory();
     this.#known = guestsByName(all, await this.#places.scope());
     for (const { name, state } of this.#known.values()) if (state === "shutoff") this.#waiting.delete(name);
     return [...this.#known.values()];
   }
 
-  /** The guest as it is now. @throws AgentError OPERATION_FAILED if its state is unknown, so that no step touches it */
+  /**
+   * Returns the guest's current state.
+   * @throws AgentError OPERATION_FAILED if the state is unknown, so that no step touches the guest
+   */
   async find(name: string): Promise<ListedGuest | undefined> {
     const known = this.#known.get(name);
     if (known !== undefined && known.state !== "unknown") {
@@ -57,7 +67,10 @@ export class VsphereGuests {
     return guest;
   }
 
-  /** What the guests are made of, or why that is unknown. Those that have vanished are in neither map. */
+  /**
+   * Returns each guest's configuration, or the reason why it is unknown. Guests that no longer exist are in neither
+   * map.
+   */
   async machines(names: readonly string[]) {
     if (names.some((name) => (this.#known.get(name)?.state ?? "unknown") === "unknown")) await this.list();
     const guests = names.flatMap((name) => this.#known.get(name) ?? []);
@@ -79,7 +92,10 @@ export class VsphereGuests {
     return { machines, refused };
   }
 
-  /** Makes the guest, or changes the one that is there. @throws AgentError CHANGE_WAITS with vSphere's reason */
+  /**
+   * Creates the guest, or reconfigures the existing one.
+   * @throws AgentError CHANGE_WAITS with vSphere's reason
+   */
   async define(wanted: Machine, xml: string, mayBegin: () => void, signal: AbortSignal | undefined): Promise<void> {
     const guest = await this.find(wanted.name);
     const backing = await this.#places.cardBacking();
@@ -114,7 +130,7 @@ export class VsphereGuests {
     await this.#checkDisks(wanted.drives, signal);
     if (await this.#existsAlready(wanted)) return;
     const changes = machineChanges(wanted, undefined, backing);
-    // The folder for the guest's own files is made by the server, which finds a free name.
+    // The server creates the directory for the guest's files, and picks an unused name for it.
     const files = newElement("files", {}, [newElement("vmPathName", {}, [`[${datastore}]`])]);
     const at = changes.findIndex(({ name }) => name === "numCPUs");
     const config = newElement("config", {}, changes.toSpliced(at, 0, files));
@@ -123,15 +139,15 @@ export class VsphereGuests {
     try {
       await runTask(this.#session, "CreateVM_Task", folder, [config, reference("pool", pool), ...where], signal);
     } catch (error) {
-      // Another host, or a person, was faster. With the same UUID it is this guest.
+      // Another host or an operator created the name first. If the UUID matches, it is the same guest.
       const isThere = error instanceof VsphereFault && error.fault === "DuplicateName";
       if (!isThere || (await this.find(wanted.name))?.uuid !== wanted.uuid) throw error;
     }
   }
 
   /**
-   * Whether the guest has appeared since it was looked for. One that was renamed or converted to a template is not listed under its name,
-   * but still owns its disks.
+   * Whether the guest has been created since the last lookup. A guest that was renamed or converted to a template is
+   * not listed under its name, but still owns its disks.
    *
    * @throws AgentError OPERATION_FAILED if another machine is, or may be, this guest
    */
@@ -153,20 +169,20 @@ export class VsphereGuests {
       if (kind === "disk" && file !== undefined) await this.#disks.refuseSnapshotBase(file, signal);
   }
 
-  /** Of all datacenters: a guest that was moved to another one still exists. */
+  /** Lists the machines of all datacenters, because a guest that was moved to another datacenter still exists. */
   async #inventory(): Promise<readonly ListedGuest[]> {
     const found = await this.#session.retrieveAll("VirtualMachine", listPaths, undefined, { partial: true });
     return found.map(listedGuest);
   }
 
-  /** Leaves out those that are gone. */
+  /** Reads properties of machines, omitting those that no longer exist. */
   async #read(objects: readonly ManagedObject[], paths: readonly string[]): Promise<readonly ObjectProperties[]> {
     try {
       const found = await this.#session.retrieve(objects, "VirtualMachine", paths, { partial: true });
       return found.filter(({ missing }) => ![...missing.values()].some(isGone));
     } catch (error) {
       if (!isGone(error)) throw error;
-      // One that is gone fails the call for all.
+      // One missing machine fails the whole call, so the machines are queried individually.
       return objects.length === 1 ? [] : (await Promise.all(objects.map((one) => this.#read([one], paths)))).flat();
     }
   }

@@ -1,4 +1,7 @@
-/** The hypervisor of type `esx`: one ESX host or a vCenter, by VMware's own API. Its guests run there, and not on this host. */
+/**
+ * The driver for type `esx`: an ESX host or a vCenter, accessed through VMware's API. Its guests run remotely, not on
+ * this host.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import {
   machineElement,
@@ -30,7 +33,10 @@ type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 /** The poll interval during a shutdown, which takes several seconds. */
 const stopLookMs = 1000;
 
-/** Logs in. @throws AgentError HYPERVISOR_UNREACHABLE */
+/**
+ * Connects to vSphere and logs in.
+ * @throws AgentError HYPERVISOR_UNREACHABLE
+ */
 export async function openVsphere(uri: string, options?: SessionOptions): Promise<Hypervisor> {
   return new VsphereHypervisor(await VsphereSession.open(readTarget(uri), options));
 }
@@ -41,7 +47,7 @@ class VsphereHypervisor implements Hypervisor {
   readonly #switches: VirtualSwitches;
   readonly #startWithHost: StartWithHost;
   readonly #disks: VsphereDisks;
-  /** Few: a vCenter puts more in a queue of its own, where their deadlines run on. */
+  /** The limits are low because a vCenter queues excess tasks, and their timeouts keep running in its queue. */
   readonly concurrency = { changes: 4, stops: 32 };
   #seen: Observation | undefined;
 
@@ -82,7 +88,9 @@ class VsphereHypervisor implements Hypervisor {
     return this.#seen;
   }
 
-  /** vSphere has one definition of a guest, which a running one has already. So there is none of what runs beside it. */
+  /**
+   * vSphere has a single definition per guest, which also applies while the guest runs, so the active view is empty.
+   */
   async domainXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
     if (view === "active") return { texts: new Map(), refused: new Map() };
     const { machines, refused } = await this.#guests.machines(names);
@@ -99,7 +107,7 @@ class VsphereHypervisor implements Hypervisor {
     return { texts: new Map(texts), refused: new Map() };
   }
 
-  /** In the form that {@link domainXml} would return. */
+  /** Returns the definition in the form that {@link domainXml} would return. */
   async readDefinition(xml: string): Promise<ReadDefinition> {
     try {
       const root = readRoot(xml);
@@ -115,12 +123,14 @@ class VsphereHypervisor implements Hypervisor {
 
   existingVolumes: Hypervisor["existingVolumes"] = (paths) => this.#disks.existing(paths);
 
-  /** A disk is made larger in vSphere, which keeps the snapshots on it in mind. */
+  /**
+   * Reports no sizes, so Berth never grows a disk. That is done in vSphere, which accounts for the disk's snapshots.
+   */
   async volumeBytes(): Promise<ReadonlyMap<string, number>> {
     return new Map();
   }
 
-  /** Firmware is chosen in the definition: a datastore's files are not read here. */
+  /** Datastore files are not inspected; the definition has to select the firmware. */
   async efiImages(): Promise<ReadonlySet<string>> {
     return new Set();
   }
@@ -130,7 +140,7 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   async perform(step: Step, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
-    // Changes other than of state show only in a full poll.
+    // A brief poll shows only state changes, so the next poll must be a full one.
     this.#seen = undefined;
     switch (step.kind) {
       case "define-domain":
@@ -193,7 +203,7 @@ class VsphereHypervisor implements Hypervisor {
       case "destroy-domain":
         return this.#powerOff(guest, signal);
       case "undefine-domain":
-        // Its files stay, its disks among them.
+        // Unregistering keeps the guest's files, including its disks.
         return void (await this.#session.call("UnregisterVM", guest.object));
       case "set-domain-autostart":
         return this.#startWithHost.set(guest.object, step.autostart);
@@ -208,7 +218,7 @@ class VsphereHypervisor implements Hypervisor {
     }
   }
 
-  /** vSphere starts nothing paused: the guest runs for a moment until it is suspended. */
+  /** vSphere cannot start a guest paused, so the guest runs briefly until it is suspended. */
   async #start(guest: ListedGuest, { paused }: StepOf<"start-domain">, signal: AbortSignal | undefined): Promise<void> {
     const { state } = guest;
     if (state !== "shutoff" && (state === "paused") !== paused) throw notNow(guest, "is already on");
@@ -241,7 +251,7 @@ class VsphereHypervisor implements Hypervisor {
     await this.#powerOff(guest, signal);
   }
 
-  /** False if VMware Tools are not running. */
+  /** Asks the guest to shut down. Returns false if VMware Tools or the guest itself is not running. */
   async #ask({ object }: ListedGuest): Promise<boolean> {
     try {
       await this.#session.call("ShutdownGuest", object);
@@ -253,7 +263,7 @@ class VsphereHypervisor implements Hypervisor {
     }
   }
 
-  /** A suspended guest cannot be turned off: it goes on for a moment. */
+  /** A suspended guest cannot be powered off, so it is resumed briefly first. */
   async #powerOff(guest: ListedGuest, signal: AbortSignal | undefined): Promise<void> {
     const now = await this.#guests.find(guest.name);
     if (now === undefined || now.state === "shutoff") return;
@@ -278,7 +288,7 @@ class VsphereHypervisor implements Hypervisor {
   }
 }
 
-/** They begin nothing where the guest is as it should be. */
+/** Steps that call `mayBegin` themselves, and only if the guest actually has to be resumed. */
 const looksFirst: ReadonlySet<Step["kind"]> = new Set(["resume-domain", "wake-domain"]);
 
 const goneIsFine: ReadonlySet<Step["kind"]> = new Set([

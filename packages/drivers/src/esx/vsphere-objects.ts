@@ -7,11 +7,11 @@ export interface ManagedObject {
   readonly id: string;
 }
 
-/** Properties of one object, by path such as `config.uuid`. One that is unset is in neither map. */
+/** Properties of one object, by path such as `config.uuid`. An unset property is in neither map. */
 export interface ObjectProperties {
   readonly object: ManagedObject;
   readonly properties: ReadonlyMap<string, XmlElement>;
-  /** Why the server could not read a property. The call itself succeeds in that case. */
+  /** The fault for each property that the server could not read. The call itself still succeeds. */
   readonly missing: ReadonlyMap<string, VsphereFault>;
 }
 
@@ -38,7 +38,6 @@ export function textIn(element: XmlElement, name: string): string {
   return child === undefined ? "" : textOf(child);
 }
 
-/** The text of a property; empty if it is unset. */
 export function textAt({ properties }: ObjectProperties, path: string): string {
   const value = properties.get(path);
   return value === undefined ? "" : textOf(value);

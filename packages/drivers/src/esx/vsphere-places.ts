@@ -1,4 +1,7 @@
-/** Where guests are made: the datacenter, what runs them, their files and their networks. Looked up once for a connection. */
+/**
+ * Resolves where guests are created: datacenter, host or cluster, datastore and networks. The datacenter is cached per
+ * connection.
+ */
 import { childNamed, type Machine, newElement, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { GuestScope } from "./guest-listing.ts";
@@ -14,7 +17,6 @@ export interface GuestPlace {
   readonly datastore: string;
 }
 
-/** A port group of a switch that spans hosts. */
 interface DistributedGroup {
   readonly name: string;
   readonly key: string;
@@ -30,7 +32,7 @@ export class VspherePlaces {
     this.#session = session;
   }
 
-  /** @throws AgentError OPERATION_FAILED where it is not clear which one */
+  /** @throws AgentError OPERATION_FAILED if the URI does not identify exactly one datacenter */
   async datacenter(): Promise<ManagedObject> {
     return (await this.#theDatacenter()).object;
   }
@@ -78,7 +80,6 @@ export class VspherePlaces {
     });
   }
 
-  /** Names of the port groups of distributed switches, by their keys. */
   async networkNames(): Promise<ReadonlyMap<string, string>> {
     return new Map((await this.#distributed()).map(({ key, name }) => [key, name]));
   }
@@ -112,7 +113,10 @@ export class VspherePlaces {
     return this.#datacenter;
   }
 
-  /** What the URI names: a cluster, a standalone host (a compute resource of its own name), or one `host` of a cluster. */
+  /**
+   * Resolves the compute resource in the URI: a cluster, a standalone host (a compute resource with the host's name),
+   * or one `host` of a cluster.
+   */
   async #compute() {
     const datacenter = await this.datacenter();
     const [computes, hosts] = await Promise.all([
@@ -128,7 +132,7 @@ export class VspherePlaces {
     return { compute, host, hosts: host === undefined ? members : [host] };
   }
 
-  /** For a guest without a disk. */
+  /** Returns the datastore with the most free space, for a guest without a disk. */
   async #roomiest(datacenter: ManagedObject): Promise<string> {
     const stores = await this.#session.retrieveAll("Datastore", ["name", "summary"], datacenter, partial);
     const sized = stores.flatMap((store) => {
@@ -141,7 +145,10 @@ export class VspherePlaces {
     return first.name;
   }
 
-  /** Only a vCenter has such switches. Asked for anew after a while, for an administrator may make one. */
+  /**
+   * Returns the distributed port groups, which only a vCenter has. The cache expires, because an administrator may add
+   * groups.
+   */
   #distributed(): Promise<readonly DistributedGroup[]> {
     if (!this.#session.isVcenter) return Promise.resolve([]);
     const forget = () => {
@@ -176,11 +183,11 @@ export class VspherePlaces {
   }
 }
 
-/** @default 60 s: two passes */
+/** Cache lifetime of the distributed port groups: two convergence runs. */
 const groupsKeptMs = 60_000;
 
 const none: XmlElement = newElement("none");
-/** One object that is down must not hide the others. */
+/** One unreadable object must not fail the query for the others. */
 const partial = { partial: true };
 
 function theOnly(what: string, name: string | undefined, all: readonly ObjectProperties[]): ObjectProperties {

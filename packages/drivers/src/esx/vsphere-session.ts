@@ -1,4 +1,7 @@
-/** A session with the vSphere Web Services API. It logs in again when it has expired, as it does after half an hour without a call. */
+/**
+ * A session with the vSphere Web Services API. It logs in again after it has expired, which happens after 30 idle
+ * minutes.
+ */
 import {
   attributeOf,
   childNamed,
@@ -18,17 +21,20 @@ import { type ManagedObject, type ObjectProperties, objectIn, propertiesIn, refe
 import type { VsphereTarget } from "./vsphere-target.ts";
 import { VsphereTransport } from "./vsphere-transport.ts";
 
-/** What the server says of itself, by its API's names: `rootFolder`, `propertyCollector`. */
+/** The server's root objects and managers by their API names, such as `rootFolder` and `propertyCollector`. */
 export type ServiceContent = Readonly<Record<string, ManagedObject>>;
 
 export interface SessionOptions {
-  /** Where a refused login is recorded for other processes. @default only this process remembers it */
+  /** Where a rejected login is recorded for other processes. @default only this process remembers it */
   readonly stateDir?: string;
   readonly deadlines?: Partial<VsphereDeadlines>;
 }
 
 interface QueryOptions {
-  /** Also return objects with properties that the server could not read; the caller checks `missing`. @default they fail the query */
+  /**
+   * Also returns objects with properties that the server could not read; the caller checks `missing`. @default such
+   * objects fail the query
+   */
   readonly partial?: boolean;
 }
 
@@ -52,7 +58,7 @@ export class VsphereSession {
     this.#transport = new VsphereTransport(target, this.deadlines.requestMs);
   }
 
-  /** @throws AgentError HYPERVISOR_UNREACHABLE with what to do */
+  /** @throws AgentError HYPERVISOR_UNREACHABLE with a remedy */
   static async open(target: VsphereTarget, options: SessionOptions = {}): Promise<VsphereSession> {
     const session = new VsphereSession(target, options);
     try {
@@ -73,7 +79,10 @@ export class VsphereSession {
     return this.#alive;
   }
 
-  /** One of the managers that every server has. @throws AgentError OPERATION_FAILED where this one has none */
+  /**
+   * Returns one of the server's managers.
+   * @throws AgentError OPERATION_FAILED if the server lacks it
+   */
   service(name: string): ManagedObject {
     const found = this.#content[name];
     if (found === undefined) throw new AgentError("OPERATION_FAILED", `${this.target.host} has no ${name}`);
@@ -85,13 +94,13 @@ export class VsphereSession {
     return this.#loggedIn(() => this.#send(method, on, parameters));
   }
 
-  /** Properties of objects that are known. One that is gone is a fault. */
+  /** Returns properties of the given objects. An object that no longer exists causes a fault. */
   async retrieve(objects: readonly ManagedObject[], type: string, paths: readonly string[], options?: QueryOptions) {
     if (objects.length === 0) return [];
     return checked(await this.#loggedIn(() => this.#retrieve(type, paths, objects.map(objectSet))), options);
   }
 
-  /** Properties of all objects of a type, wherever they are below a folder. */
+  /** Returns properties of all objects of a type, at any depth below a folder. */
   async retrieveAll(
     type: string,
     paths: readonly string[],
@@ -101,7 +110,7 @@ export class VsphereSession {
     const read = async () => {
       const view = await this.#viewOf(type, below);
       const found = await this.#retrieve(type, paths, [throughView(view)]);
-      // Only a property can report a lost session, and an empty result has none.
+      // An expired session is reported only as a property fault. An empty result has no properties, so one is queried.
       if (found.length === 0) checked(await this.#retrieve(view.type, ["recursive"], [objectSet(view)]));
       return found.filter(({ missing }) => ![...missing.values()].some(isGone));
     };
@@ -118,7 +127,9 @@ export class VsphereSession {
     return checked(found, options);
   }
 
-  /** Repeats the work once if the session has ended. Calls that notice it together share one login. */
+  /**
+   * Runs `work`, and retries it once after a new login if the session has expired. Concurrent calls share one login.
+   */
   async #loggedIn<Result>(work: () => Promise<Result>): Promise<Result> {
     await this.#login;
     const logins = this.#logins;
@@ -136,7 +147,7 @@ export class VsphereSession {
     }
   }
 
-  /** The server keeps such a list up to date for as long as the login lasts. */
+  /** Returns a cached container view, which the server keeps up to date for the duration of the session. */
   #viewOf(type: string, below: ManagedObject): Promise<ManagedObject> {
     const key = `${type} ${below.id}`;
     const known = this.#views.get(key);
@@ -159,7 +170,7 @@ export class VsphereSession {
   async close(): Promise<void> {
     const wasAlive = this.#alive;
     this.#alive = false;
-    // A session that is left behind counts against the server's limit until it times out.
+    // An abandoned session counts against the server's limit until it times out.
     if (wasAlive) await this.#send("Logout", this.service("sessionManager"), []).catch(() => undefined);
     this.#transport.close();
   }
@@ -185,7 +196,7 @@ export class VsphereSession {
     this.#logins += 1;
   }
 
-  /** In pages, for an answer about thousands of guests is too large for one. */
+  /** Retrieves properties in pages, because thousands of guests do not fit in one response. */
   async #retrieve(type: string, paths: readonly string[], objects: readonly XmlElement[]): Promise<ObjectProperties[]> {
     const collector = this.service("propertyCollector");
     const properties = newElement("propSet", {}, [
@@ -222,7 +233,8 @@ export class VsphereSession {
       this.#alive = false;
       throw error;
     });
-    // A late response to a call of the ended session must not replace the new session's cookie.
+    // Only these calls set the cookie: a late response from the expired session must not replace the new session's
+    // cookie.
     if (method === "Login" || method === "RetrieveServiceContent") this.#cookie = answer.cookie ?? this.#cookie;
     const parse = parseXmlWithPlaces(answer.text);
     const body = parse.ok ? elementsOf(parse.root).find(({ name }) => localName(name) === "Body") : undefined;
@@ -249,7 +261,7 @@ const namespaces = {
 
 const localName = (name: string) => name.slice(name.indexOf(":") + 1);
 
-/** All objects in a list that the server keeps, and not the list itself. */
+/** Returns an object set that selects the members of a container view, but not the view itself. */
 function throughView(view: ManagedObject): XmlElement {
   const traversal = newElement("selectSet", { "xsi:type": "TraversalSpec" }, [
     newElement("type", {}, ["ContainerView"]),

@@ -1,13 +1,13 @@
-/** Which ESX host or vCenter is meant, and how it is trusted: all of it stands in the URI. */
+/** The ESX host or vCenter to connect to, and how to verify its certificate, as parsed from the URI. */
 
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { decodeSecret } from "@berth/runtime/process/decoded-text";
 import { readBytes } from "@berth/runtime/state/read-file";
 
 export type VsphereTrust =
-  /** Its certificate is signed by an authority of this machine, or by those in `authorities` (PEM). */
+  /** The certificate must be signed by a system CA, or by a CA in `authorities` (PEM). */
   | { readonly kind: "authority"; readonly authorities?: string }
-  /** It has the certificate with this SHA-256 sum, as `AA:BB:...`. */
+  /** The certificate must have this SHA-256 fingerprint, written as `AA:BB:...`. */
   | { readonly kind: "fingerprint"; readonly sha256: string }
   | { readonly kind: "unchecked" };
 
@@ -16,16 +16,15 @@ export interface VsphereTarget {
   readonly host: string;
   readonly port: number;
   readonly trust: VsphereTrust;
-  /** File with user and password. */
   readonly loginFile: string;
-  /** Of a vCenter: the datacenter, and the host or cluster in it. @default the only one */
+  /** The vCenter's datacenter; `compute` is the host or cluster in it. @default the only one */
   readonly datacenter?: string;
   readonly compute?: string;
 }
 
 export const loginFileDefault = "/etc/berth/esx-login.yaml";
 
-/** `datastore` is for the disks of new guests, which the plan names. */
+/** Accepted URI parameters. `datastore` is used by the planner, for the disks of new guests. */
 const parameters = ["login", "ca", "fingerprint", "no_verify", "datastore"];
 
 /** Reads `esx://HOST[:PORT]/[DATACENTER[/HOST-OR-CLUSTER]][?PARAMETERS]`. @throws AgentError HYPERVISOR_UNREACHABLE */

@@ -6,16 +6,16 @@ import { faultOfTask, isGone, VsphereFault } from "./vsphere-faults.ts";
 import { type ManagedObject, type ObjectProperties, objectIn, textAt } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 
-/** Poll intervals: short tasks finish promptly, long ones cost little. */
+/** Poll intervals with backoff, so that short tasks are noticed promptly and long tasks cost little. */
 const pollsMs = [20, 50, 100, 200, 500, 1000] as const;
-/** Most tasks have ended before this poll, and need no query for a question. */
+/** The first poll that checks for a pending vSphere question. Most tasks finish earlier and save that query. */
 const firstQuestionPoll = 3;
 
 const bulkTasks: ReadonlySet<string> = new Set(["CopyVirtualDisk_Task", "SuspendVM_Task"]);
 
 /**
- * Begins a task and waits for its result. The wait also ends at the deadline, on `signal`, and when the guest asks a question; the task may then
- * still finish, which a later pass observes.
+ * Starts a task and waits for its result. The wait also ends at the deadline, on `signal`, and when the guest is
+ * blocked by a question. The task may then still finish, which a later convergence run observes.
  */
 export async function runTask(
   session: VsphereSession,
@@ -37,7 +37,7 @@ export async function runTask(
     if (state === "error") throw error === undefined ? new VsphereFault(method, "") : faultOfTask(error);
     if (on.type === "VirtualMachine" && poll >= firstQuestionPoll) await refuseQuestion(session, on, subject);
     if (performance.now() >= until) {
-      // Left in the queue, it could run after policy has changed. One that runs is left to finish.
+      // A queued task is canceled, because it could run after the policy has changed. A running task is left to finish.
       if (state === "queued") await session.call("CancelTask", task).catch(() => undefined);
       throw new AgentError("OPERATION_FAILED", `${subject} has not finished after ${limitMs / 1000} s`, {
         remedy: "check the task in vSphere",
@@ -48,7 +48,7 @@ export async function runTask(
   }
 }
 
-/** A task that the server forgot, as in a restart, must not read as a guest that does not exist. */
+/** Reads a task's status. A task that the server lost, as in a restart, must not be reported as a missing guest. */
 async function infoOf(session: VsphereSession, task: ManagedObject, subject: string): Promise<ObjectProperties> {
   const [info] = await session
     .retrieve([task], "Task", ["info.state", "info.error", "info.result"])

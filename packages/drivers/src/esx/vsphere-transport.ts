@@ -1,4 +1,4 @@
-/** HTTPS to one ESX host or vCenter. Nothing is sent before its certificate was looked at. */
+/** HTTPS transport to one ESX host or vCenter. Nothing is sent before the server's certificate has been verified. */
 import { Agent, type AgentOptions, request } from "node:https";
 import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
@@ -12,10 +12,9 @@ export interface HttpAnswer {
   readonly cookie?: string;
 }
 
-/** Several times the XML parser's limit, which applies to characters. */
+/** Response size limit. It is several times the XML parser's limit, because that limit counts characters. */
 const responseBytesMax = 4 * 1024 * 1024;
 
-/** Connections to one server, kept open between calls. */
 export class VsphereTransport {
   readonly #target: VsphereTarget;
   readonly #agent: Agent;
@@ -98,7 +97,7 @@ class CheckingAgent extends Agent {
       port,
       ...(isIP(host) === 0 ? { servername: host } : {}),
       ...(trust.kind === "authority" && trust.authorities !== undefined ? { ca: trust.authorities } : {}),
-      // Looked at below, where the reason can be told with what to do.
+      // `refusalOf` verifies the certificate instead, so that the error can give the reason and a remedy.
       rejectUnauthorized: false,
     });
     const timer = setTimeout(
@@ -117,7 +116,7 @@ class CheckingAgent extends Agent {
       if (refusal !== undefined) socket.destroy();
       done(refusal ?? null, socket);
     });
-    // The socket is handed over by `done` alone.
+    // The socket is passed to the agent only through `done`.
     return undefined;
   }
 }

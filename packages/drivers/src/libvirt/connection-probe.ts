@@ -1,10 +1,13 @@
 import { connect } from "node-libvirt";
 import { libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
-/** A daemon that does not answer by then counts as absent. @default 2 s: a local one answers in milliseconds */
+/** A daemon that does not respond within this time counts as absent. A local daemon responds in milliseconds. */
 const probeDeadlineMs = 2000;
 
-/** Opens a connection for reading, asks for libvirt's version (`9.0.0`) and closes. @throws AgentError HYPERVISOR_UNREACHABLE */
+/**
+ * Returns libvirt's version, such as `9.0.0`, over a short-lived read-only connection.
+ * @throws AgentError HYPERVISOR_UNREACHABLE
+ */
 export async function readLibvirtVersion(uri: string): Promise<string> {
   const connection = await connect(uri, { readOnly: true, deadlineMs: probeDeadlineMs, keepAlive: false }).catch(
     (error: unknown) => {

@@ -4,8 +4,10 @@ import { watch } from "node:fs";
 const directories = ["/run/libvirt/qemu", "/etc/libvirt/qemu"];
 
 /**
- * libvirt sends no event for an external snapshot, but it rewrites these files for every change. Only their names are used.
- * Where they cannot be watched, changes are found when the XML cache expires. @returns the function that ends it
+ * Watches libvirt's definition files. libvirt sends no event for an external snapshot, but rewrites these files on
+ * every change. Only the file names are used. If the files cannot be watched, changes are found when the XML cache
+ * expires.
+ * @returns a function that stops watching
  */
 export function watchDefinitionFiles(uri: string, listener: (domain: string) => void): () => void {
   const changed = (_event: string, file: string | null) => {

@@ -1,6 +1,6 @@
 /**
- * Asks libvirt how it reads a definition, which it only tells of what is defined: so the text is defined under a name of its own, read
- * back and undefined again. That domain is never started, and is there for some milliseconds.
+ * Has libvirt normalize a definition. libvirt can do that only for a defined object, so the XML is defined under a
+ * temporary name, read back and undefined. The temporary domain is never started, and exists for a few milliseconds.
  */
 import { randomUUID } from "node:crypto";
 import { disguised, parseXml, undisguised } from "@berth/domain-xml";
@@ -9,10 +9,13 @@ import type { ReadDefinition } from "../hypervisor.ts";
 import { isAnswer, isUnknownFlag } from "./libvirt-failure.ts";
 import { defineDomain } from "./older-libvirt.ts";
 
-/** What such a domain or network is called, with a random end. */
+/** Name prefix of temporary domains and networks. A random suffix follows. */
 export const readingPrefix = "berth-reading-";
 
-/** Drivers that keep a definition to themselves until it is started. On the others it would be a machine that its users see, or pay for. */
+/**
+ * Drivers on which defining a domain has no external effect. On other drivers it would create a machine that users see,
+ * or pay for.
+ */
 const definesFreely = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;
 
 export class DefinitionNormalizer {
@@ -79,7 +82,7 @@ export class DefinitionNormalizer {
     }
   }
 
-  /** What a pass left that was killed in between. */
+  /** Removes temporary definitions that a killed convergence run left behind. */
   async #clear(): Promise<void> {
     const { domains, networks } = this.#connection;
     const [left, leftNetworks] = await Promise.all([

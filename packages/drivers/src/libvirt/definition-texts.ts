@@ -18,17 +18,16 @@ export interface DefinitionTextsDeps {
   readonly changes: LibvirtChanges;
   readonly cache: XmlCache;
   readonly last: () => LastPoll;
-  /** Whether events tell when a text has changed: without them none is kept. */
+  /** Whether libvirt events report definition changes. Without events nothing is cached. */
   readonly receivesEvents: () => boolean;
 }
 
 interface XmlSource<Handle> {
-  /** As of the last poll. */
   readonly handles: ReadonlyMap<string, Handle>;
   readonly lookUp: (name: string) => Promise<Handle>;
   readonly fingerprint: (name: string) => string;
   readonly read: (handle: Handle) => Promise<string>;
-  /** Whether secrets were left out when it was last read. */
+  /** Whether secrets were omitted when the handle's XML was last read. */
   readonly isRedacted: (handle: Handle) => boolean;
 }
 
@@ -38,10 +37,15 @@ interface ReadTexts {
   readonly redacted: Set<string>;
 }
 
-/** Enough to keep the connection busy. A thousand waiting calls would cost more in garbage collection than in reading, and delay polls. */
+/**
+ * Number of concurrent XML reads, enough to keep the connection busy. A thousand pending calls would cost more in
+ * garbage collection than in reading, and delay polls.
+ */
 const readsAtOnce = 8;
 
-/** The definitions of one hypervisor's domains and networks, kept while nothing changes them. Throws libvirt's own errors. */
+/**
+ * Reads the XML of one hypervisor's domains and networks, and caches it until it changes. Throws libvirt's own errors.
+ */
 export class DefinitionTexts {
   readonly #parts: DefinitionTextsDeps;
   /** Definitions, by UUID and view, whose secrets could not be read. */
@@ -70,7 +74,8 @@ export class DefinitionTexts {
     return this.#collect(names, view, options, {
       handles: networkHandles,
       lookUp: (name) => reads.networks.lookupByName(name),
-      // What runs counts the interfaces on it, and no event tells when one comes or goes: never the same twice.
+      // The live XML counts the connected interfaces, and no event reports a change of that count, so every read gets a
+      // new fingerprint.
       fingerprint: () => (view === "active" ? String(++this.#activeReads) : ""),
       read: (network) => this.#readNetwork(network, view),
       isRedacted: () => false,
@@ -78,9 +83,9 @@ export class DefinitionTexts {
   }
 
   /**
-   * With the passwords of its displays and the cookies of its disks, so that they survive when a changed definition is made from
-   * this one. libvirt tells them only to a connection that may change things; without such a one the rest has to do, is not
-   * kept, and is told as what it is.
+   * Reads a domain's XML including display passwords and disk cookies, so that a definition derived from it keeps them.
+   * libvirt reveals secrets only on a read-write connection. Without one, the XML is returned without secrets, marked
+   * as redacted and not cached.
    */
   async #readDomain(domain: Domain, view: XmlView): Promise<string> {
     const { reads, changes, cache } = this.#parts;
@@ -96,7 +101,7 @@ export class DefinitionTexts {
     return xml;
   }
 
-  /** The test driver has one definition for both views, and refuses to be asked for a certain one. */
+  /** The test driver has one definition for both views, and rejects the `inactive` flag. */
   async #readNetwork(network: Network, view: XmlView): Promise<string> {
     const { networks } = this.#parts.reads;
     try {
@@ -108,8 +113,8 @@ export class DefinitionTexts {
   }
 
   /**
-   * One text for each name: from the cache, or read side by side. What libvirt refuses for one name does not concern
-   * the others; a name that libvirt does not know any more is left out.
+   * Returns the XML for each name, from the cache or by concurrent reads. An error for one name does not affect the
+   * others, and a name that libvirt no longer knows is omitted.
    */
   async #collect<Handle extends { readonly uuid: string }>(
     names: readonly string[],

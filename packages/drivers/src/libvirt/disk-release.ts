@@ -1,33 +1,34 @@
 /**
- * How a paused QEMU gives up its disks and stays in memory, so that another host can open them. A resume takes them again, or fails; so does
- * {@link takeDisks} for a guest that stays paused.
+ * Makes a paused QEMU release its disks while staying in memory, so that another host can open them. A resume
+ * reacquires the disks or fails; so does {@link reacquireDisks} for a guest that stays paused.
  *
- * QEMU 10 has a command for it. Before that, saving the devices' state ends by handing the disks over, as the source of a migration does; the
- * state itself goes to /dev/null. Neither is done under a block job: it writes too, and an older QEMU ends itself when it finds its disk given up.
+ * QEMU 10 has a command for this. In earlier versions, saving the device state ends by releasing the disks, as on the
+ * source of a migration; the state itself goes to /dev/null. Neither method is used during a block job, because the job
+ * writes too, and an older QEMU aborts when the job finds its disk released.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { LibvirtError } from "node-libvirt";
 
-/** One command of the guest's QEMU; throws what it refuses. */
+/** Executes a QMP command on the guest's QEMU. Throws if QEMU rejects the command. */
 export type Execute = (command: string, args?: object) => Promise<unknown>;
 
 export type ReleaseWay = "set-active" | "save-devices" | "none";
 
-/** Asked once for each QEMU: it is fixed while the process lives. */
+/** Detects how a QEMU can release its disks. The result is constant for the life of the process. */
 export async function releaseWayOf(execute: Execute): Promise<ReleaseWay> {
   const commands = new Set(((await execute("query-commands")) as { readonly name: string }[]).map(({ name }) => name));
   if (commands.has("blockdev-set-active")) return "set-active";
-  // Without the graph it is not known whether the disks are given up already, and doing it twice ends an older QEMU.
+  // Only the block graph shows whether the disks are already released, and releasing them twice aborts an older QEMU.
   return commands.has("xen-save-devices-state") && commands.has("x-debug-query-block-graph") ? "save-devices" : "none";
 }
 
-/** Gives up the disks. Resolves to whether none is held any more, also where there was none. */
+/** Releases the disks. Resolves to true if the guest holds no disk afterwards, including when it has none. */
 export async function releaseDisks(execute: Execute, way: ReleaseWay): Promise<boolean> {
   if (way === "none") return false;
   if (way === "set-active") {
     await endBlockJobs(execute);
     await Promise.all([execute("blockdev-set-active", { active: false }), refuseSaves(execute)]);
-    // After an attempt that failed half way, QEMU reports success and leaves the lower nodes active, with their locks.
+    // After a partly failed attempt, QEMU reports success but leaves the lower nodes active and locked.
     const nodes = (await execute("query-named-block-nodes", { flat: true })) as readonly {
       readonly active?: boolean;
     }[];
@@ -42,8 +43,9 @@ export async function releaseDisks(execute: Execute, way: ReleaseWay): Promise<b
 }
 
 /**
- * Memory must not be saved, dumped or migrated while the disks are released: an older QEMU aborts, and QEMU 10 writes an image that is stale once
- * another host starts the guest. A channel for a SPICE agent cannot be migrated, so adding one makes QEMU refuse. A build without it stays exposed.
+ * Prevents saving, dumping or migrating the memory while the disks are released: an older QEMU would abort, and QEMU 10
+ * would write an image that is stale once another host starts the guest. A SPICE agent channel is not migratable, so
+ * adding one makes QEMU refuse. A build without that channel type stays unprotected.
  */
 async function refuseSaves(execute: Execute): Promise<void> {
   await unlessRefused(execute("chardev-add", { id: savesRefused, backend: { type: "qemu-vdagent", data: {} } }));
@@ -52,8 +54,9 @@ async function refuseSaves(execute: Execute): Promise<void> {
 const savesRefused = "berth-disks-given-up";
 
 /**
- * Under a lease again: a guest that runs has its disks, one that `staysPaused` gets them here, and both can be saved. Resolves to whether that is so;
- * a guest that is still to be resumed, or whose disks another host has locked, is asked for again.
+ * Completes the reacquisition of the disks once the lease is valid again, and allows saves again. A running guest
+ * already has its disks; a guest that `staysPaused` gets them here. Resolves to false if the guest is yet to be resumed
+ * or another host has locked its disks; the caller then retries.
  */
 export async function takeDisks(execute: Execute, way: ReleaseWay, staysPaused: boolean): Promise<boolean> {
   if (way === "none") return true;
@@ -64,8 +67,9 @@ export async function takeDisks(execute: Execute, way: ReleaseWay, staysPaused: 
 }
 
 /**
- * An older QEMU takes a disk back when it is to be exported, before it finds that there is no server to export it. Where an operator's backup has
- * begun one, the export ends at once.
+ * Reactivates a paused guest's disks. An older QEMU has no command for that, but reactivates a disk for an NBD export
+ * before it notices that no NBD server runs. If an operator's backup has started a server, the export succeeds and is
+ * deleted immediately.
  */
 async function activate(execute: Execute, way: ReleaseWay): Promise<boolean> {
   if (way === "set-active") return unlessRefused(execute("blockdev-set-active", { active: true }));
@@ -78,7 +82,7 @@ async function activate(execute: Execute, way: ReleaseWay): Promise<boolean> {
   return usesOf((await execute("x-debug-query-block-graph")) as BlockGraph).every((perm) => perm.length > 0);
 }
 
-/** Whether QEMU did it; what else went wrong is thrown. */
+/** Resolves to false if QEMU rejected the command. Other errors propagate. */
 async function unlessRefused(doing: Promise<unknown>): Promise<boolean> {
   try {
     await doing;
@@ -89,7 +93,11 @@ async function unlessRefused(doing: Promise<unknown>): Promise<boolean> {
   }
 }
 
-/** A copy or a commit that an operator began ends here; it can be begun again, the guest's memory cannot. @returns whether there was one */
+/**
+ * Cancels block jobs, such as an operator's copy or commit. A job can be restarted, whereas a killed guest loses its
+ * memory.
+ * @returns whether there was a job
+ */
 async function endBlockJobs(execute: Execute): Promise<boolean> {
   const jobs = async () =>
     ((await execute("query-block-jobs")) as BlockJob[]).filter(({ status }) => status !== "concluded");
@@ -110,19 +118,22 @@ interface BlockJob {
   readonly status: string;
 }
 
-/** As far as it matters here: who uses a disk, and for what. */
+/** The parts of QEMU's block graph that show who uses each disk, and with which permissions. */
 export interface BlockGraph {
   readonly nodes: readonly { readonly id: number; readonly type: string }[];
   readonly edges: readonly { readonly parent: number; readonly perm: readonly string[] }[];
 }
 
-/** Whether the guest may write to its disks. `some`: giving them up stopped half way, and must not be tried again. */
+/**
+ * Returns which of its disks the guest may write to. `some` means that a release stopped halfway and must not be
+ * retried.
+ */
 function holdOf(graph: BlockGraph): "all" | "some" | "none" {
   if (!graph.edges.some(({ perm }) => perm.includes("write"))) return "none";
   return usesOf(graph).some((perm) => perm.length === 0) ? "some" : "all";
 }
 
-/** What the guest's devices may do with each disk: nothing, where it was given up. */
+/** Returns the permissions of the guest's devices on each disk. A released disk has none. */
 function usesOf({ nodes, edges }: BlockGraph): readonly (readonly string[])[] {
   const users = new Set(nodes.filter(({ type }) => type === "block-backend").map(({ id }) => id));
   return edges.filter(({ parent }) => users.has(parent)).map(({ perm }) => perm);

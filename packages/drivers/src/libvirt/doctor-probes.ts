@@ -1,4 +1,3 @@
-/** Tests libvirt's hook and QEMU's migration sockets by using them. */
 import { rm } from "node:fs/promises";
 import { doctorDomains, hookProof } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
@@ -6,12 +5,15 @@ import { type Connection, connect, type Domain } from "node-libvirt";
 import { isLibvirtCode } from "./libvirt-failure.ts";
 import { migrationSockets } from "./migration/migration-places.ts";
 
-/** `unknown`: the test itself could not be run. */
+/** `unknown` means that the probe itself could not run. */
 export type ProbeResult = { readonly is: "working" } | { readonly is: "broken" | "unknown"; readonly why: string };
 
 const deadlineMs = 20_000;
 
-/** Works if libvirt relays the refusal of `berth hook`, which takes the script, Node and Berth. */
+/**
+ * Tests the libvirt hook. It works if libvirt relays a refusal from `berth hook`, which requires the script, Node and
+ * Berth.
+ */
 export function probeHook(uri: string): Promise<ProbeResult> {
   return connected(uri, async (connection) => {
     try {
@@ -25,7 +27,10 @@ export function probeHook(uri: string): Promise<ProbeResult> {
   });
 }
 
-/** Has QEMU listen where a migration would. @param use connects, and returns why that failed */
+/**
+ * Has QEMU listen on the socket that a migration would use.
+ * @param use connects to the socket, and returns the reason if that fails
+ */
 export function probeMigrationSocket(
   uri: string,
   use: (path: string) => Promise<string | undefined>,
@@ -40,7 +45,7 @@ export function probeMigrationSocket(
         .then(
           () => use(path),
           (error: unknown) => {
-            // Only QEMU's own answer about the socket proves anything.
+            // Only an error from QEMU that names the socket shows that sockets are broken.
             if (!reasonOf(error).includes(path)) throw error;
             return `QEMU cannot create its socket: ${reasonOf(error)}`;
           },
@@ -62,7 +67,10 @@ async function connected(uri: string, probe: (connection: Connection) => Promise
   }
 }
 
-/** It has no devices and never executes. libvirt destroys it when the connection ends, however that happens. */
+/**
+ * Starts a paused probe domain without devices, which never executes. libvirt destroys it when the connection ends for
+ * any reason.
+ */
 function startPaused({ domains }: Connection, name: string): Promise<Domain> {
   const devices = "<devices><controller type='usb' model='none'/><memballoon model='none'/></devices>";
   const xml = `<domain type='qemu'><name>${name}</name><memory unit='MiB'>16</memory><os><type>hvm</type></os>${devices}</domain>`;

@@ -19,14 +19,14 @@ import { rootOf, writtenFiles } from "./migration/running-disks.ts";
 import { defineDomain } from "./older-libvirt.ts";
 import { writeSeed } from "./seed-image.ts";
 
-/** How long libvirt may take to destroy a guest. @default 2 min: a frozen QEMU takes 10 s, a slow host 80 s */
+/** Timeout for destroying a guest. A frozen QEMU takes 10 s, and a slow host up to 80 s. */
 const destroyDeadlineMs = 120_000;
-/** From the end of a guest's process to its event. @default 2 s: milliseconds, on a machine that has time */
+/** Maximum delay between the exit of a guest's process and its lifecycle event. An idle machine needs milliseconds. */
 const endingMs = 2_000;
-/** How long a start may take. @default 5 min: restoring a managed save image reads the guest's whole memory */
+/** Timeout for starting a guest. Restoring a managed save image reads the guest's whole memory. */
 const startDeadlineMs = 300_000;
 
-/** Steps whose effect is there where the domain is not: a transient one vanishes by stopping. */
+/** Steps that succeed if the domain does not exist. A transient domain, for example, disappears when it stops. */
 const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
   "shutdown-domain",
   "destroy-domain",
@@ -35,8 +35,8 @@ const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
 ]);
 
 /**
- * Carries out domain steps on a connection that may change things. Each ends with its effect there; where libvirt
- * refuses because the effect was there before, that is success, so a pass can be repeated after a crash.
+ * Performs domain steps on a read-write connection. If libvirt rejects a step because it has already taken effect, the
+ * step succeeds, so a convergence run can be repeated after a crash.
  */
 export class DomainPerformer {
   readonly #connection: Connection;
@@ -84,7 +84,7 @@ export class DomainPerformer {
     }
   }
 
-  /** Where both are refused, the reason for the first tells what is wrong. */
+  /** Defines `xml`, or the fallback `otherwise`. If libvirt rejects both, the first error is the informative one. */
   async #define({ xml, otherwise }: Extract<DomainStep, { kind: "define-domain" }>): Promise<void> {
     try {
       await defineDomain(this.#connection, xml);
@@ -104,13 +104,16 @@ export class DomainPerformer {
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
     await this.#move(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
-    // A managed save image remembers whether the guest ran or was paused, and some drivers go by that.
+    // A managed save image records whether the guest was running or paused, and some drivers restore that state.
     const { state } = await domains.state(domain);
     if (!paused && state === "paused") await domains.resume(domain);
     if (paused && state === "running") await domains.suspend(domain);
   }
 
-  /** Here, because every start passes: in a fleet or on a single host, with a state record or without. */
+  /**
+   * Refuses to start a guest from an incomplete disk copy. The check is here because every start comes through here: in
+   * a fleet or on a single host, with or without a state record.
+   */
   async #refuseUnfinishedCopy(definition: XmlElement): Promise<void> {
     const files = await writtenFiles(this.#connection, definition);
     if (files.length === 0) return;
@@ -119,7 +122,9 @@ export class DomainPerformer {
     if (problem !== undefined) throw new AgentError("REFUSED", problem);
   }
 
-  /** Starts the domain, paused where the driver can: the others leave it running, for the caller to suspend. */
+  /**
+   * Starts the domain, paused if requested. A driver that cannot do that leaves it running, and the caller suspends it.
+   */
   async #create(domain: Domain, paused: boolean): Promise<void> {
     const { domains } = this.#connection;
     try {
@@ -131,8 +136,9 @@ export class DomainPerformer {
   }
 
   /**
-   * Does `act`, which leads from one of some states to the wanted one. Drivers disagree about the code of a refusal, so
-   * the state decides: wanted already is fine, not a state to begin with is invalid, anything else is as libvirt says.
+   * Runs `action`, which takes the domain from one of the states `from` to `wanted`. Drivers use different error codes,
+   * so after an error the domain's state decides: `wanted` is success, a state outside `from` is OPERATION_INVALID, and
+   * otherwise libvirt's error propagates.
    */
   async #move(
     domain: Domain,
@@ -151,7 +157,7 @@ export class DomainPerformer {
     }
   }
 
-  /** The test driver accepts it for a transient domain, and forgets it. */
+  /** Checks for a transient domain first, because the test driver would accept the call and ignore it. */
   async #setAutostart(domain: Domain, autostart: boolean): Promise<void> {
     const { domains } = this.#connection;
     if (!(await domains.isPersistent(domain))) {
@@ -172,7 +178,7 @@ export class DomainPerformer {
       const isAsked = await this.#askToShutDown(domain);
       if (!isAsked && askOnly === true) throw notYet();
       if (!isAsked) return await this.#destroy(domain);
-      // The event may have come before the listener did, or not at all where a driver sends none.
+      // The stop event may have preceded the listener, and some drivers send none.
       if (!(await this.#isActive(domain))) return;
       const outcome = await stop.within(timeoutMs, signal);
       if (outcome === "aborted") throw new AgentError("ABORTED", `gave up waiting for '${domain.name}' to shut down`);
@@ -184,7 +190,7 @@ export class DomainPerformer {
     }
   }
 
-  /** False where the guest cannot be asked: paused, or nothing in it could hear. */
+  /** Requests a shutdown. Returns false if the guest is paused or has no way to receive the request. */
   async #askToShutDown(domain: Domain): Promise<boolean> {
     try {
       await this.#connection.domains.shutdown(domain);
@@ -192,14 +198,17 @@ export class DomainPerformer {
     } catch (error) {
       const cannot = ["VIR_ERR_OPERATION_INVALID", "VIR_ERR_OPERATION_UNSUPPORTED", "VIR_ERR_NO_SUPPORT"];
       const isUnable = isLibvirtCode(error, ...cannot);
-      // It stopped by itself just before it was asked; the caller looks for that.
+      // The guest stopped by itself just before the request; the caller checks for that.
       if (isAnswer(error) && (await this.#isGone(domain, isUnable ? 0 : endingMs))) return true;
       if (isUnable) return false;
       throw error;
     }
   }
 
-  /** libvirt loses its line to a guest that ends a moment before it calls the guest off. */
+  /**
+   * Whether the domain is inactive or stops within `withinMs`. libvirt loses the monitor of an exiting guest shortly
+   * before it reports the guest as off.
+   */
   async #isGone(domain: Domain, withinMs: number): Promise<boolean> {
     const stop = this.#stops.expect(domain.uuid);
     try {
@@ -209,7 +218,10 @@ export class DomainPerformer {
     }
   }
 
-  /** It ends with the last write: what hangs at the storage would else be sent when another host has the guest. */
+  /**
+   * Destroys the domain and its storage connections. Writes stuck in those connections could otherwise be sent after
+   * another host has started the guest.
+   */
   async #destroy(domain: Domain): Promise<void> {
     const process = guestProcess({ guest: domain.name, uuid: domain.uuid });
     const connections = process === undefined ? [] : connectionsOf(openFiles(process.pid), tcpConnections());
@@ -221,7 +233,7 @@ export class DomainPerformer {
     try {
       await this.#connection.domains.destroy(domain, {}, { deadlineMs: destroyDeadlineMs });
     } catch (error) {
-      // Gone meanwhile: a transient domain that stopped by itself, or one that was off already.
+      // The error is harmless if the domain is inactive: it was already off, or was transient and stopped by itself.
       if (!isAnswer(error) || (await this.#isActive(domain))) throw error;
     }
   }
@@ -232,13 +244,13 @@ export class DomainPerformer {
   }
 
   /**
-   * Without what its disks are useless without: the UEFI's variables and the TPM's state stay where they are, and a guest that is
-   * made again under the same name and UUID finds them. Drivers refuse flags they do not know, so the flags are given up one
-   * group after another.
+   * Undefines the domain but keeps its UEFI variables and TPM state, without which its disks may be useless. A guest
+   * that is recreated with the same name and UUID finds them. Drivers reject unknown flags, so the flags are dropped
+   * group by group.
    */
   async #undefine(domain: Domain): Promise<void> {
     const { domains } = this.#connection;
-    // A transient domain has no definition; it vanishes when it stops.
+    // A transient domain has no definition; it disappears when it stops.
     if (!(await domains.isPersistent(domain))) return;
     const attempts = [
       { managedSave: true, snapshotsMetadata: true, checkpointsMetadata: true, keepNvram: true, keepTpm: true },

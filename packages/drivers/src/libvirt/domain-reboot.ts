@@ -1,6 +1,9 @@
 import { connect } from "node-libvirt";
 
-/** On a connection of its own, because libvirt first tries the guest agent, which may take a minute to answer. */
+/**
+ * Reboots or resets a domain on a dedicated connection, because libvirt first tries the guest agent, which may take a
+ * minute to respond.
+ */
 export async function rebootDomain(uri: string, name: string, force: boolean): Promise<void> {
   const connection = await connect(uri);
   try {

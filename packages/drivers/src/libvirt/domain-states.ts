@@ -1,4 +1,7 @@
-/** The state of every domain of a connection: in one call where libvirt's driver has bulk statistics, from filtered lists where it has not. */
+/**
+ * Reads the state of every domain of a connection: in one call if the libvirt driver has bulk statistics, otherwise
+ * from filtered lists.
+ */
 
 import { isDoctorDomain } from "@berth/model";
 import type { Connection, Domain, DomainStats } from "node-libvirt";
@@ -6,11 +9,12 @@ import { isLibvirtCode } from "./libvirt-failure.ts";
 
 export type DomainWithState = Pick<DomainStats, "domain" | "state">;
 
-/** Connections whose driver has refused bulk statistics: only those for QEMU and libvirt's test driver have them. */
+/** Connections whose driver lacks bulk statistics. Only the QEMU and test drivers have them. */
 const withoutStatistics = new WeakSet<Connection>();
 
 /**
- * Neither processors nor balloons are asked for: for those libvirt asks each guest's QEMU, and one that hangs holds up all the others.
+ * Requests no vCPU or balloon statistics: libvirt would query each guest's QEMU for them, and one hung QEMU would block
+ * the call.
  */
 export async function readDomainStates(connection: Connection): Promise<readonly DomainWithState[]> {
   return (await readAllStates(connection)).filter(({ domain }) => !isDoctorDomain(domain.name));
@@ -28,10 +32,9 @@ async function readAllStates(connection: Connection): Promise<readonly DomainWit
   return statesFromLists(connection);
 }
 
-/** The lists that tell a state by themselves. */
 const listed = ["running", "paused", "shutoff"] as const;
 
-/** The lists are not one moment: a domain that is in none of them, or in two, is asked for its own state. */
+/** The lists are not an atomic snapshot, so a domain that is in none or in two of them is queried individually. */
 async function statesFromLists({ domains }: Connection): Promise<readonly DomainWithState[]> {
   const [all, ...lists] = await Promise.all([
     domains.list(),
@@ -49,7 +52,7 @@ async function statesFromLists({ domains }: Connection): Promise<readonly Domain
   return found.flat();
 }
 
-/** Nothing where the domain has vanished meanwhile. */
+/** Queries one domain's state. Returns an empty list if the domain no longer exists. */
 async function askedState(
   { domains }: Pick<Connection, "domains">,
   domain: Domain,

@@ -1,13 +1,11 @@
-/** What ended the wait for a domain to stop. */
 export type StopOutcome = "stopped" | "timeout" | "aborted" | "lost";
 
-/** A wait for one domain, set up before the domain is asked, so that no event can be missed. */
+/** A wait for one domain to stop. It is set up before the stop is requested, so that no event is missed. */
 export interface ExpectedStop {
   within(timeoutMs: number, signal?: AbortSignal): Promise<StopOutcome>;
   cancel(): void;
 }
 
-/** Dispatches lifecycle events to callers that wait for a domain to stop. */
 export class DomainStops {
   readonly #waiting = new Map<string, Set<(outcome: StopOutcome) => void>>();
 
@@ -35,7 +33,7 @@ export class DomainStops {
     for (const resolve of this.#waiting.get(uuid) ?? []) resolve("stopped");
   }
 
-  /** The connection that brings the events is gone. */
+  /** Ends all waits, because the connection that delivers the events is lost. */
   lost(): void {
     for (const waiters of this.#waiting.values()) for (const resolve of waiters) resolve("lost");
   }

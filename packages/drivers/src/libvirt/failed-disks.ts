@@ -2,7 +2,10 @@ import { connect } from "node-libvirt";
 
 const disksMax = 16;
 
-/** Such as `vda (no space)`. The guest's own process is asked, which may hang with its storage: so on a connection that nothing else needs. */
+/**
+ * Describes a domain's failed disks, such as `vda (no space)`. Uses a dedicated connection, because the call queries
+ * the guest's process, which may hang along with its storage.
+ */
 export async function failedDisks(uri: string, name: string): Promise<readonly string[]> {
   const connection = await connect(uri, { readOnly: true });
   try {

@@ -1,9 +1,10 @@
 /**
- * A guest's clock stands still while it is paused. This advances it afterwards, through the guest agent.
+ * Advances guests' clocks through the guest agent, because a clock stands still while its guest is paused.
  *
- * Since libvirt 6.0 a call to a guest agent holds only the domain's agent job, for which suspend and destroy do not wait. But it occupies one of the
- * daemon's 20 workers, without a time limit if the guest is paused again in the middle. So few guests are asked at a time, on a connection of their own,
- * and a call is never abandoned: that would free its place here but not its worker.
+ * Since libvirt 6.0 a guest agent call holds only the domain's agent job, for which suspend and destroy do not wait.
+ * But it occupies one of the daemon's 20 workers, indefinitely if the guest is paused again during the call.
+ * Concurrency is therefore low, each guest gets its own connection, and a call is never abandoned: that would free its
+ * slot here but not its worker.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { parseXml } from "@berth/domain-xml";
@@ -11,10 +12,10 @@ import { type Connection, type Domain, LibvirtError } from "node-libvirt";
 import { devicesOf, stated } from "./migration/running-disks.ts";
 
 const concurrency = 4;
-/** Less is left to the guest's time service, which is more exact than a step. */
+/** A smaller lag is left to the guest's time service, which is more precise than a clock step. */
 const toleranceMs = 1_000;
 const attempts = 4;
-/** A guest that was just resumed may be too busy to answer. */
+/** Delay between attempts. A guest that was just resumed may be too busy to respond. */
 const retryMs = 2_000;
 const endless = { deadlineMs: Number.POSITIVE_INFINITY };
 
@@ -34,7 +35,10 @@ export class GuestClocks {
     this.#deps = dependencies;
   }
 
-  /** A guest that is being corrected is checked again afterwards: a call that spanned its pause has set an old time. */
+  /**
+   * Queues a clock correction. If one is in progress, the guest is checked again afterwards, because a call that
+   * spanned a pause sets an outdated time.
+   */
   correct(name: string): void {
     this.#due.add(name);
     this.#next();
@@ -77,7 +81,10 @@ export class GuestClocks {
   }
 }
 
-/** @returns whether the clock was behind. It is then to be read again, because the call may have been slow. */
+/**
+ * Sets the guest's clock if it is behind.
+ * @returns whether the clock was behind; the caller then checks again, because the call may have been slow
+ */
 async function advance({ domains }: Connection, domain: Domain, signal: AbortSignal): Promise<boolean> {
   const askedMs = Date.now();
   const { seconds, nanoseconds } = await domains.time(domain, { ...endless, signal });
@@ -92,7 +99,9 @@ function isAgentSilent({ code }: LibvirtError): boolean {
   return ["VIR_ERR_AGENT_UNRESPONSIVE", "VIR_ERR_AGENT_UNSYNCED", "VIR_ERR_OPERATION_TIMEOUT"].includes(code);
 }
 
-/** The guest has a running agent, and its definition gives it no time of its own. */
+/**
+ * Whether the guest agent is connected, and the definition does not give the guest a clock independent of the host's.
+ */
 function followsHostClock(xml: string): boolean {
   const parse = parseXml(xml);
   if (!parse.ok) return false;

@@ -1,12 +1,15 @@
-/** What is true of each guest, from processes and from libvirt: the process is the fact, libvirt says if it is paused. */
+/**
+ * Determines each guest's state for the dead-man. The process shows whether a guest exists, and libvirt whether it is
+ * paused.
+ */
 import type { DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import type { TrackedGuest } from "../fence-driver.ts";
 import { findGuestProcesses, guestProcess, hasEnded, type ProcessPaths } from "./guest-process.ts";
 import type { DomainReading } from "./libvirt-power.ts";
 
 /**
- * One observation of all guests. `domains` is libvirt's answer, undefined when there was none in time: a guest is then off
- * only if no process of the machine is its, and `unknown` otherwise.
+ * Observes all guests once. `domains` is libvirt's response, or undefined if none arrived in time. In that case a guest
+ * is off only if it has no process on this host, and `unknown` otherwise.
  */
 export function pollGuests(
   guests: readonly TrackedGuest[],

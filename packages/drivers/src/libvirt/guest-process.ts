@@ -1,6 +1,6 @@
 /**
- * Hypervisor processes without libvirt: found, recognised, killed. A pid alone names no process, because the kernel gives it
- * out again; a pid with its start time names one process for as long as the machine is up.
+ * Finds, identifies and kills hypervisor processes without libvirt. The kernel reuses PIDs, so a process is identified
+ * by its PID and start time, which are unique until the next boot.
  */
 import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,23 +9,27 @@ import { readOrUndefined, readTextOrUndefined } from "@berth/runtime/state/read-
 import type { NamedGuest } from "../fence-driver.ts";
 
 export interface ProcessPaths {
-  /** libvirt's pid files of QEMU guests. @default "/run/libvirt/qemu" */
+  /** Directory of libvirt's PID files for QEMU guests. @default "/run/libvirt/qemu" */
   readonly pidDirectory?: string;
   /** Where cgroup v2 is mounted. @default "/sys/fs/cgroup" */
   readonly cgroupRoot?: string;
 }
 
-/** What became of a kill. `gone`: that process no longer runs, even if another one has its pid now. `failed`: not permitted, or not verifiable. */
+/**
+ * The result of a kill. `gone`: the process no longer runs, although another may have its PID. `failed`: the kill was
+ * not permitted, or the process could not be verified.
+ */
 export type KillOutcome = "killed" | "gone" | "failed";
 
 /**
- * The process that has this pid now; undefined where there is none, or one that has ended and waits to be reaped. It has ended when all its
- * threads have: the first one may be gone while another is in a write that hangs.
+ * Returns the process that currently has this PID, or undefined if there is none or it is a zombie. A process has ended
+ * only when all its threads have: the main thread may exit while another is blocked in a write.
  */
 export function processAt(pid: number): ProcessIdentity | undefined {
   const stat = readOrUndefined(`/proc/${pid}/stat`);
   if (stat === undefined) return undefined;
-  // The command's name is in parentheses and may hold anything: fields are counted from the last one (proc_pid_stat(5)).
+  // The command name is in parentheses and may contain any character, so fields are counted from the last ")"
+  // (proc_pid_stat(5)).
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ended = isEnded(stat) && livingThread(pid) === undefined;
   return ended ? undefined : { pid, startTicks: Number(fields[19]) };
@@ -43,7 +47,7 @@ function livingThread(pid: number): string | undefined {
   });
 }
 
-/** The state letter of each thread (proc_pid_stat(5)) by its id, oldest first. */
+/** Returns each thread's state letter (proc_pid_stat(5)) by thread ID, oldest first. */
 export function threadStates(pid: number): ReadonlyMap<number, string> {
   const states = new Map<number, string>();
   for (const thread of threadsOf(pid)) {
@@ -61,7 +65,10 @@ function threadsOf(pid: number): readonly string[] {
   }
 }
 
-/** The program that a process runs, told apart from one that has replaced it on the disk since. */
+/**
+ * Identifies a process's executable by device and inode, which distinguishes it from a binary that has since replaced
+ * it on disk.
+ */
 export function programOf(pid: number): string {
   try {
     const { dev, ino } = statSync(`/proc/${pid}/exe`);
@@ -75,7 +82,9 @@ export function isAlive(process: ProcessIdentity): boolean {
   return processAt(process.pid)?.startTicks === process.startTicks;
 }
 
-/** Whether the process has certainly ended. procfs that cannot be read, as without free file descriptors, does not show that. */
+/**
+ * Whether the process has certainly ended. Returns false if procfs cannot be read, as when file descriptors run out.
+ */
 export function hasEnded(target: ProcessIdentity): boolean {
   if (isAlive(target)) return false;
   try {
@@ -87,21 +96,23 @@ export function hasEnded(target: ProcessIdentity): boolean {
 }
 
 /**
- * The hypervisor process of a guest by libvirt's pid file, believed only if its command line names the guest: a pid file
- * that outlived its process may hold any process's pid. With its cgroup where libvirt made one for the guest.
+ * Returns a guest's hypervisor process from libvirt's PID file, with its cgroup if libvirt created one for the guest.
+ * The process counts only if its command line names the guest, because a stale PID file may point to any process.
  */
 export function guestProcess(named: NamedGuest, places: ProcessPaths = {}): ProcessIdentity | undefined {
   const file = join(places.pidDirectory ?? "/run/libvirt/qemu", `${named.guest}.pid`);
-  // Only QEMU's guests have one; an exception for each of the others is expensive.
+  // Only QEMU guests have a PID file. Checking first avoids an expensive exception for every other guest.
   if (!existsSync(file)) return undefined;
   const pid = Number(readOrUndefined(file)?.trim() || Number.NaN);
   return Number.isSafeInteger(pid) ? identify(pid, named) : undefined;
 }
 
-/** Command lines of the machine's processes by pid, split at their arguments; kernel threads have none. */
+/** Command lines of this host's processes by PID, split into arguments. Kernel threads have none. */
 export type CommandLines = ReadonlyMap<number, readonly string[]>;
 
-/** Reads all of them: some milliseconds on a host with a thousand processes. Throws rather than leave one out. */
+/**
+ * Reads all command lines, which takes a few milliseconds for a thousand processes. Throws rather than omit a process.
+ */
 export function readCommandLines(): CommandLines {
   const lines = new Map<number, readonly string[]>();
   for (const entry of readdirSync("/proc")) {
@@ -146,18 +157,21 @@ export function killProcess(target: ProcessIdentity, places: ProcessPaths = {}):
   return "killed";
 }
 
-/** Kernels before 5.14, and hosts with cgroup v1 only, have no such file: then SIGKILL of the process was all. */
+/**
+ * Kills a cgroup. Kernels before 5.14 and hosts with only cgroup v1 lack `cgroup.kill`; there only the process is
+ * killed.
+ */
 function killCgroup(directory: string): void {
   try {
     writeFileSync(join(directory, "cgroup.kill"), "1", { flag: "r+" });
   } catch {
-    // The process has been signalled already; the next poll shows whether it ended.
+    // The process has already been signaled; the next poll shows whether it ended.
   }
 }
 
 /**
- * The scope that libvirt made for one guest, and only such a one: a hypervisor that runs in its daemon's own cgroup
- * must not take that daemon, or the machine, with it.
+ * Matches only a cgroup that libvirt created for one guest. If a hypervisor runs in its daemon's cgroup, killing that
+ * cgroup would take down the daemon, or the host.
  */
 const guestScope =
   /^0::(?<scope>(?:\/[^/\n]+)*?\/(?:machine-(?:qemu|lxc)[^/\n]*\.scope|[^/\n]+\.libvirt-(?:qemu|lxc)))(?:\/|$)/m;
@@ -178,13 +192,17 @@ function identify(pid: number, named: NamedGuest): ProcessIdentity | undefined {
 function commandOf(pid: number, read = readOrUndefined): readonly string[] {
   const command = read(`/proc/${pid}/cmdline`);
   if (command !== "") return command?.split("\0") ?? [];
-  // A kernel thread has none, and a first thread that has ended no longer: another one may still tell.
+  // The command line is empty for a kernel thread, and after the main thread has exited. In the latter case another
+  // thread may still have it.
   const firstEnded = isEnded(readOrUndefined(`/proc/${pid}/stat`) ?? "");
   const thread = firstEnded ? livingThread(pid) : undefined;
   return thread === undefined ? [] : (readOrUndefined(`${thread}/cmdline`)?.split("\0") ?? []);
 }
 
-/** Whether a command line is this guest's: QEMU is given `-uuid` and `-name guest=NAME,...` with commas doubled. */
+/**
+ * Whether a command line belongs to the guest. QEMU is started with `-uuid` and `-name guest=NAME,...`, with commas
+ * doubled.
+ */
 function names(command: readonly string[], { guest, uuid }: NamedGuest): boolean {
   const after = (option: string) => command[command.indexOf(option) + 1] ?? "";
   if (uuid !== "") return command.includes("-uuid") && after("-uuid").toLowerCase() === uuid.toLowerCase();

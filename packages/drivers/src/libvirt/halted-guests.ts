@@ -1,26 +1,26 @@
 /**
- * Finds the guests that KVM has given up on ("KVM internal error", "entry failed"). Such a guest cannot be resumed, but libvirt calls it paused for an unknown
- * reason, like one that a debugger holds. Only its QEMU can tell the two apart.
+ * Finds guests that KVM has halted ("KVM internal error", "entry failed"). Such a guest cannot be resumed, but libvirt
+ * reports it as paused for an unknown reason, like a guest that a debugger has stopped. Only QEMU can distinguish the
+ * two.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, type Domain } from "node-libvirt";
 import type { DomainWithState } from "./domain-states.ts";
 
-/** The look that first finds such a pause waits so long for QEMU's answer; later looks do not wait. */
+/** How long the first poll that finds such a pause waits for QEMU's response. Later polls do not wait. */
 const patienceMs = 500;
-/** After a question that failed. */
+/** Timeout of a status query, and the delay before a failed query is retried. */
 const againMs = 10_000;
 
 interface Verdict {
   isHalted: boolean;
-  /** By `performance.now()`. */
+  /** When to query again, by `performance.now()`. */
   untilMs: number;
 }
 
-/** One for each connection. */
 export class HaltedGuests {
   readonly #uri: string;
-  /** By UUID, for as long as the pause lasts. */
+  /** Results by UUID, kept for as long as the guest stays paused. */
   readonly #verdicts = new Map<string, Verdict>();
 
   constructor(uri: string) {
@@ -42,12 +42,12 @@ export class HaltedGuests {
     return new Set([...uuids].filter((uuid) => this.#verdicts.get(uuid)?.isHalted));
   }
 
-  /** Its pause is over: the next may have another reason. */
+  /** Drops a guest's result when its pause ends, because the next pause may have another cause. */
   forget(uuid: string): void {
     this.#verdicts.delete(uuid);
   }
 
-  /** On a connection that nothing else needs, for its QEMU may hang. */
+  /** Queries QEMU on a dedicated connection, because QEMU may hang. */
   async #ask(domain: Domain): Promise<void> {
     const verdict = { isHalted: false, untilMs: Number.POSITIVE_INFINITY };
     this.#verdicts.set(domain.uuid, verdict);

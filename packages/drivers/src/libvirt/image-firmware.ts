@@ -1,6 +1,6 @@
 /**
- * With which firmware a disk image boots. Images that boot with both are taken for BIOS: such a guest needs no file of UEFI variables, which
- * would stay on the host when the guest moves.
+ * Detects which firmware a disk image needs. Images that boot with both count as BIOS images, because a BIOS guest
+ * needs no UEFI variable file, which would stay behind on the host when the guest moves.
  */
 import { execFile } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -11,17 +11,17 @@ import { readBytesAsync } from "@berth/runtime/state/read-file";
 
 const run = promisify(execFile);
 
-/** The partition table with its entries, on disks with sectors of 512 bytes and of 4 KiB. */
+/** Enough bytes for the partition table and its entries, with either 512-byte or 4 KiB sectors. */
 const tableBytes = 64 * 1024;
-/** @default 10 s: it reads some KiB */
+/** Timeout for qemu-img, which reads only `tableBytes`. */
 const patienceMs = 10_000;
 
-/** Whether the image at an absolute path boots with UEFI only. False where that cannot be told. */
+/** Whether the image at an absolute path boots only with UEFI. False if that cannot be determined. */
 export async function needsEfi(path: string): Promise<boolean> {
   const directory = await mkdtemp(join(tmpdir(), "berth-image-"));
   const start = join(directory, "start");
   try {
-    // qemu-img knows every format that a guest can have, and is there wherever libvirt makes disks.
+    // qemu-img supports every guest disk format, and is installed wherever libvirt creates disks.
     await run("qemu-img", ["dd", "-U", "-O", "raw", `bs=${tableBytes}`, "count=1", `if=${path}`, `of=${start}`], {
       timeout: patienceMs,
     });
@@ -37,8 +37,8 @@ const efiSystem = "28732ac11ff8d211ba4b00a0c93ec93b";
 const biosBoot = "4861682149646f6e744e656564454649";
 
 /**
- * Whether the first bytes of a disk have a GUID partition table with an EFI system partition, and nothing that a BIOS could start. Source: UEFI
- * specification 2.10, section 5.3; the GUIDs are in the order in which they are stored.
+ * Whether the start of a disk has a GUID partition table with an EFI system partition, and nothing that a BIOS could
+ * boot. Source: UEFI specification 2.10, section 5.3. The GUID constants are in on-disk byte order.
  */
 export function isEfiOnly(start: Buffer): boolean {
   const sector = [512, 4096].find((size) => start.toString("latin1", size, size + 8) === "EFI PART");

@@ -3,7 +3,10 @@ import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";
 
-/** A hypervisor whose definitions, disks and events are libvirt's, and which looks and acts past it where the driver falls short. */
+/**
+ * Base class for hypervisors that use libvirt for definitions, disks and events, but observe and act directly where
+ * libvirt's driver is insufficient.
+ */
 export abstract class LibvirtBasedHypervisor implements Hypervisor {
   protected readonly libvirt: Hypervisor;
 
@@ -46,7 +49,7 @@ export abstract class LibvirtBasedHypervisor implements Hypervisor {
   }
 }
 
-/** Why the work failed; undefined where it did not. A bug is thrown on. */
+/** Returns the AgentError with which `work` failed, or undefined on success. Other errors are bugs and propagate. */
 export async function refusalOf(work: Promise<void>): Promise<AgentError | undefined> {
   try {
     await work;

@@ -16,7 +16,7 @@ export interface Performers {
   readonly reader: DefinitionNormalizer;
 }
 
-/** The connections of one URI that may change things, each opened when it is first needed and again after it was lost. */
+/** The read-write connections to one URI. Each is opened on first use, and reopened after it was lost. */
 export class LibvirtChanges {
   readonly #uri: string;
   readonly #stops: DomainStops;
@@ -55,8 +55,8 @@ export class LibvirtChanges {
   }
 
   /**
-   * A guest whose process hangs keeps the connection busy on which it was asked, and every other call on it waits. So guests are asked on
-   * one of their own, which is given up with the first that does not answer.
+   * Performs a live change. A hung guest process blocks the connection on which it is called, so live changes use a
+   * separate connection, which is dropped when a guest does not respond.
    */
   async #askGuest(step: LiveStep): Promise<void> {
     const opening = this.#asking ?? connect(this.#uri);

@@ -1,4 +1,7 @@
-/** Each attachment has a connection to libvirt of its own, because a stream that is not read stalls its whole connection. */
+/**
+ * Guest consoles through libvirt. Each attachment has its own connection, because an unread stream stalls its whole
+ * connection.
+ */
 import { once } from "node:events";
 import { connect as connectSocket, type NetConnectOpts } from "node:net";
 import type { Duplex } from "node:stream";
@@ -10,14 +13,16 @@ import { type ConsoleRequest, consoleInUse, missingDevice, notRunning } from "..
 import { isAnswer, isLibvirtCode, isUnknownFlag, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
 const deadlineMs = 5_000;
-/** libvirt frees a console a moment after its previous user's connection has closed. */
+/**
+ * libvirt frees a console only shortly after the previous client's connection has closed, so a busy console is retried.
+ */
 const busyRetries = 5;
 const busyRetryMs = 100;
 const wildcards: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
 export async function openLibvirtConsole(uri: string, request: ConsoleRequest): Promise<Duplex> {
   const isDisplay = request.device === "vnc";
-  // No keepalive: its replies would wait behind output that is not read.
+  // Keepalive is off, because its replies would queue behind unread console output.
   const connection = await connect(uri, { readOnly: isDisplay, keepAlive: false, deadlineMs }).catch((error) => {
     throw unreachable(uri, error);
   });
@@ -76,7 +81,7 @@ async function openDisplay(
     await once(socket, "connect", { signal: AbortSignal.timeout(deadlineMs) }).catch((error) => {
       throw new AgentError("OPERATION_FAILED", `cannot connect to the display of ${domain.name}: ${reasonOf(error)}`);
     });
-    // If the guest has stopped meanwhile, its port may be another guest's by now.
+    // If the guest has stopped in the meantime, its port may now belong to another guest.
     if ((await connection.domains.lookupByName(domain.name)).id !== domain.id) throw notRunning(domain.name);
     return socket.setNoDelay();
   } catch (error) {
@@ -85,7 +90,7 @@ async function openDisplay(
   }
 }
 
-/** Where the VNC server of a running domain listens, from its live definition. */
+/** Returns the address of a running domain's VNC server, from the devices of its live definition. */
 export function vncEndpoint(devices: XmlElement): NetConnectOpts | undefined {
   const graphics = childrenNamed(devices, "graphics").find((each) => attributeOf(each, "type") === "vnc");
   if (graphics === undefined) return undefined;

@@ -3,8 +3,8 @@ import { libvirtDaemon } from "@berth/runtime/process/libvirt-daemon";
 import { LibvirtError } from "node-libvirt";
 
 /**
- * libvirt's errors in the agent's words. libvirt's own text stays the message: it is what an administrator finds when
- * searching, and what its log says.
+ * Maps libvirt errors to AgentError codes. The message keeps libvirt's own text, which matches libvirt's log and can be
+ * searched for.
  */
 const codes: Readonly<Record<string, AgentErrorCode>> = {
   VIR_ERR_NO_DOMAIN: "NOT_FOUND",
@@ -27,14 +27,17 @@ const codes: Readonly<Record<string, AgentErrorCode>> = {
   ABORTED: "ABORTED",
 };
 
-/** The agent's error for whatever a libvirt call threw. What is not libvirt's is a bug and is thrown on. */
+/**
+ * Converts the error of a libvirt call to an AgentError. Errors that do not come from libvirt are bugs and are
+ * rethrown.
+ */
 export function libvirtFailure(error: unknown): AgentError {
   if (error instanceof AgentError) return error;
   if (!(error instanceof LibvirtError)) throw error;
   return new AgentError(codes[error.code] ?? "OPERATION_FAILED", error.message, { cause: error });
 }
 
-/** The error of a connection that could not be opened: whatever libvirt's code, the hypervisor cannot be reached. */
+/** Converts a failure to connect to HYPERVISOR_UNREACHABLE, whatever libvirt's code is. */
 export function unreachable(uri: string, error: unknown): AgentError {
   if (!(error instanceof LibvirtError)) throw error;
   const daemon = libvirtDaemon(/^[a-z]*/.exec(uri)?.[0]);
@@ -52,12 +55,12 @@ export function isLibvirtCode(error: unknown, ...wanted: readonly string[]): boo
   return error instanceof LibvirtError && wanted.includes(error.code);
 }
 
-/** Whether the driver does not know a flag that it was given: nothing was done, and it may be asked without. */
+/** Whether the driver rejected an unknown flag. The call then had no effect, and can be retried without the flag. */
 export function isUnknownFlag(error: unknown): boolean {
   return isLibvirtCode(error, "VIR_ERR_INVALID_ARG") && /unsupported flags/.test((error as Error).message);
 }
 
-/** Whether libvirt itself answered with this error, whichever its code: the connection is fine. */
+/** Whether the daemon itself returned this error, which means that the connection works. */
 export function isAnswer(error: unknown): error is LibvirtError {
   return error instanceof LibvirtError && error.libvirt !== undefined;
 }

@@ -1,4 +1,3 @@
-/** Suspends and polls guests through libvirt; finds, freezes and kills their processes without it. */
 import type { CallOutcome, DeadManObservation, GuestId, ProcessIdentity } from "@berth/claims";
 import { settledWithin } from "@berth/runtime/process/settled-within";
 import { GuestStorage, probeConnectionDestroy } from "@berth/storage";
@@ -16,7 +15,7 @@ import {
 import { type LibvirtPower, openLibvirtPower } from "./libvirt-power.ts";
 import { QemuFreezer } from "./qemu-freezer.ts";
 
-/** A poll waits this long for pending suspends, so that it sees their effect. A suspend takes 3 ms. */
+/** How long a poll waits for pending suspends, so that it sees their effect. A suspend takes 3 ms. */
 const suspendWaitMs = 60;
 
 export function openLibvirtFenceDriver(uri: string, places: ProcessPaths): FenceDriver {
@@ -33,7 +32,10 @@ class LibvirtFenceDriver implements FenceDriver {
   readonly #releasing = new Map<GuestId, AbortController>();
   readonly #suspending = new Map<GuestId, Promise<CallOutcome>>();
   #degraded: readonly string[] = [];
-  /** Of this turn of the event loop: a host's guests are killed in one, and each may have to be looked for. */
+  /**
+   * Process scan, cached for one event loop iteration: all of a host's guests are killed in the same iteration, and
+   * each may need the scan.
+   */
   #commandLines: CommandLines | undefined;
 
   readonly freezer: GuestFreezer = {
@@ -41,7 +43,7 @@ class LibvirtFenceDriver implements FenceDriver {
       const process = this.#presentProcess(named);
       if (process === undefined || process === "unknown" || !this.#freezer.freeze(named.guest, process))
         return undefined;
-      // After the thaw it is resumed, and must keep its disks.
+      // Cancel a pending disk release: the guest is resumed after the thaw, and must keep its disks.
       this.#releasing.get(named.guest)?.abort();
       return process;
     },
@@ -62,7 +64,7 @@ class LibvirtFenceDriver implements FenceDriver {
     return this.#degraded;
   }
 
-  /** Finds out what this host cannot do, for the status. */
+  /** Checks whether this host can destroy storage connections, and records the result in `degraded`. */
   async probe(): Promise<void> {
     const reason = await probeConnectionDestroy();
     if (reason === undefined) return;
@@ -112,7 +114,7 @@ class LibvirtFenceDriver implements FenceDriver {
   kill(named: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed" {
     this.#freezer.forget(named.guest);
     const outcome = recorded === undefined ? "gone" : killProcess(recorded, this.#places);
-    // The recorded process may be an earlier run of the guest: the one that runs now is killed as well.
+    // The recorded process may be from an earlier run of the guest, so the current process is killed as well.
     const present = outcome === "gone" ? this.#presentProcess(named) : undefined;
     if (present === "unknown") return "failed";
     const outcomes = present === undefined ? [outcome] : [outcome, killProcess(present, this.#places)];

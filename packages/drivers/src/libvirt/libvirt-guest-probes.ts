@@ -1,4 +1,7 @@
-/** Each call to a guest agent gets a connection of its own and is never abandoned, for the reasons in `guest-clocks.ts`. */
+/**
+ * Timeout of a guest agent command. Each call gets its own connection and is never abandoned, for the reasons in
+ * `guest-clocks.ts`.
+ */
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { type Connection, LibvirtError } from "node-libvirt";
 import type { GuestProbes, GuestSignal, GuestWiring, PingResult } from "../guest-probes.ts";
@@ -13,7 +16,6 @@ export class LibvirtGuestProbes implements GuestProbes {
   readonly #open: () => Promise<Connection>;
   readonly #pings = new Map<string, Promise<PingResult>>();
 
-  /** @param open opens a writable connection */
   constructor(reads: Connection, open: () => Promise<Connection>) {
     this.#reads = reads;
     this.#open = open;
@@ -42,7 +44,7 @@ export class LibvirtGuestProbes implements GuestProbes {
   }
 
   async addresses(name: string, source: "lease" | "arp" | "agent", macs: readonly string[]) {
-    // libvirt 9.0 cannot read this table from recent kernels ("wrong nlmsg len").
+    // The ARP table is read directly, because libvirt 9.0 cannot read it from recent kernels ("wrong nlmsg len").
     if (source === "arp") return arpAddresses(readUtf8("/proc/net/arp", "state"), macs);
     const domain = await this.#reads.domains.lookupByName(name);
     await using own = source === "agent" ? await this.#open() : undefined;
@@ -59,14 +61,20 @@ export class LibvirtGuestProbes implements GuestProbes {
     return await connection.guestAgent.command(domain, JSON.stringify({ execute }), commandSeconds, undefined, endless);
   }
 
-  /** Callers share a ping: libvirt would queue a second one, which would then look like a stall of libvirtd. */
+  /**
+   * Concurrent callers share one ping. libvirt would queue a second ping, which would then look like a stall of
+   * libvirtd.
+   */
   ping(name: string): Promise<PingResult> {
     const ping = this.#pings.get(name) ?? this.#ping(name).finally(() => this.#pings.delete(name));
     this.#pings.set(name, ping);
     return ping;
   }
 
-  /** libvirt's ordinary agent calls have no time limit once the agent has answered, so they would never report that it hangs. */
+  /**
+   * Uses a raw agent command. libvirt's ordinary agent calls have no timeout once the agent has responded, so they
+   * would never detect a hang.
+   */
   async #ping(name: string): Promise<PingResult> {
     try {
       await this.#command(name, "guest-ping");

@@ -1,4 +1,6 @@
-/** Whether this host has what a QEMU guest needs. Failover readiness and the check before a live migration both ask here. */
+/**
+ * Checks whether this host meets a QEMU guest's requirements. Used for failover readiness and before a live migration.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { attributeOf, childNamed, childrenNamed, descend, parseXml, textOf, type XmlElement } from "@berth/domain-xml";
 import { readUtf8 } from "@berth/runtime/state/read-file";
@@ -12,7 +14,10 @@ import { seedToolShortfall } from "./seed-image.ts";
 
 type Of<Kind extends Requirement["kind"]> = Extract<Requirement, { readonly kind: Kind }>;
 
-/** VIR_FROM_XML and VIR_FROM_DOMAIN; the QEMU driver reports what a machine type lacks as its own. */
+/**
+ * The error domains VIR_FROM_XML and VIR_FROM_DOMAIN. Features that a machine type lacks are reported in the QEMU
+ * driver's domain instead.
+ */
 const parserDomains = [5, 20];
 
 export function libvirtHostFit(uri: string): HostFit {
@@ -23,7 +28,7 @@ export function libvirtHostFit(uri: string): HostFit {
     },
     async shortfalls(requirements, context) {
       try {
-        // libvirt refuses questions about emulators on a read-only connection.
+        // libvirt rejects emulator queries on a read-only connection.
         await using connection = await connect(uri);
         return await findShortfalls(connection, requirements, context);
       } catch (error) {
@@ -65,7 +70,9 @@ function isHidden(path: string | null | undefined, { disks }: FitContext): boole
   return path?.includes("/tmp/") === true && locatePath(path, disks)?.mount.root.includes("/systemd-private-") === true;
 }
 
-/** @param path null for a volume that QEMU reaches over the network, undefined for one of no active pool */
+/**
+ * @param path null for a volume that QEMU reaches over the network, undefined for a volume that is in no active pool
+ */
 function fileShortfall(
   file: Of<"path" | "volume">,
   path: string | null | undefined,
@@ -94,7 +101,6 @@ function fileShortfall(
   return { why: `${file.what} ${path} is missing${detail}`, remedy: "provide it at the same path on both hosts" };
 }
 
-/** Asks each question once. */
 class HostProbe {
   readonly #libvirt: Connection;
   readonly #promisedNetworks: ReadonlySet<string>;
@@ -124,7 +130,7 @@ class HostProbe {
           return this.#machine(requirement);
       }
     }).catch((error: unknown) => {
-      // Any other error of libvirt, as from a sub-daemon that restarts, does not show that something is missing.
+      // Any other libvirt error, such as from a restarting sub-daemon, does not prove that something is missing.
       if (!isAnswer(error)) throw error;
       return undefined;
     });
@@ -142,7 +148,7 @@ class HostProbe {
       if (this.#promisedNetworks.has(name)) return undefined;
       return { why: `network ${name} is not active`, remedy: "promise the network on both hosts" };
     }
-    // Such a network is active even without the host bridge that it stands for.
+    // A network in bridge mode is active even if its host bridge does not exist.
     const root = rootOf(await networks.xml(network));
     const bridge = stated(root, "forward", "mode") === "bridge" ? stated(root, "bridge", "name") : undefined;
     return bridge === undefined ? undefined : networkDevice(bridge);
@@ -154,7 +160,10 @@ class HostProbe {
     return { why: `libvirt has no secret ${uuid ?? usage}`, remedy: "define it on both hosts (`virsh secret-define`)" };
   }
 
-  /** libvirt lists no such models, but its parser names one that it does not know. The conversion defines nothing. */
+  /**
+   * libvirt has no list of supported device models, but its parser's error names an unknown model. Converting XML to a
+   * QEMU command line runs the parser without defining anything.
+   */
   async #deviceModel({ device, model, xml }: Of<"device-model">): Promise<Shortfall | undefined> {
     const base = "<name>berth-probe</name><memory>1024</memory><os><type>hvm</type></os>";
     try {
@@ -203,7 +212,7 @@ function lacksEfi(offered: XmlElement): boolean {
   return firmware !== undefined && !childrenNamed(firmware, "value").map(textOf).includes("efi");
 }
 
-/** At a start libvirt does not compare a plain model that QEMU calls usable. */
+/** Whether the CPU is a plain model that QEMU reports as usable. libvirt starts such a guest without comparing CPUs. */
 function isUsableModel(offered: XmlElement, cpu: XmlElement): boolean {
   if (childNamed(cpu, "feature") !== undefined) return false;
   const name = textOf(descend(cpu, "model") ?? cpu);
@@ -228,7 +237,7 @@ function usbId(device: string): string | undefined {
   try {
     return ["idVendor", "idProduct"].map((name) => readUtf8(`${device}/${name}`, "state").trim()).join(":");
   } catch {
-    // An interface of a device, or unplugged meanwhile.
+    // The entry is an interface of a device, or the device was just unplugged.
     return undefined;
   }
 }

@@ -35,13 +35,16 @@ import { XmlCache } from "./xml-cache.ts";
 const passesUntilRefresh = 12;
 
 /**
- * Guests that may be stopped at the same moment. Nearly all of that time is waiting for guests that take their time, up to
- * the whole `shutdown_timeout` each; calls to libvirt are held to a few by the connection itself.
- * @default 64: sixty guests that ignore the request take one such timeout, not eight
+ * Maximum number of concurrent stops. A stop mostly waits for its guest, for up to `shutdown_timeout`, and the
+ * connection limits concurrent libvirt calls by itself. With 64, sixty guests that ignore the request cost one timeout
+ * instead of eight.
  */
 const stopsMax = 64;
 
-/** Opens a URI for reading. Nothing is changed before the first step. @throws AgentError HYPERVISOR_UNREACHABLE */
+/**
+ * Opens a read-only connection to a URI. Nothing is changed before the first step.
+ * @throws AgentError HYPERVISOR_UNREACHABLE
+ */
 export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
   const reads = await connect(uri, { readOnly: true }).catch((error: unknown) => {
     throw unreachable(uri, error);
@@ -56,7 +59,7 @@ export async function openLibvirtHypervisor(uri: string): Promise<Hypervisor> {
   return hypervisor;
 }
 
-/** Steps whose effect a brief poll shows. */
+/** Steps that do not require a full poll afterwards. */
 const statesOnly: ReadonlySet<Step["kind"]> = new Set([
   "resume-domain",
   "wake-domain",
@@ -66,8 +69,8 @@ const statesOnly: ReadonlySet<Step["kind"]> = new Set([
 ]);
 
 /**
- * A hypervisor behind libvirtd. Polls use a read-only connection. The first step opens a second, writable one, so that a long change
- * never delays a poll. A dry run opens that only to read the display password of a guest.
+ * A hypervisor behind libvirtd. Polls use a read-only connection. The first step opens a second, writable connection,
+ * so that a long change never delays a poll. A dry run opens that connection only to read a guest's display password.
  */
 class LibvirtHypervisor implements Hypervisor {
   readonly uri: string;
@@ -84,7 +87,7 @@ class LibvirtHypervisor implements Hypervisor {
   #alive = true;
   #receivesEvents = false;
   #observed = new Map<string, ObservedDomain>();
-  /** From the last full poll; undefined before it. */
+  /** Networks from the last full poll. Undefined if the next poll must be a full one. */
   #networks: readonly ObservedNetwork[] | undefined;
   #domainHandles: ReadonlyMap<string, Domain> = new Map();
   #networkHandles: ReadonlyMap<string, Network> = new Map();
@@ -119,7 +122,7 @@ class LibvirtHypervisor implements Hypervisor {
     return this.#alive;
   }
 
-  /** Subscribes to events; a driver that has none is read without a cache. */
+  /** Subscribes to events. If the driver has no events, XML is not cached. */
   async listen(): Promise<void> {
     try {
       await this.#reads.domains.onLifecycle((event) => {
@@ -158,7 +161,7 @@ class LibvirtHypervisor implements Hypervisor {
     });
   }
 
-  /** Possible only after a full poll, and while no new domain has appeared. */
+  /** Polls only the states. Returns undefined if a full poll is due or a new domain has appeared. */
   async #observeBriefly(): Promise<Observation | undefined> {
     if (this.#networks === undefined) return undefined;
     const found = await observeStates(this.#reads, this.#observed, this.#halts);
@@ -181,8 +184,9 @@ class LibvirtHypervisor implements Hypervisor {
   }
 
   /**
-   * A file that this process sees needs no call; libvirtd may see others, such as those on another kind of pool. A path that cannot be
-   * inspected counts as existing, so that nothing is created over it. libvirtd is not asked about it, because it would hang there too.
+   * Paths that this process can see need no call; libvirtd is asked about the others, which may be in another kind of
+   * pool. A path that cannot be inspected counts as existing, so that nothing is created over it. libvirtd is not asked
+   * about such a path, because it would hang on it too.
    */
   existingVolumes(paths: readonly string[]): Promise<ReadonlySet<string>> {
     return this.#translated(async () => {
@@ -270,7 +274,7 @@ class LibvirtHypervisor implements Hypervisor {
     for (const listener of this.#listeners) listener({ domain: domain.name, uuid: domain.uuid, change: event });
   }
 
-  /** Our own changes do not wait for their event. Those other than of state show only in a full poll. */
+  /** Invalidates cached data after a step without waiting for its event. Most steps also require a full poll. */
   #forget(step: Step): void {
     if (!statesOnly.has(step.kind)) this.#networks = undefined;
     const handle = "network" in step ? this.#networkHandles.get(step.network) : this.#domainHandles.get(step.domain);

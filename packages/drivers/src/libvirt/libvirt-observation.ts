@@ -9,15 +9,14 @@ export interface LibvirtObservation {
   readonly networks: readonly ObservedNetwork[];
   readonly domainHandles: ReadonlyMap<string, Domain>;
   readonly networkHandles: ReadonlyMap<string, Network>;
-  /** Of all domains and networks. */
   readonly uuids: ReadonlySet<string>;
 }
 
 const unknownSize = { current: 0, maximum: 0 };
 
 /**
- * Observes in a number of calls that does not grow with the guests: their states, and lists filtered by each flag that the
- * states do not carry.
+ * Observes all domains and networks in a constant number of calls: one for the states, and one filtered list for each
+ * flag.
  */
 export async function observeConnection(connection: Connection, halts: HaltedGuests): Promise<LibvirtObservation> {
   const { domains, networks } = connection;
@@ -59,8 +58,8 @@ export async function observeConnection(connection: Connection, halts: HaltedGue
 }
 
 /**
- * Observes the states alone: these as of now, the rest as an earlier look found it. Undefined where a domain is there
- * that the earlier look has not seen.
+ * Observes only the states, and takes the other fields from an earlier observation. Returns undefined if a domain has
+ * appeared since then.
  */
 export async function observeStates(
   connection: Connection,
@@ -84,13 +83,13 @@ export async function observeStates(
   return { domains: observed, handles: new Map(stats.map(({ domain }) => [domain.name, domain])) };
 }
 
-/** `no-state` also stands for a state that is newer than this client. */
+/** `no-state` is also reported for a state that is newer than this client. */
 function stateOf(reported: DomainWithState["state"]): Pick<ObservedDomain, "state" | "unknownReason"> {
   if (reported !== undefined && reported.state !== "no-state") return { state: reported.state };
   return { state: "unknown", unknownReason: "libvirt reports no state for it, or one that this release does not know" };
 }
 
-/** libvirt's reasons for a state that tell what is to be done about it. */
+/** Maps libvirt's state and reason to a cause, for the reasons that affect how Berth reacts. */
 const causes: Readonly<Partial<Record<string, Readonly<Partial<Record<string, DomainCause>>>>>> = {
   paused: {
     ...{ "io-error": "io-error", watchdog: "watchdog", crashed: "crashed" },
@@ -106,7 +105,7 @@ function causeOf(state: DomainWithState["state"], isHalted: boolean): { readonly
   return cause === undefined ? {} : { cause };
 }
 
-/** libvirt's id of a running domain; -1 where it is off (virDomainGetID). */
+/** Returns libvirt's ID of a running domain as `run`. The ID is -1 for a domain that is off (virDomainGetID). */
 function runOf({ id }: Domain): { readonly run?: number } {
   return id < 0 ? {} : { run: id };
 }
@@ -115,7 +114,7 @@ function uuids(handles: readonly { readonly uuid: string }[]): ReadonlySet<strin
   return new Set(handles.map(({ uuid }) => uuid));
 }
 
-/** The domains with the sizes that each of them tells when it is asked. One that vanished meanwhile stays as it was. */
+/** Queries each domain for its sizes. A domain that no longer exists is returned unchanged. */
 export async function withSizes(
   { domains }: Connection,
   { domains: observed, domainHandles }: LibvirtObservation,
@@ -154,7 +153,9 @@ function observedDomain(
   };
 }
 
-/** What the bulk call says of a domain's definition: with it, a change that sends no event may still be noticed. */
+/**
+ * Summarizes a domain's polled state for the XML cache, so that some changes without an event still invalidate its XML.
+ */
 export function fingerprintOf(domain: ObservedDomain | undefined): string {
   if (domain === undefined) return "";
   return `${domain.state} ${domain.persistent} ${domain.run ?? ""}`;

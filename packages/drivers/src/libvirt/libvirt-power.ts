@@ -1,6 +1,7 @@
 /**
- * The dead-man's own connection to libvirt: what state the guests are in, suspend, and let go of disks. Everything has a short deadline and
- * fails as a value, because libvirt may hang exactly when it is needed; the kill does not come through here.
+ * The dead-man's own access to libvirt, to read states, suspend guests and release disks. Every call has a short
+ * deadline and returns failure as a value, because libvirt may hang exactly when it is needed. Kills do not use
+ * libvirt.
  */
 import type { CallOutcome, GuestId } from "@berth/claims";
 import {
@@ -17,39 +18,48 @@ import { type Execute, type ReleaseWay, releaseDisks, releaseWayOf, takeDisks } 
 export interface DomainReading {
   readonly name: string;
   readonly uuid: string;
-  /** `unknown`: paused for a work of libvirt's own, which ends in a resume. */
+  /** `unknown` means that libvirt paused the guest for one of its own jobs, and will resume it. */
   readonly state: "running" | "paused" | "unknown";
 }
 
 export interface LibvirtPower {
-  /** Whether a connection is open and answered last time. */
+  /** Whether the connections are open and the last poll succeeded. */
   readonly up: boolean;
-  /** All active domains; undefined when libvirt does not answer in time. */
+  /** Returns all active domains, or undefined if libvirt does not respond in time. */
   activeDomains(): Promise<readonly DomainReading[] | undefined>;
-  /** Done when QEMU has answered that the guest is stopped. */
+  /** Returns "done" when QEMU has confirmed that the guest is stopped. */
   suspend(guest: NamedGuest): Promise<CallOutcome>;
   /**
-   * Done when the suspended guest holds none of its disks.
-   * @param program names its QEMU, which is asked once what it can do
-   * @param cancel no further command is sent after it
+   * Returns "done" when the suspended guest holds none of its disks.
+   * @param program identifies the guest's QEMU binary, whose capabilities are queried once
+   * @param cancel once aborted, no further command is sent
    */
   releaseDisks(guest: NamedGuest, program: string, cancel: AbortSignal): Promise<CallOutcome>;
   reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome>;
   close(): Promise<void>;
 }
 
-/** A look that takes longer counts as none. @default 150 ms: a hundred times its usual time, a third of K1 */
+/** Timeout of a poll: a hundred times its usual duration, and a third of K1. */
 const lookDeadlineMs = 150;
-/** A call that takes longer has failed, and its connection with it. @default 5 s: no less than K1, when the guest is killed in any case */
+/**
+ * Timeout after which a call fails and its connection is replaced. It is no less than K1, when the guest is killed in
+ * any case.
+ */
 const callDeadlineMs = 5_000;
-/** Connections for calls: each takes four at a time, and guests whose storage hangs must not hold up the others. */
+/**
+ * Number of connections for calls. Each handles four calls at a time, and guests whose storage hangs must not block the
+ * others.
+ */
 const callConnections = 3;
-/** Attempts to connect come this often at the latest: libvirtd may be back any moment, and a deadline near. */
+/**
+ * Maximum delay between connection attempts. It is short because libvirtd may return at any time, and a deadline may be
+ * near.
+ */
 const reconnectMs = 500;
-/** A daemon that hangs while it is being connected to is tried anew. */
+/** Timeout of a connection attempt, so that a hung daemon is retried. */
 const connectDeadlineMs = 2_000;
 
-/** Opens a connection for looks and some for calls, and keeps them open. Returns at once. */
+/** Opens one connection for polls and several for calls, and keeps them open. Returns immediately. */
 export function openLibvirtPower(uri: string): LibvirtPower {
   const keepAlive = { intervalMs: 1_000, count: 2 };
   const options = { delayMinimumMs: 50, delayMaximumMs: reconnectMs, deadlineMs: connectDeadlineMs, keepAlive };
@@ -62,7 +72,7 @@ interface Lane {
   underWay: number;
 }
 
-/** Pauses that libvirt makes for a work of its own, and ends by itself. */
+/** Reasons for pauses that libvirt makes for its own jobs, and ends by itself. */
 const passingPauses = new Set(["migration", "save", "dump", "snapshot", "starting-up", "postcopy"]);
 
 class ManyConnections implements LibvirtPower {
@@ -70,9 +80,11 @@ class ManyConnections implements LibvirtPower {
   readonly #calls: readonly Lane[];
   readonly #handles = new Map<GuestId, Domain>();
   readonly #retired = new WeakSet<Connection>();
-  /** How each QEMU gives up disks. */
   readonly #ways = new Map<string, Promise<ReleaseWay>>();
-  /** Failed the last look. Its replacement counts as up, because the next look may come only when a lease expires. */
+  /**
+   * The connection on which the last poll failed. Its replacement counts as up, because the next poll may not come
+   * until a lease expires.
+   */
   #failed: Connection | undefined;
 
   constructor(components: { readonly looks: ConnectionKeeper; readonly calls: readonly Lane[] }) {
@@ -110,8 +122,9 @@ class ManyConnections implements LibvirtPower {
 
   suspend(guest: NamedGuest): Promise<CallOutcome> {
     return this.#call(guest, async (connection, domain, patience) => {
-      // libvirt asks QEMU nothing where it takes the guest for paused, and that is told before the last request is done. Both at once, for
-      // on a starved host each answer takes its time; either may come first.
+      // libvirt sends nothing to QEMU if it considers the guest paused, which it does before the last I/O request has
+      // completed, so `stop` is sent directly as well. The calls run concurrently because responses are slow on an
+      // overloaded host; their order does not matter.
       await Promise.all([
         connection.domains.suspend(domain, patience),
         connection.monitor.execute(domain, "stop", undefined, patience),
@@ -163,14 +176,14 @@ class ManyConnections implements LibvirtPower {
     const patience = { signal: AbortSignal.timeout(callDeadlineMs) };
     lane.underWay += 1;
     try {
-      // libvirt's drivers find a domain by its UUID, so a handle can be made where the UUID is known: one call, not two.
+      // libvirt's drivers find a domain by UUID, so a handle built from a known UUID saves the lookup call.
       const byUuid = uuid === "" ? undefined : { name: guest, uuid, id: -1 };
       const domain = byUuid ?? this.#handles.get(guest) ?? (await connection.domains.lookupByName(guest, patience));
       return (await work(connection, domain, patience)) ? "done" : "failed";
     } catch (error) {
       this.#handles.delete(guest);
       this.#retire(connection, error);
-      // Only QEMU's driver has monitors; guests of the others have no disks that it could lock.
+      // Only the QEMU driver has a monitor. Guests of other drivers hold no disk locks.
       return error instanceof LibvirtError && error.code === "VIR_ERR_NO_SUPPORT" ? "done" : "failed";
     } finally {
       lane.underWay -= 1;
@@ -192,9 +205,9 @@ class ManyConnections implements LibvirtPower {
   }
 
   /**
-   * A call that hangs keeps one of the few places of its connection at the daemon, also when we no longer wait for it. A
-   * hung guest must not stand in the way of the others, so such a connection is given up for a fresh one. Its farewell is
-   * not waited for: a daemon that hangs does not answer that either.
+   * Replaces a connection after a timeout. A hung call occupies one of the connection's few slots at the daemon even
+   * after it is abandoned, and a hung guest must not block the others. The close is not awaited, because a hung daemon
+   * would not respond to it either.
    */
   #retire(connection: Connection, error: unknown): void {
     if (!(error instanceof LibvirtError)) throw error;

@@ -3,10 +3,10 @@ import type { DomainStep, Step } from "@berth/planner";
 import type { Connection, Domain } from "node-libvirt";
 import { isAnswer } from "./libvirt-failure.ts";
 
-/** How long a guest's own process may take to answer. @default 10 s: milliseconds are usual, and one that hangs never does */
+/** Timeout of a call that involves the guest's process. The process responds in milliseconds unless it hangs. */
 const answerDeadlineMs = 10_000;
 
-/** All limits of a disk that libvirt takes as numbers; one that is not named keeps what it was, so those that go are set to 0. */
+/** libvirt's numeric disk limits. A limit that a call omits keeps its value, so removed limits are set to 0. */
 const diskLimits = ["bytes", "iops"].flatMap((unit) =>
   ["total", "read", "write"].flatMap((way) => [`${way}_${unit}_sec`, `${way}_${unit}_sec_max`]),
 );
@@ -20,7 +20,6 @@ type Ask<Kind> = (
   step: Extract<DomainStep, { readonly kind: Kind }>,
 ) => Promise<void>;
 
-/** Steps for which a running guest's own process is asked, each with its call. */
 const calls: { readonly [Kind in LiveKind]: Ask<Kind> } = {
   "set-vcpus": ({ domains }, domain, { count, live: now, config }) =>
     domains.setVcpus(domain, count, { live: now, config }, deadline),
@@ -65,19 +64,18 @@ type LiveKind =
   | "set-iothreads"
   | "pin-thread";
 
-/** A step for which a running guest's own process is asked. */
 export type LiveStep = Extract<DomainStep, { readonly kind: LiveKind }>;
 
 export function isLiveStep(step: Step): step is LiveStep {
   return step.kind in calls;
 }
 
-/** Changes what runs; what is defined for the next start is changed by then. */
+/** Applies a step to the running guest. The persistent definition has already been updated. */
 export async function changeLive(connection: Connection, domain: Domain, step: LiveStep): Promise<void> {
   await (calls[step.kind] as Ask<LiveKind>)(connection, domain, step);
 }
 
-/** The kernel leaves out the processors that the host does not have. */
+/** Size of the CPU mask that removes a pinning. The kernel ignores CPUs that the host does not have. */
 const processorsMax = 1024;
 
 function processorsOf({ processors }: { readonly processors?: string }): readonly number[] {
@@ -85,7 +83,10 @@ function processorsOf({ processors }: { readonly processors?: string }): readonl
   return stated === undefined ? Array.from({ length: processorsMax }, (_, index) => index) : [...stated];
 }
 
-/** At the place that the next start gives it, so that the guest finds the same device there; else wherever there is room now. */
+/**
+ * Attaches a device at the address it has in the persistent definition, so that the guest sees the same device after a
+ * restart. If that fails, libvirt picks a free address.
+ */
 async function attach({ domains }: Connection, domain: Domain, xml: string): Promise<void> {
   const placed = deviceLike(xml, await domains.xml(domain, { inactive: true, secure: true }));
   try {

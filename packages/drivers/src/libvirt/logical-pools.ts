@@ -4,8 +4,9 @@ import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
 import { devicesOf, rootOf, stated } from "./migration/running-disks.ts";
 
 /**
- * A `logical` pool lists only the volumes that were active at its last refresh, and libvirt starts no guest on another.
- * What libvirt refuses here is left to the start, which then says what is missing.
+ * Refreshes `logical` pools that do not list one of the domain's volumes. Such a pool lists only the volumes that were
+ * active at its last refresh, and libvirt starts no guest on an unlisted volume. libvirt's errors are ignored here; the
+ * start then reports what is missing.
  */
 export async function listActivatedVolumes({ pools, volumes }: Connection, domain: XmlElement): Promise<void> {
   for (const disk of devicesOf(domain, "disk")) {

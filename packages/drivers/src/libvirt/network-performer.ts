@@ -3,13 +3,12 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Network } from "node-libvirt";
 import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
 
-/** Carries out one network step. Each ends with its effect there, also where it was there before. */
 export async function performNetworkStep(connection: Connection, step: NetworkStep): Promise<void> {
   const { networks } = connection;
   if (step.kind === "define-network") return void (await networks.define(step.xml));
   const network = await findNetwork(connection, step.network);
   if (network === undefined) {
-    // A transient network vanishes by stopping, and an undefined one is gone.
+    // Both steps may have taken effect already: a transient network disappears when it stops.
     if (step.kind === "undefine-network" || step.kind === "stop-network") return;
     throw new AgentError("NOT_FOUND", `Network not found: no network with matching name '${step.network}'`);
   }
@@ -23,7 +22,7 @@ export async function performNetworkStep(connection: Connection, step: NetworkSt
       return networks.update(network, updateCommands[step.how], section, -1, xml, { live: true });
     }
     case "undefine-network":
-      // A transient network has no definition; it vanishes when it stops.
+      // A transient network has no definition; it disappears when it stops.
       if (await networks.isPersistent(network)) await networks.undefine(network);
       return;
     case "set-network-autostart":
@@ -33,7 +32,7 @@ export async function performNetworkStep(connection: Connection, step: NetworkSt
 
 const updateCommands = { attach: "add-last", detach: "delete", update: "modify" } as const;
 
-/** The test driver accepts it for a transient network, and forgets it. */
+/** Checks for a transient network first, because the test driver would accept the call and ignore it. */
 async function setAutostart({ networks }: Connection, network: Network, autostart: boolean): Promise<void> {
   if (!(await networks.isPersistent(network))) {
     throw new AgentError("OPERATION_INVALID", `cannot set autostart for transient network '${network.name}'`);
@@ -41,7 +40,7 @@ async function setAutostart({ networks }: Connection, network: Network, autostar
   await networks.setAutostart(network, autostart);
 }
 
-/** Does `act`; when libvirt finds it invalid, that is fine if the network is active or inactive as wanted. */
+/** Runs `action`, and ignores a libvirt error if the network is already in the desired state. */
 async function unlessAlready(
   connection: Connection,
   network: Network,
@@ -51,7 +50,7 @@ async function unlessAlready(
   try {
     await act();
   } catch (error) {
-    // Drivers disagree about the code of a refusal, so the state decides. A transient network vanishes with its stop.
+    // Drivers use different error codes, so the state decides. A transient network disappears when it stops.
     if (!isAnswer(error)) throw error;
     const found = await findNetwork(connection, network.name);
     const isActive = found !== undefined && (await connection.networks.isActive(found));

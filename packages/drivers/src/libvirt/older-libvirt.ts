@@ -1,6 +1,7 @@
 /**
- * libvirt adds to every definition that it stores, and an older libvirt refuses some of these additions. Definitions travel between hosts in state records,
- * migrations and imported policy, so a guest that was once on an upgraded host could not return to the others.
+ * libvirt adds elements to every definition that it stores, and an older libvirt rejects some of them. Definitions
+ * travel between hosts in state records, migrations and imported policy, so without this module a guest that was once
+ * on an upgraded host could not return to the others.
  */
 import {
   attributeOf,
@@ -16,7 +17,7 @@ import {
 import type { Connection, Domain } from "node-libvirt";
 import { isAnswer } from "./libvirt-failure.ts";
 
-/** Defines the text as it is or, if libvirt refuses that, without a newer libvirt's additions. */
+/** Defines the XML as it is or, if libvirt rejects it, without a newer libvirt's additions. */
 export async function defineDomain({ domains }: Pick<Connection, "domains">, xml: string): Promise<Domain> {
   try {
     return await domains.define(xml);
@@ -29,7 +30,9 @@ export async function defineDomain({ domains }: Pick<Connection, "domains">, xml
   }
 }
 
-/** The same guest hardware. Returns its argument if there is nothing to remove. */
+/**
+ * Removes a newer libvirt's additions without changing the guest's hardware. Returns its argument if there are none.
+ */
 export function withoutAdditions(domain: XmlElement): XmlElement {
   return withChosenFirmware(withoutBuiltInWatchdog(domain));
 }
@@ -48,7 +51,10 @@ function withoutBuiltInWatchdog(domain: XmlElement): XmlElement {
   return children.length === devices.children.length ? domain : withChild(domain, { ...devices, children });
 }
 
-/** libvirt 9.2 stores the firmware that it chose beside the request to choose one. The choice is kept, because the UEFI variables fit it. */
+/**
+ * libvirt 9.2 stores the firmware that it selected next to the auto-selection request. The selected firmware is kept,
+ * because the UEFI variables match it.
+ */
 function withChosenFirmware(domain: XmlElement): XmlElement {
   const os = childNamed(domain, "os");
   const loader = os && childNamed(os, "loader");

@@ -1,4 +1,7 @@
-/** Freezes QEMU with SIGSTOP, which unlike the cgroup freezer needs no cgroup of the guest's own and shows which threads still wait in the kernel. */
+/**
+ * Freezes QEMU with SIGSTOP. Unlike the cgroup freezer, this needs no dedicated cgroup and shows which threads are
+ * still blocked in the kernel.
+ */
 import type { FrozenState, GuestId, ProcessIdentity } from "@berth/claims";
 import { type GuestStorage, isOnReplica, MountProbes, type WritableFile, writableFiles } from "@berth/storage";
 import { hasEnded, isAlive, threadStates } from "./guest-process.ts";
@@ -6,18 +9,21 @@ import { hasEnded, isAlive, threadStates } from "./guest-process.ts";
 export class QemuFreezer {
   readonly #storage: Pick<GuestStorage, "isRemote">;
   readonly #probes = new MountProbes();
-  /** Of each frozen guest, which cannot open or close any. */
+  /** The writable files of each frozen guest. They can be cached, since a frozen process opens and closes nothing. */
   readonly #files = new Map<GuestId, readonly WritableFile[]>();
-  /** Frozen guests without remote storage. Their locks count too: a file system that looks local may be shared between hosts that are containers. */
+  /**
+   * Frozen guests without remote storage. Their locks count too, because hosts that are containers may share a file
+   * system that looks local.
+   */
   readonly #allLocal = new Set<GuestId>();
 
   constructor(storage: Pick<GuestStorage, "isRemote">) {
     this.#storage = storage;
   }
 
-  /** False if it must be killed instead. */
+  /** Returns false if the guest must be killed instead. */
   freeze(guest: GuestId, target: ProcessIdentity): boolean {
-    // Whoever has stopped it will continue it, lease or not.
+    // A process that something else has stopped may be continued by it, regardless of the lease.
     if ([...threadStates(target.pid).values()].some((state) => state === "T" || state === "t")) return false;
     const files = writableFiles(target.pid);
     if (!isAlive(target) || !signal(sleepingThread(target.pid), "SIGSTOP")) return false;
@@ -58,15 +64,19 @@ export class QemuFreezer {
     this.#allLocal.delete(guest);
   }
 
-  /** Threads do not show everything: with `io='native'` or `io_uring` none waits for its requests. */
+  /**
+   * Probes the files' remote mounts. Thread states are not enough: with `io='native'` or `io_uring`, no thread blocks
+   * on its requests.
+   */
   #askMounts(files: readonly WritableFile[]): ReadonlySet<string> {
     return new Set(files.flatMap(({ remoteMount, path }) => (remoteMount ? this.#probes.ask(remoteMount, path) : [])));
   }
 }
 
 /**
- * The kernel gives a signal to the thread that it was sent to if it can, and the others run on until that one takes it, which a thread that
- * hangs in storage does not. QEMU's second thread reclaims memory and does no I/O.
+ * Picks a sleeping thread as the signal's target. The kernel prefers to deliver a signal to the addressed thread, and
+ * the other threads keep running until that thread handles it, which a thread blocked on storage never does. QEMU's
+ * second thread only reclaims memory and does no I/O.
  */
 function sleepingThread(pid: number): number {
   const sleeping = [...threadStates(pid)].filter(([thread, state]) => thread !== pid && state === "S");

@@ -1,4 +1,7 @@
-/** A guest controls what its agent reports and what the ARP table learns, so only well-formed addresses pass, and only a few. */
+/**
+ * A guest controls what its agent reports and what the ARP table learns, so addresses are validated and their number is
+ * limited.
+ */
 import { BlockList, isIP, SocketAddress } from "node:net";
 import { addressesMax } from "../guest-probes.ts";
 
@@ -7,7 +10,7 @@ export interface ReportedInterface {
   readonly addresses: readonly { readonly address: string }[];
 }
 
-/** Unspecified, loopback, link-local, multicast and broadcast. */
+/** Ignored addresses: unspecified, loopback, link-local, multicast and broadcast. */
 const useless = new BlockList();
 useless.addSubnet("0.0.0.0", 8);
 useless.addSubnet("127.0.0.0", 8);
@@ -20,13 +23,19 @@ useless.addSubnet("ff00::", 8, "ipv6");
 
 const examinedMax = 256;
 
-/** Interfaces that the definition lacks, such as a container bridge, count only if no other has an address: a passed-through NIC is one too. */
+/**
+ * Prefers the interfaces in the definition. Others, such as a container bridge, are used only if those have no address,
+ * because a passed-through NIC is not in the definition either.
+ */
 export function usableAddresses(interfaces: readonly ReportedInterface[], macs: readonly string[]): readonly string[] {
   const defined = addressesOf(interfaces.filter(({ mac }) => macs.includes(mac?.toLowerCase() ?? "")));
   return defined.length > 0 ? defined : addressesOf(interfaces);
 }
 
-/** @param answer to `guest-network-get-interfaces` @throws if it is malformed */
+/**
+ * @param response the guest agent's response to `guest-network-get-interfaces`
+ * @throws if the response is malformed
+ */
 export function agentInterfaces(answer: string | null | undefined): readonly ReportedInterface[] {
   type Card = { "hardware-address"?: unknown; "ip-addresses"?: { "ip-address": unknown }[] };
   return (JSON.parse(answer ?? "") as { return: Card[] }).return.map((card) => ({
@@ -35,7 +44,7 @@ export function agentInterfaces(answer: string | null | undefined): readonly Rep
   }));
 }
 
-/** @param table the text of `/proc/net/arp`, where a failed entry keeps its MAC address but has no flags */
+/** @param table the contents of `/proc/net/arp`, in which a failed entry keeps its MAC address but has no flags */
 export function arpAddresses(table: string, macs: readonly string[]): readonly string[] {
   const lines = table.split("\n").filter((line) => macs.some((mac) => line.includes(mac)));
   const entries = lines.map((line) => line.split(/\s+/)).filter(([, , flags]) => flags !== "0x0");

@@ -1,4 +1,7 @@
-/** What a QEMU guest's definition needs from its host. Only what is certain to fail a start is listed. Source: libvirt.org/formatdomain.html */
+/**
+ * Derives host requirements from a QEMU guest's definition. Only requirements whose absence is certain to fail a start
+ * are listed. Source: libvirt.org/formatdomain.html
+ */
 import {
   attributeOf,
   childNamed,
@@ -20,7 +23,7 @@ import { withoutAdditions } from "./older-libvirt.ts";
 
 export function diskRequirements(domain: XmlElement): Requirement[] {
   return devicesOf(domain, "disk").flatMap((disk) => {
-    // Each host builds a seed when it needs it.
+    // The cloud-init seed is no requirement, because each host builds it on demand.
     if (isOptional(disk) || isSeedPath(readDisk(disk)?.place ?? "")) return [];
     const isMedium = ["cdrom", "floppy"].includes(attributeOf(disk, "device") ?? "");
     const isWritten = !isMedium && childNamed(disk, "readonly") === undefined;
@@ -36,7 +39,7 @@ export function diskRequirements(domain: XmlElement): Requirement[] {
   });
 }
 
-/** Everything but the images of disks and media. */
+/** Returns all requirements except the images of disks and media. */
 export function hostRequirements(domain: XmlElement): Requirement[] {
   const text = (...path: string[]) => {
     const element = descend(domain, ...path);
@@ -72,7 +75,7 @@ export function machineOf(domain: XmlElement) {
   };
 }
 
-/** Devices that have gained models since libvirt 9.0, by the attribute that names the model. */
+/** Devices that have gained models since libvirt 9.0, with the attribute that names the model. */
 const modelAttributes = { watchdog: "model", panic: "model", sound: "model", audio: "type" };
 
 function modelRequirements(domain: XmlElement): Requirement[] {
@@ -87,7 +90,7 @@ function modelRequirements(domain: XmlElement): Requirement[] {
   );
 }
 
-/** At a boot libvirt drops the device if its source is missing. `requisite` allows that only in a migration. */
+/** Whether libvirt drops the device at boot if its source is missing. `requisite` allows that only in a migration. */
 function isOptional(device: XmlElement): boolean {
   return stated(device, "source", "startupPolicy") === "optional";
 }
@@ -103,7 +106,7 @@ function pathRequirement(what: string, path: string | undefined, owner: { disk?:
 
 function interfaceRequirements(card: XmlElement): Requirement[] {
   const type = attributeOf(card, "type");
-  // A running guest's interface has the type that its network stands for.
+  // In live XML an interface has the type that its network resolves to, so the network name is checked first.
   const network = stated(card, "source", "network");
   if (network !== undefined) return [{ kind: "network", name: network }];
   if (type === "hostdev") return pciRequirement(card);
@@ -150,7 +153,10 @@ function hex(number: string, digits: number): string {
   return Number(number).toString(16).padStart(digits, "0");
 }
 
-/** An emulated CPU is the same everywhere, and the host's own model fits by definition. */
+/**
+ * Returns the CPU element to compare with the host's. An emulated CPU is the same everywhere, and the host's own model
+ * always matches.
+ */
 function comparedCpu(domain: XmlElement): { cpu?: string } {
   const cpu = childNamed(domain, "cpu");
   if (cpu === undefined || attributeOf(domain, "type") !== "kvm" || attributeOf(cpu, "check") === "none") return {};

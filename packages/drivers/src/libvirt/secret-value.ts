@@ -4,7 +4,10 @@ import type { DiskAuth } from "@berth/storage";
 import { connect, LibvirtError, type Secret } from "node-libvirt";
 import { libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
-/** Undefined if libvirt has no such secret, and empty if it has no value. @throws AgentError, also for a private secret */
+/**
+ * Returns a secret's value: undefined if libvirt has no such secret, and empty if the secret has no value.
+ * @throws AgentError on libvirt errors, and for a private secret
+ */
 export async function readSecretValue(uri: string, auth: DiskAuth): Promise<Uint8Array | undefined> {
   const connection = await connect(uri, { deadlineMs: 5_000 }).catch((error: unknown) => {
     throw unreachable(uri, error);

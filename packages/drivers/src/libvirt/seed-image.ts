@@ -6,7 +6,10 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { runTool, ToolError } from "@berth/storage";
 import type { Shortfall } from "../host-fit.ts";
 
-/** Live migration needs the same size on both hosts, whichever tool each has. It must never change. */
+/**
+ * Size of every seed image. It must never change: live migration needs the same size on both hosts, whichever tool
+ * built each image.
+ */
 const seedBytes = 1024 ** 2;
 
 export function seedToolShortfall(): Shortfall | undefined {
@@ -23,7 +26,7 @@ export async function writeSeed(domain: XmlElement): Promise<void> {
   try {
     const directory = dirname(seed.path);
     await mkdir(directory, { recursive: true });
-    // The agent's umask would shut QEMU's user out.
+    // The agent's umask would deny QEMU's user access to the directories.
     for (const each of [dirname(directory), directory]) await chmod(each, (await stat(each)).mode | 0o111);
     await writeSeedImage(seed.path, seed.files);
   } catch (error) {
@@ -32,7 +35,7 @@ export async function writeSeed(domain: XmlElement): Promise<void> {
   }
 }
 
-/** Replaces the file atomically, so a QEMU that has it open keeps its own. */
+/** Builds the image and replaces the file atomically, so a QEMU that has the old file open is unaffected. */
 export async function writeSeedImage(path: string, files: Readonly<Record<string, string>>): Promise<void> {
   const work = await mkdtemp(join(dirname(path), ".new-"));
   try {

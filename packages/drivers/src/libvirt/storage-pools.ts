@@ -8,12 +8,16 @@ import type { PoolLayout } from "../pool-volumes.ts";
 import { isAnswer, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
 /**
- * A call on a pool blocks while that pool's storage hangs, and occupies one of libvirtd's workers even after its client has given up.
- * So this waits as long as a timer can, and the caller does not send another meanwhile.
+ * The longest timeout that a timer supports. A call on a pool blocks while that pool's storage hangs, and occupies a
+ * libvirtd worker even after its client has given up, so the call is never abandoned and the caller sends no other in
+ * the meantime.
  */
 const deadlineMs = 2 ** 31 - 1;
 
-/** The active pools by name. Reads only what libvirtd has in memory. @throws AgentError */
+/**
+ * Returns the active pools by name. Reads only what libvirtd has in memory.
+ * @throws AgentError
+ */
 export async function readStoragePools(uri: string, signal: AbortSignal): Promise<ReadonlyMap<string, PoolLayout>> {
   const connection = await connect(uri, { readOnly: true, deadlineMs, signal }).catch((error: unknown) => {
     throw unreachable(uri, error);
@@ -23,7 +27,7 @@ export async function readStoragePools(uri: string, signal: AbortSignal): Promis
     const layouts = new Map<string, PoolLayout>();
     for (const pool of await connection.pools.list({ active: true })) {
       const layout = await readPool(connection, pool).catch((error: unknown) => {
-        // The pool was stopped meanwhile.
+        // The pool was stopped in the meantime.
         if (!isAnswer(error)) throw error;
       });
       if (layout !== undefined) layouts.set(pool.name, layout);
@@ -43,7 +47,7 @@ async function readPool({ pools, volumes }: Connection, pool: StoragePool): Prom
   });
 }
 
-/** @param listVolumes names and paths; called only for pools where the path does not follow from the name */
+/** @param listVolumes returns names and paths; called only for pools whose volume paths do not follow from the names */
 export async function poolLayout(
   xml: string,
   listVolumes: () => Promise<readonly (readonly [name: string, path: string])[]>,

@@ -1,10 +1,13 @@
-/** libvirtd calls a guest shut off if it cannot read the guest's status file when it restarts, and leaves its QEMU running. */
+/**
+ * If libvirtd cannot read a guest's status file when it restarts, it reports the guest as shut off and leaves its QEMU
+ * running.
+ */
 import { readdirSync } from "node:fs";
 import type { Observation, ObservedDomain } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { guestProcess, isAlive } from "./guest-process.ts";
 
-/** Polls, and reports as unknown each guest that libvirt calls shut off while its process lives. */
+/** Polls, and reports as unknown each guest that is shut off according to libvirt but whose process is alive. */
 export async function withUntrackedGuests(
   poll: () => Promise<Observation>,
   pidDirectory = "/run/libvirt/qemu",
@@ -19,7 +22,7 @@ export async function withUntrackedGuests(
     }),
   );
   if (suspects.size === 0) return first;
-  // A guest may just have started. Only a process that lived before and after a poll contradicts it.
+  // A guest may just have started. libvirt is wrong only if the process was alive both before and after a poll.
   const second = await poll();
   const domains = second.domains.map((domain): ObservedDomain => {
     const process = suspects.get(domain.uuid);
@@ -31,7 +34,7 @@ export async function withUntrackedGuests(
   return { ...second, domains };
 }
 
-/** Empty for a user who may not read it, who has only libvirt's word. */
+/** Lists a directory. The result is empty for a user without read access, who then has to trust libvirt's state. */
 function filesIn(directory: string): ReadonlySet<string> {
   try {
     return new Set(readdirSync(directory));

@@ -6,15 +6,15 @@ import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { Connection, StoragePool } from "node-libvirt";
 import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
 
-/** How long making a volume may take. @default 5 min: qcow2 needs milliseconds, a busy disk more */
+/** Timeout for creating a volume. A qcow2 image takes milliseconds, but much longer on a busy disk. */
 const createDeadlineMs = 300_000;
 
-/** How long a guest's own process may take to make its disk larger. @default 10 s: it takes milliseconds */
+/** Timeout for a running guest's process to grow a disk, which normally takes milliseconds. */
 const guestDeadlineMs = 10_000;
 
 /**
- * Makes disks through libvirt's storage pools, so that the file belongs to whom libvirt wants and is known to it. One
- * at a time: libvirt refuses to look into a pool while it makes a volume there.
+ * Creates and grows disks through libvirt's storage pools, so that libvirt knows each file and sets its owner. Steps
+ * run one at a time, because libvirt refuses to refresh a pool while it creates a volume there.
  */
 export class VolumePerformer {
   readonly #connection: Connection;
@@ -39,13 +39,13 @@ export class VolumePerformer {
     if (await volumeExists(this.#connection, step.path)) return;
     const { pools, volumes } = this.#connection;
     const pool = await this.#poolFor(dirname(step.path));
-    // A file that came into the folder otherwise is not known to the pool yet.
+    // The pool does not list a file that was put into its directory by other means until it is refreshed.
     await pools.refresh(pool);
     if (await volumeExists(this.#connection, step.path)) return;
     await volumes.create(pool, volumeXml(step), {}, { deadlineMs: createDeadlineMs });
   }
 
-  /** The active dir pool of a folder: the one there is, or a new one that lasts. */
+  /** Returns the active `dir` pool of a directory, and defines a persistent pool if there is none. */
   async #poolFor(directory: string): Promise<StoragePool> {
     const { pools } = this.#connection;
     const known = await pools.list();
@@ -90,7 +90,7 @@ export async function volumeExists(connection: Connection, path: string): Promis
   }
 }
 
-/** How large a volume looks to a guest, in bytes; `undefined` where no pool knows it. */
+/** Returns a volume's virtual size in bytes, or `undefined` if no pool has the volume. */
 export async function volumeCapacity({ volumes }: Connection, path: string): Promise<number | undefined> {
   try {
     return (await volumes.info(await volumes.lookupByPath(path))).capacityBytes;

@@ -1,20 +1,20 @@
 import type { XmlView } from "../hypervisor.ts";
 
 /**
- * XML texts by UUID and view, each with what the bulk call said of its domain when it was read. A text is good while
- * no event and no change of our own touched its domain and the bulk call says the same. Not every change by others
- * sends an event (one of the definition for the next start does not), so now and then everything is read anew, and what is to be
- * changed is read anew each time.
+ * A cache of XML by UUID and view, each entry with the fingerprint of its domain at the time of reading. An entry is
+ * valid while no event or step has touched the domain and the fingerprint is unchanged. Some external changes, such as
+ * edits of the persistent definition, send no event. The cache is therefore cleared periodically, and XML that is about
+ * to be changed is always reread.
  */
 export class XmlCache {
   readonly #entries = new Map<string, { readonly [View in XmlView]?: CachedXml }>();
   readonly #passesUntilRefresh: number;
   #passes = 0;
   #look = 0;
-  /** Counts events, so that a text that was asked for before an event is not kept after it. */
+  /** Invalidation count by UUID, so that XML requested before an event is not cached after it. */
   readonly #generations = new Map<string, number>();
 
-  /** @param passesUntilRefresh - every so many passes all texts are forgotten */
+  /** @param passesUntilRefresh - number of full polls after which the cache is cleared */
   constructor(passesUntilRefresh: number) {
     this.#passesUntilRefresh = passesUntilRefresh;
   }
@@ -24,19 +24,19 @@ export class XmlCache {
     if (this.#passes % this.#passesUntilRefresh === 0) this.#entries.clear();
   }
 
-  /** As {@link beginPass}, for brief ones too: a text that is read from now on is as of this look. */
+  /** Marks the start of a poll, full or brief. XML that is read from now on counts as fresh. */
   beginPoll(): void {
     this.#look += 1;
   }
 
-  /** @param isFresh - only what was read since the last look began */
+  /** @param isFresh - accept only XML that was read since the last poll began */
   get(uuid: string, view: XmlView, fingerprint: string, isFresh = false): string | undefined {
     const entry = this.#entries.get(uuid)?.[view];
     if (isFresh && entry?.look !== this.#look) return undefined;
     return entry?.fingerprint === fingerprint ? entry.xml : undefined;
   }
 
-  /** Reads the text and keeps it, unless something happened to the domain meanwhile. */
+  /** Fetches XML and caches it, unless the domain was invalidated in the meantime. */
   async read(uuid: string, view: XmlView, fingerprint: string, fetch: () => Promise<string>): Promise<string> {
     const generation = this.#generations.get(uuid);
     const look = this.#look;
@@ -52,12 +52,12 @@ export class XmlCache {
     this.#entries.delete(uuid);
   }
 
-  /** After events may have been lost. */
+  /** Invalidates all entries, for when events may have been lost. */
   clear(): void {
     for (const uuid of [...this.#entries.keys()]) this.invalidate(uuid);
   }
 
-  /** Forgets what is gone, so that the cache does not grow for ever. */
+  /** Drops entries of objects that no longer exist, so that the cache stays bounded. */
   retain(isThere: (uuid: string) => boolean): void {
     for (const uuid of this.#entries.keys()) if (!isThere(uuid)) this.#entries.delete(uuid);
     for (const uuid of this.#generations.keys()) if (!isThere(uuid)) this.#generations.delete(uuid);
@@ -67,6 +67,6 @@ export class XmlCache {
 interface CachedXml {
   readonly fingerprint: string;
   readonly xml: string;
-  /** During which look it was read. */
+  /** The number of the poll during which the XML was read. */
   readonly look: number;
 }

@@ -23,19 +23,18 @@ export function openContainerFenceDriver(paths: Paths): FenceDriver {
   return new ContainerFenceDriver(paths);
 }
 
-/** What there is of one guest. */
 interface Traces {
-  /** All that may be its own: fencing one group too many is better than missing the right one. */
+  /** All cgroups that may belong to the guest: fencing one too many is better than missing the right one. */
   readonly groups: readonly ContainerGroup[];
-  /** Its helper, if that lives and no group of it was found. */
+  /** The PID of the guest's helper, if that is alive and no cgroup is known to belong to the guest. */
   readonly helper: number | undefined;
 }
 
 class ContainerFenceDriver implements FenceDriver {
   readonly #paths: Paths;
-  /** The last list that could be read. */
+  /** The last container list that could be read. */
   #found: Containers = { groups: [], records: [] };
-  /** For this turn of the event loop: all guests of a host are asked for in one. */
+  /** Whether `#found` was read in this event loop iteration, in which all of a host's guests are queried. */
   #isFresh = false;
   #problem: string | undefined;
 
@@ -54,7 +53,7 @@ class ContainerFenceDriver implements FenceDriver {
   has(named: NamedGuest): boolean {
     const { groups, helper } = this.#tracesOf(named);
     if (helper !== undefined || groups.some(({ owner }) => owner !== undefined)) return true;
-    // A mere likeness of names must not keep a virtual machine from its own driver.
+    // A cgroup with a merely similar name must not keep a virtual machine from reaching its own driver.
     return groups.length > 0 && guestProcess(named, this.#paths) === undefined;
   }
 
@@ -78,7 +77,7 @@ class ContainerFenceDriver implements FenceDriver {
     return isComplete && ends.every(({ status }) => status === "fulfilled") ? "done" : "failed";
   }
 
-  /** A container locks no disk. */
+  /** Containers hold no disk locks. */
   async releaseDisks(): Promise<CallOutcome> {
     return "done";
   }
@@ -87,7 +86,7 @@ class ContainerFenceDriver implements FenceDriver {
     return "done";
   }
 
-  /** Its files are the host's, and so are the host's ways to them. */
+  /** A container uses the host's mounts, so it has no storage connections of its own. */
   recordStorage(): void {}
   sever(): void {}
 
@@ -95,7 +94,7 @@ class ContainerFenceDriver implements FenceDriver {
     const { groups, helper } = this.#tracesOf(named);
     const killed = groups.map(killContainer);
     try {
-      // The helper is spared: it exits after its container, and until then shows that the container may live.
+      // The helper is not killed: it exits after its container, and until then shows that the container may be alive.
       if (helper !== undefined) for (const pid of childrenOf(helper)) kill(pid);
     } catch {
       return "failed";

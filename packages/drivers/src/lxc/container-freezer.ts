@@ -1,13 +1,19 @@
-/** Stops a container and lets it go on, past libvirt: its driver cannot pause any on a host with cgroup v2. */
+/** Freezes and thaws containers directly, because libvirt's lxc driver cannot pause them on a host with cgroup v2. */
 import { setTimeout as delay } from "node:timers/promises";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type ContainerGroup, freezerState, setFrozen } from "./container-groups.ts";
 
-/** A process in a call to a disk that hangs stops only when that returns. @default 4 s: the dead-man kills long before */
+/**
+ * Timeout of a freeze. A process blocked on a hung disk freezes only when its call returns; the dead-man kills it long
+ * before this timeout.
+ */
 const freezeDeadlineMs = 4_000;
 const pollMs = 2;
 
-/** Done when the kernel says that all of its processes have stopped. @throws AgentError OPERATION_FAILED */
+/**
+ * Resolves when the kernel reports all the container's processes as frozen.
+ * @throws AgentError OPERATION_FAILED
+ */
 export async function freeze(group: ContainerGroup): Promise<void> {
   const since = performance.now();
   change(group, true);

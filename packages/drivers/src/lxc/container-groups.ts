@@ -1,6 +1,6 @@
 /**
- * Containers as the kernel has them: the control group of each, with all of its processes. libvirt's pid file names a helper that may
- * die and leave the container running, and libvirt's word on the state is wrong for one that was frozen past it. The group is the fact.
+ * Finds containers by their cgroups, which are the source of truth. libvirt's PID file names a helper that may die and
+ * leave the container running, and libvirt reports the wrong state for a container that was frozen directly.
  */
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,18 +19,17 @@ import {
 export interface ContainerPaths {
   /** @default "/sys/fs/cgroup" */
   readonly cgroupRoot?: string | undefined;
-  /** libvirt's pid and status files of containers. @default "/run/libvirt/lxc" */
+  /** Directory of libvirt's PID and status files for containers. @default "/run/libvirt/lxc" */
   readonly runDirectory?: string | undefined;
 }
 
-/** The control group that libvirt made for a container, with at least one process in it. */
+/** A cgroup that libvirt created for a container, with at least one process in it. */
 export interface ContainerGroup {
   readonly folder: string;
-  /** `lxc-ID-NAME`. */
+  /** The machine name, `lxc-ID-NAME`. */
   readonly machine: string;
-  /** Undefined once libvirt has forgotten the container, as it does when the helper dies. */
+  /** Undefined once libvirt has lost track of the container, as it does when the helper dies. */
   readonly owner: NamedContainer | undefined;
-  /** One of its processes. */
   readonly pid: number;
 }
 
@@ -39,15 +38,15 @@ export interface Containers {
   readonly records: readonly ContainerRecord[];
 }
 
-/** `freezing`: asked to stop, and some process of it has not yet. */
+/** `freezing` means that a freeze was requested, but some process is not frozen yet. */
 export type FreezerState = "thawed" | "freezing" | "frozen";
 
-/** Groups in which libvirt makes those of guests: partitions, and slices of systemd. */
+/** Cgroups under which libvirt creates those of guests: partitions and systemd slices. */
 const partitionDirectory = /^(?:machine|system|user)$|\.partition$|\.slice$/;
 
 /**
- * All containers of libvirt on this machine; a handful of directories are read where there are none.
- * @throws AgentError OPERATION_FAILED if anything cannot be read, since a container that is left out counts as off
+ * Lists all libvirt containers on this host. Reads only a few directories if there are none.
+ * @throws AgentError OPERATION_FAILED if anything cannot be read, since an omitted container would count as off
  */
 export function findContainers({ cgroupRoot = "/sys/fs/cgroup", runDirectory }: ContainerPaths = {}): Containers {
   try {
@@ -66,20 +65,20 @@ export function findContainers({ cgroupRoot = "/sys/fs/cgroup", runDirectory }: 
   }
 }
 
-/** The groups that are this guest's, and those without an owner whose name could stand for it. */
+/** Returns the guest's cgroups, and ownerless cgroups whose name could match the guest. */
 export function groupsOf(named: NamedContainer, groups: readonly ContainerGroup[]): readonly ContainerGroup[] {
   return groups.filter(({ owner, machine }) =>
     owner === undefined ? fitsMachine(named.name, machine) : isSameContainer(owner, named),
   );
 }
 
-/** On a host with the first version of control groups, the freezer is a tree of its own. */
+/** With cgroup v1, the freezer has its own hierarchy. */
 function freezerRoot(cgroupRoot: string): string {
   const own = join(cgroupRoot, "freezer");
   return directoriesIn(own).length > 0 ? own : cgroupRoot;
 }
 
-/** Never looks inside a container's group, where the guest chooses the names. */
+/** Never descends into a container's cgroup, in which the guest chooses the names. */
 function containerDirectories(parent: string): readonly Pick<ContainerGroup, "folder" | "machine">[] {
   return directoriesIn(parent).flatMap((name) => {
     const directory = join(parent, name);
@@ -100,7 +99,7 @@ function directoriesIn(directory: string): readonly string[] {
   }
 }
 
-/** The group and all groups in it: a container may have its own systemd. */
+/** Returns a cgroup and all its descendants. A container's own systemd may create those. */
 function treeOf(directory: string): readonly string[] {
   return [directory, ...directoriesIn(directory).flatMap((name) => treeOf(join(directory, name)))];
 }
@@ -109,14 +108,14 @@ function processesIn(directory: string): readonly number[] {
   return textOf(join(directory, "cgroup.procs")).split("\n").filter(Boolean).map(Number);
 }
 
-/** A process that moves between sub-groups can be missed by one pass over them. */
+/** Scans up to three times, because one scan can miss a process that moves between child cgroups. */
 function anyProcessOf(directory: string): number | undefined {
   let [pid] = processesIn(directory);
   for (let pass = 0; pid === undefined && pass < 3; pass += 1) [pid] = treeOf(directory).flatMap(processesIn);
   return pid;
 }
 
-/** A state that cannot be read is `freezing`: neither confirmed stopped nor known to need no thaw. */
+/** An unreadable state is reported as `freezing`: the container is not confirmed frozen, but may need a thaw. */
 export function freezerState({ folder: directory }: ContainerGroup): FreezerState {
   try {
     const first = textOf(join(directory, "freezer.state")).trim();
@@ -128,7 +127,7 @@ export function freezerState({ folder: directory }: ContainerGroup): FreezerStat
   }
 }
 
-/** Asks the kernel to stop all of its processes, or to let them go on. Throws what the file system throws. */
+/** Asks the kernel to freeze or thaw all processes of a cgroup. File system errors propagate. */
 export function setFrozen({ folder: directory }: Pick<ContainerGroup, "folder">, frozen: boolean): void {
   const [file, word] = existsSync(join(directory, "freezer.state"))
     ? ["freezer.state", frozen ? "FROZEN" : "THAWED"]
@@ -137,9 +136,10 @@ export function setFrozen({ folder: directory }: Pick<ContainerGroup, "folder">,
 }
 
 /**
- * SIGKILL to all of its processes, the helper among them. They are frozen first, so that none can start another one or do anything
- * more, and thawed afterwards: under cgroup v1 a frozen process ends only then, also in a sub-group that the guest froze itself.
- * @returns false where the kernel refuses
+ * Sends SIGKILL to all the container's processes, including the helper. They are frozen first, so that none can fork or
+ * do anything else. They are thawed afterwards, including child cgroups that the guest froze itself, because under
+ * cgroup v1 a frozen process exits only then.
+ * @returns false if the kernel refuses
  */
 export function killContainer(group: ContainerGroup): boolean {
   try {
@@ -153,9 +153,9 @@ export function killContainer(group: ContainerGroup): boolean {
   }
 }
 
-/** Throws if the kernel refuses. */
+/** Sends SIGKILL to a process. Throws if the kernel refuses. */
 export function kill(pid: number): void {
-  // cgroup v2 lists a process of another pid namespace as 0, which would signal our own process group.
+  // cgroup v2 lists a process of another PID namespace as 0, which would signal this process's own group.
   if (pid > 0) unlessGone(() => process.kill(pid, "SIGKILL"));
 }
 
@@ -167,7 +167,7 @@ function unlessGone(act: () => void): void {
   }
 }
 
-/** The process, or the whole group, has ended meanwhile. */
+/** Whether the error means that the process or the cgroup no longer exists. */
 function isGone(error: unknown): boolean {
   return ["ESRCH", "ENOENT", "ENODEV"].includes((error as NodeJS.ErrnoException).code ?? "");
 }

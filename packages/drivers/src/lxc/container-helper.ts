@@ -2,13 +2,16 @@
 import { readdirSync } from "node:fs";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
-/** Whether this process is the helper of the named container. Throws if procfs cannot be read for the moment. */
+/** Whether the process is the helper of the named container. Throws if procfs is temporarily unreadable. */
 export function isHelperOf(pid: number, name: string): boolean {
   const words = (readTextOrUndefined(`/proc/${pid}/cmdline`) ?? "").split("\0");
   return words[0]?.endsWith("/libvirt_lxc") === true && words[words.indexOf("--name") + 1] === name;
 }
 
-/** The container's init is a child of its helper. When it dies, the kernel kills its whole pid namespace. */
+/**
+ * Returns the helper's children, which include the container's init. When init dies, the kernel kills its whole PID
+ * namespace.
+ */
 export function childrenOf(helper: number): readonly number[] {
   const pids = readdirSync("/proc").map(Number).filter(Number.isSafeInteger);
   return pids.filter((pid) => {

@@ -1,6 +1,6 @@
 /**
- * Containers of libvirt's lxc driver. libvirt defines, starts and ends them and has their networks; whether one runs is read from the
- * kernel, and what the driver cannot do is done past it or said.
+ * Containers of libvirt's lxc driver. libvirt defines, starts and stops them and manages their networks. Their state is
+ * read from the kernel, and operations that the driver lacks are done directly or reported as errors.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Observation, ObservedDomain } from "@berth/model";
@@ -22,7 +22,7 @@ import { fitsMachine, machineName } from "./container-names.ts";
 
 type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly kind: Kind }>;
 
-/** How long the processes of a container may take to end. @default 20 s: milliseconds, unless one waits for a disk */
+/** Timeout for a container's processes to exit. They take milliseconds, unless one is blocked on a disk. */
 const endDeadlineMs = 20_000;
 const pollMs = 20;
 const askAgainMs = 200;
@@ -33,9 +33,11 @@ export interface ContainerHypervisorDependencies extends ContainerPaths {
 
 export class ContainerHypervisor extends LibvirtBasedHypervisor {
   readonly #paths: ContainerPaths;
-  /** As libvirt last listed them. */
   #domains: readonly ObservedDomain[] = [];
-  /** The group of one of libvirt's containers was seen from here, so a missing one means something. */
+  /**
+   * Whether this process has ever seen a container's cgroup. Only then does a missing cgroup prove that a container has
+   * ended.
+   */
   #seesGroups = false;
   /** Containers that have ended, but that libvirt reported as running at the last poll. */
   #missed = new Set<string>();
@@ -45,7 +47,10 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     this.#paths = paths;
   }
 
-  /** libvirt forgets a container whose helper died, and goes on to say "running" of one that was stopped past it, or ended as it started. */
+  /**
+   * Corrects libvirt's states by the cgroups. libvirt loses track of a container whose helper died, and still reports
+   * "running" for a container that was frozen directly or exited during startup.
+   */
   async observe(options?: PollOptions): Promise<Observation> {
     const observation = await this.libvirt.observe(options);
     const { groups } = findContainers(this.#paths);
@@ -58,7 +63,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
       const { group } = match;
       if (group !== undefined)
         return { ...rest, state: freezerState(group) === "frozen" ? "paused" : "running", run: run ?? group.pid };
-      // libvirt's number of a container is the pid of its helper.
+      // A container's domain ID is the PID of its helper.
       if (!this.#seesGroups || run === undefined || isHelperOf(run, domain.name)) return domain;
       this.#missed.add(domain.name);
       return { ...rest, state: "shutoff" };
@@ -82,14 +87,16 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
       case "destroy-domain":
         return this.#destroy(step);
       case "remove-managed-save":
-        // The memory of a container cannot be saved, so none is there.
+        // A container's memory cannot be saved, so there is no managed save image.
         return;
       default:
         return this.libvirt.perform(step, signal, mayBegin);
     }
   }
 
-  /** The driver starts nothing paused: the container runs for some milliseconds until it is stopped. */
+  /**
+   * The lxc driver cannot start a container paused, so the container runs for a few milliseconds until it is frozen.
+   */
   async #start(step: StepOf<"start-domain">): Promise<void> {
     const running = this.#groupOf(step.domain);
     if (running === undefined) await this.libvirt.perform({ ...step, paused: false, discardSave: false });
@@ -98,7 +105,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     if (step.paused) await this.#suspend({ ...step, kind: "suspend-domain" });
   }
 
-  /** By libvirt where its driver can, so that its other users see it too. */
+  /** Tries libvirt first, so that its other clients see the pause too, and then freezes the cgroup. */
   async #suspend(step: StepOf<"suspend-domain">): Promise<void> {
     const refusal = await refusalOf(this.libvirt.perform(step));
     const group = this.#groupOf(step.domain);
@@ -128,7 +135,11 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     return this.#destroy({ ...step, kind: "destroy-domain" });
   }
 
-  /** libvirt cannot ask a container in its first moments, which is no reason for force. @returns why it has not shut down */
+  /**
+   * Requests a shutdown, and retries until the timeout: libvirt cannot deliver the request just after a start, which is
+   * no reason to use force.
+   * @returns the error if the container has not shut down
+   */
   async #ask(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<AgentError | undefined> {
     for (const endMs = performance.now() + step.timeoutMs; ; await delay(askAgainMs)) {
       const timeoutMs = Math.max(0, endMs - performance.now());
@@ -137,12 +148,14 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     }
   }
 
-  /** A process that is stopped does not end, so libvirt would wait for it in vain. */
+  /**
+   * A frozen container is killed directly, because its processes do not exit and libvirt would wait for them in vain.
+   */
   async #destroy(step: StepOf<"destroy-domain">): Promise<void> {
     const stopped = this.#groupOf(step.domain);
     if (stopped !== undefined && freezerState(stopped) !== "thawed") killContainer(stopped);
     for (const endMs = performance.now() + endDeadlineMs; ; await delay(pollMs)) {
-      // libvirt fails where processes end while it kills them, and does it at the next try.
+      // libvirt fails if processes exit while it kills them, and succeeds on the next attempt.
       const refusal = await refusalOf(this.libvirt.perform(step));
       if (refusal !== undefined && refusal.code !== "OPERATION_FAILED") throw refusal;
       const left = this.#groupOf(step.domain);
@@ -152,7 +165,10 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     }
   }
 
-  /** A step could otherwise start a second copy, or end another guest's container. */
+  /**
+   * Throws if the container's state is unknown. A step could otherwise start a second copy, or kill another guest's
+   * container.
+   */
   async #requireKnown(name: string): Promise<void> {
     const candidates = groupsOf({ name, uuid: "" }, findContainers(this.#paths).groups);
     if (candidates.every(({ owner }) => owner !== undefined)) return;
@@ -165,7 +181,10 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     return this.#match(name, findContainers(this.#paths).groups).group;
   }
 
-  /** A group that libvirt has forgotten is a guest's only if its name fits no other guest that lacks one. */
+  /**
+   * Finds a guest's cgroup. An ownerless cgroup is attributed to the guest only if its name matches no other inactive
+   * guest.
+   */
   #match(name: string, groups: readonly ContainerGroup[]): { group?: ContainerGroup; doubt?: string } {
     const ownerOf = ({ owner, machine }: ContainerGroup) =>
       owner?.name ??

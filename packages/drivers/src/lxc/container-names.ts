@@ -1,12 +1,12 @@
 /**
- * Whose container a control group is. Only what libvirt writes outside the container counts: the group's name, and the pid and status
- * files. A guest can change the environment, command line and hostname of its own processes.
+ * Attributes cgroups to containers, using only what libvirt writes outside the container: the cgroup's name, and the
+ * PID and status files. A guest can change the environment, command line and hostname of its own processes.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
-/** An empty UUID is not known. */
+/** `uuid` is empty if unknown. */
 export interface NamedContainer {
   readonly name: string;
   readonly uuid: string;
@@ -14,11 +14,11 @@ export interface NamedContainer {
 
 /** A container that libvirt has started and not cleaned up yet. */
 export interface ContainerRecord extends NamedContainer {
-  /** The pid of its `libvirt_lxc` helper, which is also its domain id. */
+  /** The PID of the container's `libvirt_lxc` helper, which is also its domain ID. */
   readonly id: number;
 }
 
-/** Reads libvirt's pid files. Throws if they cannot be read for the moment. */
+/** Reads libvirt's PID files. Throws if they are temporarily unreadable. */
 export function readContainerRecords(directory = "/run/libvirt/lxc"): readonly ContainerRecord[] {
   return pidFiles(directory).flatMap((file) => {
     const name = file.slice(0, -".pid".length);
@@ -32,7 +32,7 @@ function pidFiles(directory: string): readonly string[] {
   try {
     return readdirSync(directory).filter((file) => file.endsWith(".pid"));
   } catch (error) {
-    // Without the files, groups are still matched by their names.
+    // Without the files, cgroups are still matched by name.
     if (["ENOENT", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) return [];
     throw error;
   }
@@ -43,13 +43,19 @@ export function isSameContainer(one: NamedContainer, other: NamedContainer): boo
   return one.uuid.toLowerCase() === other.uuid.toLowerCase();
 }
 
-/** The machine name in the name of a container's group, with or without systemd-machined; undefined for any other group. */
+/**
+ * Extracts the machine name from a container's cgroup name, with or without systemd-machined. Returns undefined for
+ * other cgroups.
+ */
 export function machineOf(directory: string): string | undefined {
   const [, scope, plain] = /^(?:machine-(lxc.*)\.scope|(.+)\.libvirt-lxc)$/.exec(directory) ?? [];
   return scope?.replaceAll("\\x2d", "-") ?? plain;
 }
 
-/** libvirt reduces a guest's name to a host name of 64 characters, so `web_1` and `web1` differ only in their ids. */
+/**
+ * Builds the machine name as libvirt does. The guest's name is reduced to a hostname of 64 characters, so `web_1` and
+ * `web1` differ only in their IDs.
+ */
 export function machineName(id: number, name: string): string {
   const reduced = `-${name.replace(/[^A-Za-z0-9.-]/g, "")}`.replace(/([.-])[.-]+/g, "$1");
   return `lxc-${id}${reduced}`.slice(0, 64).replace(/[.-]+$/, "");

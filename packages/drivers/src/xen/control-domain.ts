@@ -1,7 +1,7 @@
 import { readUtf8 } from "@berth/runtime/state/read-file";
 
 export function isControlDomain(): boolean {
-  // XENFEAT_dom0. Unlike /proc/xen/capabilities it is there before anything is mounted.
+  // Tests XENFEAT_dom0. Unlike /proc/xen/capabilities, this file exists before xenfs is mounted.
   return (Number.parseInt(hypervisorFact("properties/features").slice(-8), 16) & (1 << 11)) !== 0;
 }
 
@@ -10,7 +10,7 @@ export function isOwnXen(uri: string): boolean {
   return /^xen(?:\+unix)?:\/\/\//.test(uri) && process.getuid?.() === 0 && isControlDomain();
 }
 
-/** What Linux tells of the Xen under it; empty where there is none. */
+/** Reads a file in /sys/hypervisor. Returns an empty string if the host does not run on Xen. */
 export function hypervisorFact(name: string): string {
   try {
     return readUtf8(`/sys/hypervisor/${name}`, "state").trim();

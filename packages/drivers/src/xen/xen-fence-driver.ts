@@ -5,7 +5,7 @@ import { settledWithin } from "@berth/runtime/process/settled-within";
 import type { FenceDriver, NamedGuest, TrackedGuest } from "../fence-driver.ts";
 import { domainOf, type XenDomain, Xl } from "./xl.ts";
 
-/** A poll waits this long for pending pauses, so that it sees their effect. None of them waits for a disk. */
+/** How long a poll waits for pending pauses, so that it sees their effect. A Xen pause never waits for a disk. */
 const pausePatienceMs = 1_000;
 
 /** Listing Xen's guests takes time, so this driver receives all guests and delegates those that are not Xen's. */
@@ -15,7 +15,6 @@ export class XenFenceDriver implements FenceDriver {
   readonly #pausing = new Set<Promise<unknown>>();
   readonly #killing = new Set<GuestId>();
   readonly #survivors = new Set<GuestId>();
-  /** As Xen last told them. */
   #domains: readonly XenDomain[] = [];
   #problem: string | undefined;
 
@@ -41,7 +40,7 @@ export class XenFenceDriver implements FenceDriver {
     const others: TrackedGuest[] = [];
     for (const named of guests) {
       const domain = domainOf(domains ?? [], named.guest, named.uuid);
-      // One that has stopped to be saved may go on, so it counts as running.
+      // A guest that has stopped for a save may continue, so it counts as running.
       if (domain !== undefined)
         own.push({ guest: named.guest, state: domain.state === "paused" ? "paused" : "running" });
       else others.push(named);
@@ -59,7 +58,7 @@ export class XenFenceDriver implements FenceDriver {
     return outcome ?? this.#rest.suspend(named);
   }
 
-  /** Xen locks no disk against other hosts. */
+  /** Xen guests hold no disk locks. */
   async releaseDisks(named: NamedGuest): Promise<CallOutcome> {
     return this.#known(named) === undefined ? this.#rest.releaseDisks(named) : "done";
   }
@@ -68,7 +67,7 @@ export class XenFenceDriver implements FenceDriver {
     return this.#known(named) === undefined ? this.#rest.reacquireDisks(named, staysPaused) : "done";
   }
 
-  /** Also tries `xl`, so that the status tells of a broken one before it is needed. */
+  /** Also runs `xl`, so that the status reports a broken `xl` before it is needed. */
   recordStorage(guests: readonly TrackedGuest[]): void {
     void this.#list();
     this.#rest.recordStorage(guests);
@@ -78,7 +77,10 @@ export class XenFenceDriver implements FenceDriver {
     this.#rest.sever(named);
   }
 
-  /** Asynchronous, because no poll may wait: a later poll shows that the guest is gone, and the next kill whether this one failed. */
+  /**
+   * Kills asynchronously, so that no poll has to wait. A later poll shows that the guest is gone, and the next call
+   * reports whether this kill failed.
+   */
   kill(named: NamedGuest, recorded: ProcessIdentity | undefined): CallOutcome {
     const { guest } = named;
     if (!this.#killing.has(guest)) {
@@ -96,12 +98,12 @@ export class XenFenceDriver implements FenceDriver {
     return this.#rest.close();
   }
 
-  /** Undefined for a guest that is not Xen's. */
+  /** Pauses or destroys a Xen guest. Returns undefined for a guest of another hypervisor. */
   async #order(what: "pause" | "destroy", named: NamedGuest): Promise<CallOutcome | undefined> {
     const isFresh = (await this.#list()) !== undefined;
     const domain = this.#known(named);
     if (domain === undefined) return undefined;
-    // A second pause would outlast the `virsh resume` of the operator who made the first.
+    // Xen counts pauses, so a second pause would remain after the operator's `virsh resume` of the first.
     if (what === "pause" && isFresh && domain.state === "paused") return "done";
     return this.#xl.order(what, domain).then(
       () => "done",
@@ -113,7 +115,7 @@ export class XenFenceDriver implements FenceDriver {
     return domainOf(this.#domains, guest, uuid);
   }
 
-  /** Undefined where Xen does not tell. */
+  /** Lists Xen's domains. Returns undefined if `xl` fails. */
   async #list(): Promise<readonly XenDomain[] | undefined> {
     try {
       this.#domains = await this.#xl.domains();

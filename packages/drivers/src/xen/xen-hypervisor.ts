@@ -1,4 +1,7 @@
-/** Guests of libvirt's libxl driver. libvirt defines and starts them and has their networks; whether one runs is asked of Xen. */
+/**
+ * Guests of libvirt's libxl driver. libvirt defines and starts them and manages their networks; their state is read
+ * from Xen.
+ */
 import type { GuestMemory, Observation, ObservedDomain } from "@berth/model";
 import type { Step } from "@berth/planner";
 import type { Hypervisor, PollOptions } from "../hypervisor.ts";
@@ -7,13 +10,13 @@ import { guestMemory } from "./xen-memory.ts";
 import { XenSteps } from "./xen-steps.ts";
 import { domainOf, type XenDomain, Xl } from "./xl.ts";
 
-/** While the same guests run, what Xen said of its memory is believed so long. */
+/** Cache lifetime of Xen's memory figures, as long as the set of running guests is unchanged. */
 const memoryBelievedMs = 30_000;
 
 export class XenHypervisor extends LibvirtBasedHypervisor {
   readonly #xl: Xl;
   readonly #steps: XenSteps;
-  /** Guests of which libvirt knew nothing at the last look. */
+  /** Names of Xen guests that libvirt did not list at the last poll. */
   #strays: readonly string[] = [];
   #info = { text: "", runs: "", untilMs: 0 };
 
@@ -23,7 +26,7 @@ export class XenHypervisor extends LibvirtBasedHypervisor {
     this.#steps = new XenSteps({ libvirt, xl });
   }
 
-  /** libvirt counts the host itself among the guests, and knows nothing of what was paused or started with `xl`. */
+  /** Corrects libvirt's observation, which includes dom0 and misses pauses and starts made with `xl`. */
   async observe(options?: PollOptions): Promise<Observation> {
     const { domains, networks } = await this.libvirt.observe(options);
     const living = await this.#xl.domains();

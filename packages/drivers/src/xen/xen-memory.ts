@@ -4,9 +4,9 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { XenDomain } from "./xl.ts";
 
 /**
- * What Xen has for guests, from what `xl info` prints. Linux sees only its own share. Unless `dom0_mem` fixes that, it begins with all
- * and gives to each guest that starts.
- * @param spareKib what Linux could do without
+ * Computes the memory available to guests from the output of `xl info`. Linux sees only dom0's share. Unless `dom0_mem`
+ * fixes that share, dom0 starts with all memory and gives some up for each guest that starts.
+ * @param spareKib memory that dom0 could give up
  * @throws AgentError OPERATION_FAILED
  */
 export function guestMemory(info: string, guests: readonly XenDomain[], spareKib = freemem() / 1024): GuestMemory {

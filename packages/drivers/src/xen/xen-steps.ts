@@ -1,4 +1,7 @@
-/** Steps that change whether a guest of Xen executes. libvirt goes first, so that its other users see it; Xen has the last word. */
+/**
+ * Steps that start, pause or stop Xen guests. libvirt is tried first, so that its other clients see the change; Xen's
+ * state is authoritative.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -10,17 +13,19 @@ import { domainOf, type XenDomain, type Xl } from "./xl.ts";
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
 const pollMs = 500;
-/** libvirt may take so long to begin a destroy. @default 10 s: after an unheard `virsh shutdown` it would take 60 */
+/**
+ * How long to wait for libvirt's destroy before using `xl`. After an ignored `virsh shutdown`, libvirt would take 60 s.
+ */
 const destroyPatienceMs = 10_000;
-/** So many looks may pass until libvirt learns of an end that was not its doing. */
+/** Number of polls to wait for libvirt to notice a destroy that it did not perform. */
 const learningLooks = 20;
-/** As many as Xen counts. */
+/** The maximum pause count of a Xen domain. */
 const pausesMax = 255;
 
 export class XenSteps {
   readonly #libvirt: Hypervisor;
   readonly #xl: Xl;
-  /** Requests to shut down that their guests have not taken note of, by the guest's number. */
+  /** Shutdown requests that their guests have not acknowledged, by domain ID. */
   readonly #requests = new Map<number, AbortController>();
 
   constructor(components: { readonly libvirt: Hypervisor; readonly xl: Xl }) {
@@ -42,7 +47,10 @@ export class XenSteps {
     if (domain?.state === "running") await this.#xl.order("pause", domain);
   }
 
-  /** libvirt takes back its own pause only, and knows nothing of the dead-man's. Xen counts pauses, and the lease is checked before each is undone. */
+  /**
+   * libvirt undoes only its own pause, not the dead-man's. Xen counts pauses, so each is undone separately, after a
+   * lease check.
+   */
   async resume(step: StepOf<"resume-domain">, mayBegin: () => void = () => {}): Promise<void> {
     const refusal = await refusalOf(this.#libvirt.perform(step, undefined, mayBegin));
     if (refusal?.code === "ABORTED") throw refusal;
@@ -56,7 +64,10 @@ export class XenSteps {
     throw new AgentError("OPERATION_FAILED", `'${step.domain}' is paused again as often as it is resumed`);
   }
 
-  /** Past libvirt, which waits a minute for a guest that does not hear, and meanwhile lists no guest at all. */
+  /**
+   * Shuts a guest down with `xl`. libvirt would wait a minute for an unresponsive guest, and list no guests in the
+   * meantime.
+   */
   async shutDown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<void> {
     const endMs = performance.now() + step.timeoutMs;
     const asked = await this.#find(step);
@@ -86,12 +97,12 @@ export class XenSteps {
     if (refusal !== undefined) throw refusal;
   }
 
-  /** Waits for no guest any more. What they were asked stands. */
+  /** Stops waiting for acknowledgments. The shutdown requests themselves stay in effect. */
   close(): void {
     for (const request of this.#requests.values()) request.abort();
   }
 
-  /** A guest that cannot be asked is as one that does not hear: its time runs out. */
+  /** Requests a shutdown. A failed request is treated like an ignored one: the timeout expires. */
   #ask(domain: XenDomain): void {
     if (this.#requests.has(domain.id)) return;
     const request = new AbortController();

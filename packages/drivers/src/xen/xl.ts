@@ -1,10 +1,13 @@
-/** Xen's own tool, which needs no libvirtd. Domains are named by number: `xl` would take the name "7" for one. */
+/**
+ * A wrapper around Xen's `xl` tool, which needs no libvirtd. Domains are addressed by ID, because `xl` would take a
+ * name such as "7" for an ID.
+ */
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
 import { hypervisorFact } from "./control-domain.ts";
 
-/** Runs `xl` with these arguments, and never rejects. */
+/** Runs `xl` with these arguments. Never rejects. */
 export type RunXl = (
   words: readonly string[],
   signal?: AbortSignal,
@@ -15,11 +18,11 @@ export interface XenDomain {
   readonly name: string;
   readonly uuid: string;
   readonly memoryKib: number;
-  /** `ended`: it has powered off, crashed or stopped to be saved, and is not cleared away yet. */
+  /** `ended` means that the domain has powered off, crashed or stopped for a save, and has not been cleaned up yet. */
   readonly state: "running" | "paused" | "ended";
 }
 
-/** What the dead-man and the driver ask of Xen. Each call throws AgentError OPERATION_FAILED. */
+/** The Xen operations of the dead-man and the driver. Each call may throw AgentError OPERATION_FAILED. */
 export class Xl {
   readonly #run: RunXl;
   #last: Promise<unknown> = Promise.resolve();
@@ -29,7 +32,10 @@ export class Xl {
     this.#run = components.run ?? runHere;
   }
 
-  /** All guests, as of a moment after the call. One `xl` runs at a time, and all who asked before it began share it. */
+  /**
+   * Lists all guests, as of some time after the call. One `xl list` runs at a time, and all callers that arrive before
+   * it starts share its result.
+   */
   domains(): Promise<readonly XenDomain[]> {
     this.#next ??= this.#last.then(async () => {
       this.#next = undefined;
@@ -39,12 +45,15 @@ export class Xl {
     return this.#next;
   }
 
-  /** Xen counts pauses: each needs an `unpause` of its own. */
+  /** Xen counts pauses: each needs its own `unpause`. */
   async order(what: "pause" | "unpause" | "destroy", { id }: XenDomain): Promise<void> {
     await this.#must([what, String(id)]);
   }
 
-  /** Returns when the guest has taken note, or fails after a minute. One without Xen's drivers has its power button pressed. */
+  /**
+   * Resolves when the guest has acknowledged the request, or fails after a minute. A guest without Xen drivers gets a
+   * power button event.
+   */
   async askToShutDown({ id }: XenDomain, signal: AbortSignal): Promise<void> {
     await this.#must(["shutdown", "-F", String(id)], signal);
   }
@@ -55,24 +64,27 @@ export class Xl {
 
   async #must(words: readonly string[], signal?: AbortSignal): Promise<string> {
     const { failed, out, complaints } = await this.#run(words, signal);
-    // These two end with 0 whatever came of them.
+    // `xl pause` and `xl unpause` exit with 0 even if they fail.
     const isRefused = words[0]?.endsWith("pause") === true && complaints.includes("libxl: error");
     if (!failed && !isRefused) return out;
     throw new AgentError("OPERATION_FAILED", `xl ${words.join(" ")}: ${complaints.trim().split("\n")[0]}`);
   }
 }
 
-/** @default 20 s: milliseconds are usual, and without the XenStore it never ends */
+/** Timeout of `xl list` and `xl info`. They take milliseconds, but hang forever without XenStore. */
 const listDeadlineMs = 20_000;
-/** @default 2 min: Xen clears all memory of a guest that it destroys */
+/** Timeout of any `xl` call. It is long because Xen scrubs all memory of a guest that it destroys. */
 const callDeadlineMs = 120_000;
 
-/** Name, number, memory, processors, flags, time, UUID, reason, label. A name may have blanks, so the line is read from its end. */
+/**
+ * A line of `xl list -v`: name, ID, memory, vCPUs, flags, time, UUID, reason, label. A name may contain spaces, so the
+ * match is anchored at the end.
+ */
 const domainLine = /^(.*?) +(\d+) +(\d+) +\d+ +([-a-zA-Z?]{6}) +[\d.]+ +([-0-9a-f]{36})(?: +\S+){0,2}\s*$/;
 
 /**
- * The guests in what `xl list -v` prints, without those that are dying: they never execute again.
- * @throws AgentError OPERATION_FAILED for what is not understood, since a guest that is left out counts as off
+ * Parses the output of `xl list -v`, omitting dom0 and dying guests, which never execute again.
+ * @throws AgentError OPERATION_FAILED for an unrecognized line, since an omitted guest would count as off
  */
 export function readDomainList(text: string): readonly XenDomain[] {
   const [head = "", ...lines] = text.trimEnd().split("\n");
@@ -87,14 +99,14 @@ export function readDomainList(text: string): readonly XenDomain[] {
   });
 }
 
-/** By UUID, else by name: `xl create` gives a guest another UUID at each start. */
+/** Finds a domain by UUID, or else by name, because `xl create` gives a guest a new UUID at each start. */
 export function domainOf(domains: readonly XenDomain[], name: string, uuid = ""): XenDomain | undefined {
   return domains.find((domain) => domain.uuid === uuid) ?? domains.find((domain) => domain.name === name);
 }
 
 const runHere: RunXl = (words, signal) =>
   new Promise((resolve) => {
-    // Its scripts must not take themselves for the service, and cron's PATH has no sbin.
+    // A clean environment: Xen's scripts must not inherit the service's variables, and cron's PATH lacks sbin.
     const env = { PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" };
     const options = { env, signal, timeout: callDeadlineMs, killSignal: "SIGKILL" } as const;
     execFile(program(), words, options, (cause, out, said) => {
@@ -102,7 +114,7 @@ const runHere: RunXl = (words, signal) =>
     });
   });
 
-/** Debian's `xl` is a script that starts several programs to find this one. */
+/** Returns the real `xl` binary. Debian's `xl` is a wrapper script that starts several programs to find it. */
 function program(): string {
   const debians = `/usr/lib/xen-${hypervisorFact("version/major")}.${hypervisorFact("version/minor")}/bin/xl`;
   return existsSync(debians) ? debians : "xl";

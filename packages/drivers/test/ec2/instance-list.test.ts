@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { CloudClient } from "../../src/ec2/cloud-client.ts";
 import { guestTag, InstanceList } from "../../src/ec2/instance-list.ts";
 
-test("a terminated instance is remembered only for as long as the lists can lag", async () => {
+test("hides a terminated instance only for as long as the instance lists can lag", async () => {
   vi.useFakeTimers({ toFake: ["performance"] });
   onTestFinished(() => void vi.useRealTimers());
   const listed = [{ InstanceId: "i-1", State: { Name: "running" }, Tags: [{ Key: guestTag, Value: "seed/web" }] }];

@@ -1,4 +1,7 @@
-/** One state file, several processes: what each sees of the others, and what none of them can hold up. */
+/**
+ * Tests one embedded state file shared by several processes: what each sees of the others, and that none can block a
+ * kill.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -42,7 +45,7 @@ async function stateOf(name: string): Promise<string> {
   return inWords((await open().observe()).domains.find((domain) => domain.name === name));
 }
 
-/** A process that takes the file's lock, says so, and is stopped with the lock in its hand. */
+/** Starts a process that takes the state file's lock, and freezes it with SIGSTOP while it holds the lock. */
 async function frozenLockHolder(): Promise<ChildProcess> {
   const lock = new URL("../../../runtime/src/state/file-lock.ts", import.meta.url).href;
   const script = `import { acquireFileLock } from ${JSON.stringify(lock)};
@@ -57,7 +60,7 @@ async function frozenLockHolder(): Promise<ChildProcess> {
 }
 
 describe("a state file that several processes share", () => {
-  it("tells each of them what the others do to a guest, in order", async () => {
+  it("reports another process's changes to a guest as lifecycle events, in order", async () => {
     const [mine, other] = [open(), await runningGuest("web")];
     const heard: LifecycleEvent[] = [];
     onTestFinished(await mine.onLifecycle((event) => void heard.push(event)));
@@ -75,7 +78,7 @@ describe("a state file that several processes share", () => {
     expect(heard[0]?.domain).toBe("web");
   });
 
-  it("tells the own steps once", async () => {
+  it("reports a process's own step only once", async () => {
     const mine = await runningGuest("web");
     const heard: string[] = [];
     onTestFinished(await mine.onLifecycle(({ change }) => void heard.push(change)));
@@ -86,7 +89,7 @@ describe("a state file that several processes share", () => {
     expect(heard).toEqual(["suspended", "resumed"]);
   });
 
-  it("takes as long for a start as the simulation asks, and leaves the guest off until then", async () => {
+  it("delays a start by the configured duration, and leaves the guest off until then", async () => {
     writeFileSync(join(directory, "embedded-options.json"), JSON.stringify({ startMs: 300 }));
     const hypervisor = open();
     await hypervisor.perform(stepOf({ kind: "define-domain", domain: "slow", xml: xml("slow") }));
@@ -101,8 +104,8 @@ describe("a state file that several processes share", () => {
   });
 });
 
-describe("the fencing driver for embedded guests", () => {
-  it("suspends a guest, and says what is true of each", async () => {
+describe("the embedded fence driver", () => {
+  it("suspends a guest, and reports each guest's state", async () => {
     await runningGuest("web");
     const driver = await openDriver();
     const guests = ["web", "absent"].map((guest) => ({ guest, uuid: "" }));
@@ -115,18 +118,18 @@ describe("the fencing driver for embedded guests", () => {
     expect(driver.up).toBe(true);
   });
 
-  it("fails to suspend in time, and kills all the same, while a frozen process has the lock", async () => {
+  it("times out on a suspend but still kills while a frozen process holds the lock", async () => {
     const hypervisor = await runningGuest("web");
     const holder = await frozenLockHolder();
     const driver = await openDriver();
     const began = performance.now();
     expect(await driver.suspend({ guest: "web", uuid: "" })).toBe("failed");
-    // Any other process waits ten seconds for the lock.
+    // Other users of the lock wait ten seconds for it.
     expect(performance.now() - began).toBeLessThan(5_000);
     expect(driver.up).toBe(false);
     expect(driver.kill({ guest: "web", uuid: "" }, undefined)).toBe("done");
     expect(await driver.poll([{ guest: "web", uuid: "" }])).toMatchObject([{ state: "off" }]);
-    // What the frozen one meant to write no longer wakes the run that was killed.
+    // A resume after the lock is free again must not revive the killed run.
     holder.kill("SIGKILL");
     await once(holder, "exit");
     await expect(hypervisor.perform(stepOf({ kind: "resume-domain", domain: "web" }))).rejects.toMatchObject({
@@ -138,7 +141,7 @@ describe("the fencing driver for embedded guests", () => {
 });
 
 describe("a simulated power cut", () => {
-  it("takes every guest and network, leaves every definition, and boots what starts with the host", async () => {
+  it("stops all guests and networks, keeps their definitions, and restarts autostart networks at boot", async () => {
     const hypervisor = await runningGuest("web");
     const network = "net";
     await hypervisor.perform(stepOf({ kind: "define-network", network, xml: "<network><name>net</name></network>" }));
@@ -154,8 +157,8 @@ describe("a simulated power cut", () => {
   });
 });
 
-describe("the journal of executions", () => {
-  it("has every interval in which a guest executed, whichever process began and ended it", async () => {
+describe("the execution log", () => {
+  it("records every interval in which a guest executed, whichever process started or ended it", async () => {
     const hypervisor = await runningGuest("web");
     const driver = await openDriver();
     await driver.suspend({ guest: "web", uuid: "" });
@@ -178,7 +181,7 @@ describe("the journal of executions", () => {
     expect(executionOverlaps(intervals, Number.MAX_VALUE)).toEqual([]);
   });
 
-  it("counts a guest that executes on two hosts, for as long as it does", () => {
+  it("measures how long a guest executed on two hosts at once", () => {
     const entry = (ms: number, change: "executes" | "suspended" | "killed", run = "r") => ({
       ...{ ms, guest: "web", run, change },
     });
@@ -193,7 +196,7 @@ describe("the journal of executions", () => {
     expect(executionOverlaps([...again, ...touching], 500)).toMatchObject([{ fromMs: 400, durationMs: 100 }]);
   });
 
-  it("does not believe in a resume of a run that was killed", () => {
+  it("ignores a resume entry of a run that was killed", () => {
     const of = (ms: number, change: "executes" | "killed") => ({ ms, guest: "web", run: "r", change });
     expect(executionIntervals("h1", [of(0, "executes"), of(5, "killed"), of(6, "executes")])).toEqual([
       { host: "h1", guest: "web", run: "r", fromMs: 0, toMs: 5 },

@@ -27,23 +27,23 @@ const open = () => new EmbeddedHypervisor({ store: new StateStore(path) });
 const namesIn = async (hypervisor: EmbeddedHypervisor) =>
   (await hypervisor.observe()).domains.map(({ name }) => name).toSorted();
 
-test("what was reported done is there for the next process", async () => {
+test("a completed change is visible to the next process", async () => {
   await open().perform(define("kept"));
   expect(await namesIn(open())).toEqual(["kept"]);
 });
 
-test("nothing is written by looking", async () => {
+test("observing writes no file", async () => {
   await open().observe();
   expect(readdirSync(directory)).toEqual([]);
 });
 
 test.each([
-  ["cut off", (text: string) => text.slice(0, text.length / 2)],
-  ["one letter changed", (text: string) => text.replace("kept", "kebt")],
+  ["truncated", (text: string) => text.slice(0, text.length / 2)],
+  ["changed in one character", (text: string) => text.replace("kept", "kebt")],
   ["emptied", () => ""],
-  ["of another program", () => "{}\n"],
-  ["of a later format", (text: string) => text.replace("berth-embedded-1", "berth-embedded-2")],
-])("a state file that was %s is refused and left as it is, never read as empty", async (_, damage) => {
+  ["written by another program", () => "{}\n"],
+  ["written in a later format", (text: string) => text.replace("berth-embedded-1", "berth-embedded-2")],
+])("a state file that was %s is rejected and left unchanged, never read as empty", async (_, damage) => {
   await open().perform(define("kept"));
   const damaged = damage(readFileSync(path, "utf8"));
   writeFileSync(path, damaged);
@@ -52,7 +52,7 @@ test.each([
   expect(readFileSync(path, "utf8")).toBe(damaged);
 });
 
-test("two connections that change the file by turns lose nothing", async () => {
+test("two connections that alternately change the file lose no change", async () => {
   const [left, right] = [open(), open()];
   const names = Array.from({ length: 40 }, (_, index) => `guest-${index}`);
   await Promise.all(names.map((name, index) => (index % 2 === 0 ? left : right).perform(define(name))));
@@ -61,7 +61,7 @@ test("two connections that change the file by turns lose nothing", async () => {
   expect(readdirSync(directory)).toEqual(["embedded.json"]);
 });
 
-test("a change that is refused leaves the changes beside it alone", async () => {
+test("a rejected change does not affect the other changes in its batch", async () => {
   const hypervisor = open();
   const [good, bad] = await Promise.allSettled([
     hypervisor.perform(define("good")),
@@ -71,7 +71,7 @@ test("a change that is refused leaves the changes beside it alone", async () => 
   expect(await namesIn(open())).toEqual(["good"]);
 });
 
-test("a lock that a live process holds is waited for, then refused with its pid", async () => {
+test("waits for a lock that a live process holds, then fails with that process's PID", async () => {
   const lock = await acquireFileLock(`${path}.lock`);
   await expect(acquireFileLock(`${path}.lock`, 20)).rejects.toMatchObject({
     code: "STATE_FILE_LOCKED",
@@ -100,7 +100,7 @@ test("a lock file that Berth did not write is not taken over", async () => {
   await expect(acquireFileLock(`${path}.lock`, 20)).rejects.toMatchObject({ code: "STATE_FILE_LOCKED" });
 });
 
-test("a state folder that cannot be made fails each change with the path and what to do, and the hypervisor can be closed", async () => {
+test("fails each change with the path and a remedy if the state directory cannot be created, and still closes", async () => {
   writeFileSync(join(directory, "file"), "");
   const hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(directory, "file", "embedded.json")) });
   await expect(hypervisor.perform(define("web"))).rejects.toMatchObject({

@@ -1,5 +1,3 @@
-/** How a server of vSphere is trusted, and how Berth logs in. */
-
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -18,7 +16,7 @@ describe("a connection to vSphere", () => {
   const uriWith = (parameters: string) => `esx://${vsphere.address}/?login=${vsphere.loginFile}${parameters}`;
   const openOnce = async (uri: string) => (await openVsphere(uri)).close();
 
-  test("a certificate that no authority of this machine has signed is refused, with its fingerprint", async () => {
+  test("rejects a certificate that no system CA has signed, and reports its fingerprint", async () => {
     await expect(openOnce(uriWith(""))).rejects.toMatchObject({
       code: "HYPERVISOR_UNREACHABLE",
       message: expect.stringContaining(vsphere.fingerprint),
@@ -28,13 +26,13 @@ describe("a connection to vSphere", () => {
     await expect(openOnce(uriWith(`&fingerprint=${other}`))).rejects.toMatchObject({ code: "HYPERVISOR_UNREACHABLE" });
   });
 
-  test("its fingerprint, an authority of one's own, or an open refusal to check let it pass", async () => {
+  test("accepts a certificate by fingerprint, by a custom CA, or with no_verify", async () => {
     await openOnce(uriWith(`&fingerprint=${vsphere.fingerprint}`));
     await openOnce(uriWith(`&ca=${vsphere.certificateFile}`));
     await openOnce(uriWith("&no_verify=1"));
   });
 
-  test("a login that others can read, or that is none, is not sent", async () => {
+  test("rejects a login file that is missing, readable by others, malformed or has a wrong password", async () => {
     const file = join(vsphere.loginFile, "../other.yaml");
     const uri = `esx://${vsphere.address}/?no_verify=1&login=${file}`;
     await expect(openOnce(uri)).rejects.toMatchObject({ message: expect.stringContaining("no such file") });
@@ -51,7 +49,7 @@ describe("a connection to vSphere", () => {
     await expect(openOnce(uri)).rejects.toMatchObject({ message: expect.stringContaining("InvalidLogin") });
   });
 
-  test("a server that is not there is told by name", async () => {
+  test("reports the connection error for an unreachable server", async () => {
     const [host] = vsphere.address.split(":");
     await expect(openOnce(`esx://${host}:1/`)).rejects.toMatchObject({
       code: "HYPERVISOR_UNREACHABLE",
@@ -59,7 +57,7 @@ describe("a connection to vSphere", () => {
     });
   });
 
-  test("a login that the server has forgotten is made anew", async () => {
+  test("logs in again after the server has ended the session", async () => {
     const session = await VsphereSession.open(readTarget(uriWith("&no_verify=1")));
     const names = async () => (await session.retrieveAll("Datacenter", ["name"])).length;
     expect(await names()).toBe(1);
@@ -69,7 +67,7 @@ describe("a connection to vSphere", () => {
   });
 });
 
-test("a URI that says what cannot be is refused before anything is sent", () => {
+test("rejects an invalid URI with a remedy", () => {
   const remedyOf = (uri: string) => {
     try {
       readTarget(uri);

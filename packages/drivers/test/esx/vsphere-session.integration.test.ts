@@ -1,4 +1,3 @@
-/** Sessions that end, logins that are refused, and tasks and requests that never finish. */
 import { once } from "node:events";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
@@ -56,7 +55,7 @@ async function openSession(options?: SessionOptions) {
   return session;
 }
 
-/** A step whose task may be repeated. */
+/** A step that runs a vSphere task and can be repeated. */
 const resize = {
   kind: "set-memory",
   domain: "ha-host_VM0",
@@ -67,8 +66,8 @@ const resize = {
   tag: "live",
 } as const;
 
-describe("a session that ends", () => {
-  test("during a task is renewed, and the task is not sent again", async () => {
+describe("an expired session", () => {
+  test("is renewed during a task, and the task is not sent again", async () => {
     const hypervisor = await open();
     relay.rule = async (call) => {
       const response = await call.forward();
@@ -87,7 +86,7 @@ describe("a session that ends", () => {
     expect(count("Login")).toBe(2);
   });
 
-  test("never reads as an empty inventory", async () => {
+  test("is never mistaken for an empty inventory", async () => {
     const session = await openSession();
     const before = await session.retrieveAll("VirtualMachine", ["name"]);
     relay.rule = async (call) => {
@@ -106,7 +105,7 @@ describe("a session that ends", () => {
   });
 });
 
-test("a refused password is tried again only after 30 minutes or a change of its file, also by another process", async () => {
+test("a rejected password is retried only after 30 minutes or a change of the login file, even by another process", async () => {
   const stateDir = mkdtempSync(join(dirname(vsphere.loginFile), "state-"));
   const file = join(stateDir, "login.yaml");
   const uri = relay.uri.replace(vsphere.loginFile, file);
@@ -134,7 +133,7 @@ describe("a task that does not finish", () => {
   test.for([
     ["running", 0],
     ["queued", 1],
-  ] as const)("and stays %s fails at its deadline, with %d cancellations", async ([state, cancellations]) => {
+  ] as const)("fails at its deadline if it stays %s, with %d cancellations", async ([state, cancellations]) => {
     const hypervisor = await open({ deadlines: { taskMs: 50 } });
     relay.rule = stuck(state);
     await expect(hypervisor.perform(resize)).rejects.toThrow("has not finished after");
@@ -147,7 +146,7 @@ describe("a task that does not finish", () => {
     await expect(hypervisor.perform(resize, AbortSignal.abort())).rejects.toMatchObject({ code: "ABORTED" });
   });
 
-  test("shows the question that blocks it, and leaves it unanswered", async () => {
+  test("reports the vSphere question that blocks it, and leaves the question unanswered", async () => {
     const hypervisor = await open();
     const question = property("runtime.question", "<text>Moved or copied?</text>");
     const asking = editObjects('<obj type="VirtualMachine"', (guest) =>
@@ -159,7 +158,7 @@ describe("a task that does not finish", () => {
     expect(count("AnswerVM")).toBe(0);
   });
 
-  test("because the server forgot it has an unknown result", async () => {
+  test("has an unknown result if the server has lost it", async () => {
     const hypervisor = await open();
     relay.rule = ({ body, forward }) => forward(body.replace(/(type=.Task.>)[^<]*/, "$1forgotten"));
     const error = { code: "OPERATION_FAILED", message: expect.stringContaining("result is unknown") };

@@ -8,7 +8,7 @@ import {
   takeDisks,
 } from "../../src/libvirt/disk-release.ts";
 
-/** A monitor that answers from a table, and remembers what it was told. */
+/** A fake QEMU monitor that responds from a table and records the commands it receives. */
 function monitor(answers: Readonly<Record<string, unknown>>): { execute: Execute; told: string[] } {
   const told: string[] = [];
   const execute: Execute = async (command, args) => {
@@ -27,14 +27,14 @@ const graph = (...uses: readonly (readonly string[])[]): BlockGraph => ({
 
 test.each([
   ["a QEMU that can set disks inactive", ["blockdev-set-active", "xen-save-devices-state"], "set-active"],
-  ["an older one", ["xen-save-devices-state", "x-debug-query-block-graph"], "save-devices"],
-  ["one that cannot tell whether it was done already", ["xen-save-devices-state"], "none"],
-  ["one that can do neither", ["stop"], "none"],
-])("the way of %s is found by its commands", async (_title, names, way) => {
+  ["an older QEMU", ["xen-save-devices-state", "x-debug-query-block-graph"], "save-devices"],
+  ["a QEMU without the block graph query", ["xen-save-devices-state"], "none"],
+  ["a QEMU with neither command", ["stop"], "none"],
+])("detects the disk release method of %s from its commands", async (_title, names, way) => {
   expect(await releaseWayOf(monitor(commands(...names)).execute)).toBe(way);
 });
 
-/** As QEMU 10.0 lists a qcow2 disk, reduced to the members that matter. */
+/** A qcow2 disk as QEMU 10.0 lists it, reduced to the relevant fields. */
 const nodes = (format: boolean | undefined, file: boolean | undefined) => ({
   "query-named-block-nodes": [
     { "node-name": "libvirt-1-format", drv: "qcow2", active: format },
@@ -44,12 +44,12 @@ const nodes = (format: boolean | undefined, file: boolean | undefined) => ({
 
 test.each([
   ["the file below an inactive format is still active", nodes(false, true)],
-  ["QEMU does not say whether a node is active", nodes(false, undefined)],
-])("disks are not released although the command succeeds, if %s", async (_title, answer) => {
+  ["QEMU does not report whether a node is active", nodes(false, undefined)],
+])("reports a failed release although the command succeeds, if %s", async (_title, answer) => {
   expect(await releaseDisks(monitor({ "query-block-jobs": [[]], ...answer }).execute, "set-active")).toBe(false);
 });
 
-test("a QEMU that can set disks inactive is told so, after block jobs have ended", async () => {
+test("set-active: cancels block jobs and waits for them before it deactivates the disks", async () => {
   const jobs = [[{ device: "copy-1", status: "running" }], [{ device: "copy-1", status: "running" }], []];
   const { execute, told } = monitor({ "query-block-jobs": jobs, ...nodes(false, false) });
   expect(await releaseDisks(execute, "set-active")).toBe(true);
@@ -64,7 +64,7 @@ test("a QEMU that can set disks inactive is told so, after block jobs have ended
   ]);
 });
 
-test("a job that has ended and waits to be taken note of is not waited for", async () => {
+test("does not cancel or wait for a concluded block job", async () => {
   const { execute, told } = monitor({
     "query-block-jobs": [[{ device: "copy-1", status: "concluded" }]],
     ...nodes(false, false),
@@ -74,18 +74,18 @@ test("a job that has ended and waits to be taken note of is not waited for", asy
 });
 
 test.each([
-  ["that still hold their disks afterwards", graph(["write", "consistent-read"], ["consistent-read"]), true, false],
-  ["that have given them up: doing it twice would end an older QEMU", graph([], []), false, true],
-  ["that only read", graph(["consistent-read"]), false, true],
-  ["without disks", graph(), false, true],
-  ["that gave up some and failed at others", graph(["write"], []), false, false],
-])("by the older way, guests %s", async (_title, answer, asked, released) => {
+  ["reports failure if the guest still holds its disks afterwards", graph(["write", "consistent-read"], ["consistent-read"]), true, false],
+  ["does not release disks twice, which would abort an older QEMU", graph([], []), false, true],
+  ["succeeds without a save if all disks are read-only", graph(["consistent-read"]), false, true],
+  ["succeeds without a save if the guest has no disks", graph(), false, true],
+  ["reports failure and does not retry after a partial release", graph(["write"], []), false, false],
+])("save-devices: %s", async (_title, answer, asked, released) => {
   const { execute, told } = monitor({ "query-block-jobs": [[]], "x-debug-query-block-graph": answer });
   expect(await releaseDisks(execute, "save-devices")).toBe(released);
   expect(told.some((line) => line.startsWith("xen-save-devices-state"))).toBe(asked);
 });
 
-test("by the older way, disks are released once the graph shows no writer", async () => {
+test("save-devices: reports success once the block graph shows no writer", async () => {
   const answers = { "query-block-jobs": [[]], "x-debug-query-block-graph": graph(["write"]) };
   const { execute } = monitor(answers);
   const obeying: Execute = (command, args) => {
@@ -108,10 +108,10 @@ const disks = { "query-block": [{ inserted: { "node-name": "disk-1" } }, {}, { i
 
 test.each([
   ["runs", "running", false, graph(["write"]), true],
-  ["is still to be resumed", "paused", false, graph([]), false],
+  ["is yet to be resumed", "paused", false, graph([]), false],
   ["stays paused", "paused", true, graph(["write"]), true],
   ["stays paused, with a disk that another host has locked", "paused", true, graph(["write"], []), false],
-])("under a lease again, an older QEMU's guest that %s", async (_title, status, staysPaused, held, taken) => {
+])("save-devices: reports whether disks are reacquired for a guest that %s", async (_title, status, staysPaused, held, taken) => {
   const answers = { "query-status": { status }, ...disks, "block-export-add": "refused" };
   const { execute, told } = refused({ ...answers, "x-debug-query-block-graph": held });
   expect(await takeDisks(execute, "save-devices", staysPaused)).toBe(taken);
@@ -119,7 +119,7 @@ test.each([
   expect(told.some((line) => line.startsWith("chardev-remove"))).toBe(taken);
 });
 
-test("under a lease again, a newer QEMU is told that the disks of a guest that stays paused are its own", async () => {
+test("set-active: reactivates the disks of a guest that stays paused", async () => {
   const { execute, told } = refused({ "query-status": { status: "paused" } });
   expect(await takeDisks(execute, "set-active", true)).toBe(true);
   expect(told).toEqual([

@@ -4,7 +4,7 @@ import { readDomainStates } from "../../src/libvirt/domain-states.ts";
 
 const domain = (name: string): Domain => ({ name, uuid: `uuid-${name}`, id: 1 });
 
-/** A driver without bulk statistics, whose lists are taken while guests change. */
+/** A fake libvirt driver without bulk statistics, whose lists reflect guests that change state between the calls. */
 function listingDriver(lists: Readonly<Record<string, readonly string[]>>, own: Readonly<Record<string, string>>) {
   const asked: string[] = [];
   const domains = {
@@ -23,7 +23,7 @@ function listingDriver(lists: Readonly<Record<string, readonly string[]>>, own: 
   return { connection: { domains } as unknown as Connection, asked };
 }
 
-test("without bulk statistics the lists tell the states, and a guest that changed meanwhile is asked for its own", async () => {
+test("reads states from filtered lists without bulk statistics, and queries guests that changed in between", async () => {
   const lists = {
     all: ["runs", "paused", "off", "started-between", "stopped-between", "vanished"],
     running: ["runs", "stopped-between"],

@@ -5,7 +5,7 @@ import { GuestClocks } from "../../src/libvirt/guest-clocks.ts";
 const guestXml = (state: string, offset = "utc") =>
   `<domain><clock offset='${offset}'/><devices><channel><target name='org.qemu.guest_agent.0' state='${state}'/></channel></devices></domain>`;
 
-/** Guests that share one clock, whose agents answer once `gate` resolves. */
+/** A fake host whose guests share one clock, and whose guest agents respond once `gate` resolves. */
 function host(xml: string, offsetMs: number, gate = Promise.resolve()) {
   const seen = { offsetMs, read: 0, asked: [] as string[], sets: 0, open: 0 };
   const domains = {
@@ -37,7 +37,7 @@ test.each([
   ["is left alone if it is nearly right", guestXml("connected"), -200, 0],
   ["is never set back", guestXml("connected"), 40_000, 0],
   ["is left alone without a running agent", guestXml("disconnected"), -40_000, 0],
-  ["is left alone if the definition gives it a time of its own", guestXml("connected", "variable"), -40_000, 0],
+  ["is left alone if the definition makes it independent of the host's clock", guestXml("connected", "variable"), -40_000, 0],
 ])("a guest's clock %s", async (_title, xml, offsetMs, sets) => {
   const { seen, clocks } = host(xml, offsetMs);
   clocks.correct("db1");
@@ -46,7 +46,7 @@ test.each([
   expect(Math.abs(seen.offsetMs - (sets > 0 ? 0 : offsetMs))).toBeLessThan(1_000);
 });
 
-test("agents that hang occupy four of libvirt's workers at most, and a guest that was resumed meanwhile is checked again", async () => {
+test("hung guest agents occupy at most four libvirt workers, and a guest that was resumed again is rechecked", async () => {
   const gate = Promise.withResolvers<void>();
   const { seen, clocks } = host(guestXml("connected"), 0, gate.promise);
   for (const name of "aabcdef") clocks.correct(name);

@@ -5,24 +5,24 @@ import { arpAddresses, usableAddresses } from "../../src/libvirt/reported-addres
 
 const card = (mac: string, ...addresses: string[]) => ({ mac, addresses: addresses.map((address) => ({ address })) });
 
-test("only well-formed, routable addresses pass, IPv4 first and each once", () => {
+test("keeps only well-formed, routable addresses, without duplicates and IPv4 first", () => {
   const useless = ["127.0.0.1", "::1", "::", "0.0.0.0", "169.254.3.4", "FE80::1", "ff02::1", "::ffff:127.0.0.1"];
   const malformed = ["", "<b>", "192.0.2.1\u001b[2J", "2001:db8::2%eth0", "1.2.3.999", "1".repeat(9_999)];
   const reported = card("a", ...useless, ...malformed, "2001:DB8:0::1", "2001:db8::1", "192.0.2.1");
   expect(usableAddresses([reported], ["a"])).toEqual(["192.0.2.1", "2001:db8::1"]);
 });
 
-test("a guest gets eight addresses at most", () => {
+test("reports at most eight addresses per guest", () => {
   const many = Array.from({ length: 2_000 }, (_, index) => `2001:db8::${index + 1}`);
   expect(usableAddresses([card("a", ...many)], ["a"])).toEqual(many.slice(0, 8));
 });
 
-test("interfaces that the definition lacks count only if no other has an address", () => {
+test("uses interfaces that are not in the definition only if no defined interface has an address", () => {
   expect(usableAddresses([card("b", "172.17.0.1"), card("A", "192.0.2.1")], ["a"])).toEqual(["192.0.2.1"]);
   expect(usableAddresses([card("b", "192.0.2.2"), card("a", "fe80::1")], ["a"])).toEqual(["192.0.2.2"]);
 });
 
-test("the ARP table yields the resolved entries of the guest's own interfaces", () => {
+test("reads the resolved ARP entries of the guest's own interfaces", () => {
   const table = [
     "IP address  HW type  Flags  HW address         Mask  Device",
     "192.0.2.1   0x1      0x2    52:54:00:00:00:01  *     br0",
@@ -47,7 +47,7 @@ test.each([
   expect(await new LibvirtGuestProbes(connection, async () => connection).ping("g")).toBe(result);
 });
 
-test("addresses can be read with a time limit, and a malformed answer is an error", async () => {
+test("reads the guest agent's addresses with a timeout, and rejects a malformed response", async () => {
   const read = (answer: string) => {
     const connection = {
       domains: { lookupByName: async () => ({}) },

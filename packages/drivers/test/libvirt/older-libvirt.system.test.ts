@@ -1,4 +1,4 @@
-/** Definitions as libvirt 11.3 writes them, on this machine's libvirt. */
+/** Tests definitions as libvirt 11.3 writes them against this machine's libvirt. */
 import { diskHost } from "@berth/storage";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../test/support/libvirtd.ts";
@@ -33,13 +33,13 @@ async function shortfalls(xml: string): Promise<string[]> {
   return [...found.values()].map(({ why }) => why);
 }
 
-test("a q35 guest is defined with its own watchdog, although a newer libvirt listed the built-in one too", async () => {
+test("defines a q35 guest with its own watchdog, although a newer libvirt also listed the built-in one", async () => {
   const xml = guest(`<watchdog model='i6300esb' action='reset'/>${builtIn}<sound model='ich9'/><panic model='isa'/>`);
   expect(await shortfalls(xml)).toEqual([]);
   expect(await define(xml)).toContain("<watchdog model='i6300esb' action='reset'>");
 });
 
-test("a UEFI guest keeps the firmware that a newer libvirt chose, and its variables", async () => {
+test("a UEFI guest keeps the firmware that a newer libvirt selected, and its variables", async () => {
   const firmware = tinyRomFile();
   const os = `<os firmware='efi'><type machine='pc-q35-7.2'>hvm</type>
     <firmware><feature enabled='no' name='enrolled-keys'/><feature enabled='no' name='secure-boot'/></firmware>
@@ -50,7 +50,7 @@ test("a UEFI guest keeps the firmware that a newer libvirt chose, and its variab
   expect(defined).toContain("/web1_VARS.fd</nvram>");
 });
 
-test("a device model that this libvirt does not know is reported beforehand, and never dropped", async () => {
+test("reports a device model that this libvirt does not support in advance, and never drops the device", async () => {
   const xml = guest(`${builtIn}<sound model='future'/>`);
   expect(await shortfalls(xml)).toEqual(["libvirt is too old for the sound device future"]);
   await expect(define(xml)).rejects.toThrow("'future'");

@@ -10,7 +10,7 @@ import { QemuFreezer } from "../../src/libvirt/qemu-freezer.ts";
 
 const freezer = new QemuFreezer({ isRemote: () => true });
 
-/** One thread of it is always busy, and the others sleep. */
+/** Starts a process with one busy thread; its other threads sleep. */
 async function busyProcess(): Promise<ProcessIdentity> {
   const child = spawn(process.execPath, ["-e", "console.log(); for (;;);"], { stdio: ["ignore", "pipe", "ignore"] });
   onTestFinished(() => void child.kill("SIGKILL"));
@@ -18,7 +18,7 @@ async function busyProcess(): Promise<ProcessIdentity> {
   return processAt(child.pid ?? 0) as ProcessIdentity;
 }
 
-test("a signal to one thread freezes them all, until the thaw", async () => {
+test("freezes all threads of a process until it is thawed", async () => {
   const target = await busyProcess();
   expect(freezer.inspect("a", target)).toEqual({ kind: "executing" });
   expect(freezer.freeze("a", target)).toBe(true);
@@ -30,14 +30,14 @@ test("a signal to one thread freezes them all, until the thaw", async () => {
   expect(freezer.inspect("a", target)).toEqual({ kind: "executing" });
 });
 
-test("a process that something else has stopped is refused, because that will continue it", async () => {
+test("refuses to freeze an already stopped process, which something else may continue", async () => {
   const target = await busyProcess();
   process.kill(target.pid, "SIGSTOP");
   await expect.poll(() => threadStates(target.pid).get(target.pid)).toBe("T");
   expect(freezer.freeze("a", target)).toBe(false);
 });
 
-test("another process with the same pid is left alone", async () => {
+test("does not signal another process that has the same PID", async () => {
   const other = await busyProcess();
   const target = { ...other, startTicks: other.startTicks - 1 };
   expect(freezer.freeze("a", target)).toBe(false);
@@ -45,9 +45,9 @@ test("another process with the same pid is left alone", async () => {
 });
 
 test.each([
-  ["count if it has no other storage", false],
-  ["do not count beside remote storage", true],
-])("a process with locks on a local file is frozen, and they %s", async (_, isRemote) => {
+  ["reports its local file locks if it has no remote storage", false],
+  ["ignores its local file locks if it has remote storage", true],
+])("freezes a process, and %s", async (_, isRemote) => {
   const directory = mkdtempSync(join(tmpdir(), "berth-freezer-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   // 37 is F_OFD_SETLK, and a zeroed struct flock is a read lock on the whole file.

@@ -6,7 +6,7 @@ const of = (devices: string, rest = "") =>
 const ofDevices = (devices: string) => of(devices).filter(({ kind }) => kind !== "machine");
 const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
 
-it("lists a disk with its chain under its target, and a medium under none", () => {
+it("lists a disk and its backing chain with the disk's target, and a medium without a target", () => {
   const chain = "<backingStore type='file'><source file='/base'/><backingStore/></backingStore>";
   const disk = `<disk type='volume'><source pool='tank' volume='a'/>${chain}<target dev='vda'/></disk>`;
   expect(ofDevices(`${disk}<disk type='file' device='cdrom'><source file='/a.iso'/></disk>`)).toEqual([
@@ -23,7 +23,7 @@ it.each([
   "<hostdev type='usb'><source startupPolicy='optional'><vendor id='0x1'/><product id='0x2'/></source></hostdev>",
   "<interface type='user'/>",
   "<interface type='ethernet'><target dev='tap7'/></interface>",
-])("needs nothing for %s", (device) => {
+])("derives no requirement from %s", (device) => {
   expect(ofDevices(device)).toEqual([]);
 });
 
@@ -47,7 +47,7 @@ it.each([
     "<filesystem><source dir='/srv/share'/></filesystem>",
     { kind: "path", what: "shared directory", path: "/srv/share" },
   ],
-])("reads %s", (device, requirement) => {
+])("derives the requirement of %s", (device, requirement) => {
   expect(ofDevices(device)).toEqual([requirement]);
 });
 

@@ -5,7 +5,7 @@ import { DomainPerformer } from "../../src/libvirt/domain-performer.ts";
 import { DomainStops } from "../../src/libvirt/domain-stops.ts";
 
 test.each(["resume-domain", "wake-domain"] as const)(
-  "%s looks whether it may only after libvirt has found the guest, which may have taken too long",
+  "%s calls mayBegin only after the domain lookup, during which the lease may expire",
   async (kind) => {
     const found = Promise.withResolvers<object>();
     const called: string[] = [];

@@ -6,7 +6,7 @@ import { expect, test, vi } from "vitest";
 import { isAlive, processAt } from "../../src/libvirt/guest-process.ts";
 
 test.each(["127.0.0.1", "::1"])(
-  "a connection over %s is found by its process, and destroyed with what waits on it",
+  "finds a process's connection over %s, and destroys it",
   async (address) => {
     const arrived: Socket[] = [];
     const server = createServer((socket) => void arrived.push(socket.pause().on("error", () => {})));
@@ -31,7 +31,7 @@ test.each(["127.0.0.1", "::1"])(
   },
 );
 
-test("a process is alive while one of its threads is, though the first one has ended", async () => {
+test("a process is alive while any of its threads is, even after the main thread has exited", async () => {
   const program = `
 import ctypes, platform, threading, time, sys
 threading.Thread(target=time.sleep, args=(60,)).start()
@@ -44,7 +44,7 @@ ctypes.CDLL(None).syscall(93 if platform.machine() == "aarch64" else 60, 0)`;
     return found;
   });
   child.stdin.end("\n");
-  // An ended first thread has no files any more.
+  // Once the main thread has exited, procfs lists no open files for the process.
   await vi.waitFor(() => expect(openFiles(before.pid)).toEqual([]), { timeout: 10_000 });
   expect(isAlive(before)).toBe(true);
   child.kill("SIGKILL");

@@ -38,7 +38,7 @@ test("the cache reports changes, and survives an unreachable hypervisor", async 
   expect([await pools.refresh(), pools.resolver?.("tank/a")]).toEqual([true, undefined]);
 });
 
-test("a hanging request delays one caller and is not repeated; its late answer counts", async () => {
+test("a hung request delays only the first caller and is not repeated, and its late response is used", async () => {
   vi.useFakeTimers();
   const answer = Promise.withResolvers<typeof tank>();
   const read = vi.fn(() => answer.promise);

@@ -7,7 +7,7 @@ import type { DomainState } from "@berth/model";
 import { expect, it, onTestFinished } from "vitest";
 import { withUntrackedGuests } from "../../src/libvirt/untracked-guests.ts";
 
-it("a guest that libvirt calls shut off is unknown while its process lives, unless it has just started", async () => {
+it("a guest that libvirt reports as shut off is unknown while its process is alive, unless it has just started", async () => {
   const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
   const directory = mkdtempSync(join(tmpdir(), "berth-untracked-"));
   const qemu = spawn("sh", ["-c", "echo; read line", "-uuid", uuid]);

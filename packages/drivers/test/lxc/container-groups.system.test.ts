@@ -1,4 +1,7 @@
-/** Containers on a host with cgroup v2, where libvirt's driver can pause none: real processes in groups as systemd names them. */
+/**
+ * Tests containers on cgroup v2, where libvirt's lxc driver cannot pause them, with real processes in cgroups named as
+ * systemd names them.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
@@ -13,7 +16,6 @@ import { findContainers, freezerState, groupsOf, killContainer } from "../../src
 
 const uuid = "6ba7b810-9dad-41d1-80b4-00c04fd430c8";
 
-/** libvirt's files of a running container `web1`. */
 function runDirectoryWith(helper: number): string {
   const directory = mkdtempSync(join(tmpdir(), "berth-lxc-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -22,7 +24,6 @@ function runDirectoryWith(helper: number): string {
   return directory;
 }
 
-/** A process as libvirt starts the first one of a container, in the group that is the container's. */
 function firstProcess(group: string): ChildProcess {
   mkdirSync(group);
   const child = spawn("sleep", ["1000"]);
@@ -30,7 +31,7 @@ function firstProcess(group: string): ChildProcess {
   return child;
 }
 
-it("finds, stops, lets go and ends a container by its group, and leaves other groups alone", async ({ skip }) => {
+it("finds, freezes, thaws and kills a container by its cgroup, and leaves other cgroups alone", async ({ skip }) => {
   using hierarchy = cgroupHierarchy("unified");
   if (hierarchy === undefined) return skip("this kernel mounts no cgroup v2");
   const root = mkdtempSync(join(hierarchy.root, "berth-containers-"));
@@ -71,7 +72,7 @@ it("finds, stops, lets go and ends a container by its group, and leaves other gr
   }
 });
 
-it("a container whose group is not found is unknown while its helper lives, and is killed through that", async () => {
+it("reports a container without a cgroup as unknown while its helper lives, and kills it through the helper", async () => {
   const script = "sleep 1000 & echo started; wait";
   const helper = spawn("sh", ["-c", script, "sh", "--name", "web1"], { argv0: "/usr/lib/libvirt/libvirt_lxc" });
   await once(helper.stdout, "data");
@@ -86,7 +87,7 @@ it("a container whose group is not found is unknown while its helper lives, and 
   await expect.poll(() => driver.poll([named])).toEqual([{ guest: "web1", state: "off" }]);
 });
 
-it("no guest is off while the control groups cannot be read", async () => {
+it("reports guests as unknown while the cgroups cannot be read", async () => {
   const notADirectory = join(runDirectoryWith(77), "web1.pid");
   const driver = new CombinedFenceDriver({
     first: openContainerFenceDriver({ cgroupRoot: "/no/groups", runDirectory: "/no/files" }),
@@ -96,7 +97,7 @@ it("no guest is off while the control groups cannot be read", async () => {
   expect(driver.degraded).toEqual([expect.stringContaining("cannot be listed: ENOTDIR")]);
 });
 
-/** The kernel gives a group up a moment after its last process has ended. */
+/** Tries to remove a cgroup, which the kernel allows only shortly after its last process has exited. */
 function removed(directory: string): boolean {
   try {
     rmdirSync(directory);

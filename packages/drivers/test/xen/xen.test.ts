@@ -1,4 +1,7 @@
-/** What a real Xen cannot be made to do on request. The texts are in the form of Xen 4.17; `npm run xen` has the real one. */
+/**
+ * Tests failures that a real Xen cannot produce on demand, with output in the format of Xen 4.17. `npm run xen` tests a
+ * real Xen.
+ */
 import { describe, expect, test } from "vitest";
 import type { Hypervisor } from "../../src/hypervisor.ts";
 import { openContainerFenceDriver } from "../../src/lxc/container-fence-driver.ts";
@@ -14,8 +17,8 @@ const list = (...lines: readonly string[]) =>
   `Name ID Mem VCPUs\tState\tTime(s) UUID Reason-Code\tSecurity Label\n${line("Domain-0", 0, "r-----")}${lines.join("")}`;
 const printed = (out: string) => ({ failed: false, out, complaints: "" });
 
-describe("Xen's list", () => {
-  test("has each guest with its state, and neither the host nor the dying", () => {
+describe("the xl domain list", () => {
+  test("has each guest with its state, but neither dom0 nor dying guests", () => {
     const text = list(
       line("web 1 2", 1, "-b----"),
       line("7", 2, "--p---"),
@@ -26,11 +29,11 @@ describe("Xen's list", () => {
     expect(read).toEqual(["1: web 1 2: running", "2: 7: paused", "3: c: ended"]);
   });
 
-  test.each(["", list("web1 in another form\n")])("that is not understood is no list without guests: %#", (text) => {
+  test.each(["", list("web1 in another form\n")])("is rejected if it cannot be parsed, instead of being read as empty: %#", (text) => {
     expect(() => readDomainList(text)).toThrow("cannot read");
   });
 
-  test("is shared by all who ask before it is begun, and by none who asks later", async () => {
+  test("is shared by callers that arrive before xl starts, but not by later ones", async () => {
     let runs = 0;
     const begun = Promise.withResolvers<void>();
     const run: RunXl = async () => {
@@ -45,21 +48,21 @@ describe("Xen's list", () => {
   });
 });
 
-test("what Linux can spare counts as free unless its share is fixed", () => {
+test("memory that dom0 can spare counts as free unless dom0_mem is set", () => {
   const guests = readDomainList(list(line("web1", 1, "-b----")));
   const memory = (words: string) => guestMemory(`free_memory   : 1\nxen_commandline   : ${words}\n`, guests, 5000);
   expect(memory("dom0_mem=1G")).toEqual({ freeKib: 1024, totalKib: 1024 + 32_768 });
   expect(memory("placeholder")).toEqual({ freeKib: 6024, totalKib: 6024 + 32_768 });
 });
 
-describe("a guest that libvirt takes for off, and whose state Xen cannot report,", () => {
+describe("a guest that libvirt reports as off and whose state Xen cannot report", () => {
   const libvirt = { observe: async () => ({ domains: [{ name: "web1", uuid, state: "shutoff" }], networks: [] }) };
 
   test.each([
     ["fails", { failed: true, out: "", complaints: "cannot init xl context" }],
     ["prints nothing", printed("")],
-    ["prints a part of the list", printed(list("web1    1    32\n"))],
-  ])("fails each poll while xl %s, and is running afterwards", async (_how, fault) => {
+    ["prints a partial list", printed(list("web1    1    32\n"))],
+  ])("fails each poll while xl %s, and is reported as running once xl recovers", async (_how, fault) => {
     let answer = fault;
     const run: RunXl = async ([word]) => (word === "list" ? answer : printed("free_memory   : 1\n"));
     const hypervisor = new XenHypervisor({ libvirt: libvirt as unknown as Hypervisor, xl: new Xl({ run }) });
@@ -70,7 +73,7 @@ describe("a guest that libvirt takes for off, and whose state Xen cannot report,
   });
 });
 
-describe("the fencing driver for Xen", () => {
+describe("the Xen fence driver", () => {
   const web1 = { guest: "web1", uuid };
   const driverWith = (run: RunXl) =>
     new XenFenceDriver({ rest: openContainerFenceDriver({ cgroupRoot: "/no/groups" }), xl: new Xl({ run }) });
@@ -79,17 +82,17 @@ describe("the fencing driver for Xen", () => {
       word === "list" ? printed(list(line("web1", 1, "r-----"))) : { failed, out: "", complaints: "libxl: error: no" },
     );
 
-  test("takes no guest for off while xl fails, and says so", async () => {
+  test("reports guests as unknown and itself as degraded while xl fails", async () => {
     const driver = driverWith(async () => ({ failed: true, out: "", complaints: "cannot init xl context" }));
     expect(await driver.poll([web1])).toEqual([{ guest: "web1", state: "unknown" }]);
     expect(driver.degraded).toEqual([expect.stringContaining("cannot init xl context")]);
   });
 
-  test("knows a pause that failed, although xl ends with 0", async () => {
+  test("detects a failed pause although xl exits with 0", async () => {
     expect(await refusing(false).suspend(web1)).toBe("failed");
   });
 
-  test("tells of a kill that failed at the next one", async () => {
+  test("reports a failed kill at the next kill call", async () => {
     const driver = refusing(true);
     await expect.poll(() => driver.kill(web1, undefined)).toBe("failed");
   });

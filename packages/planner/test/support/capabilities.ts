@@ -1,4 +1,4 @@
-/** As much of a QEMU host's capabilities as building a guest looks at. */
+/** The part of a QEMU host's capabilities that building a guest needs. */
 export const capabilitiesXml = `<capabilities>
   <host><cpu><arch>x86_64</arch></cpu></host>
   <guest>

@@ -1,7 +1,7 @@
 /**
- * A tiny libvirt: enough of its rules to carry out a plan and to look at the result. It is strict where libvirt is: it
- * starts nothing that is active and resumes nothing that is not paused. And it fills in what libvirt fills in, so that a
- * planner which compares too much never comes to rest.
+ * A minimal model of libvirt, sufficient to perform a plan and observe the result. It is as strict as libvirt: it
+ * starts no active domain and resumes only paused ones. It also adds libvirt's defaults, so that a planner that
+ * compares too much never converges.
  */
 import {
   attributeOf,
@@ -23,17 +23,16 @@ import {
 import type { DomainState, EnvironmentPromise, Observation } from "@berth/model";
 import type { AppliedDefinition, DefinitionKnowledge, FetchedXml, NeededXml, Step } from "@berth/planner";
 
-/** A domain of the model. */
 export interface ModelDomain {
   uuid: string;
   state: DomainState;
-  /** What the next start uses; absent for a transient domain. */
+  /** The persistent definition; absent for a transient domain. */
   inactive: XmlElement | undefined;
-  /** What runs; absent for one that is off. */
+  /** The live definition; absent for a domain that is off. */
   active: XmlElement | undefined;
   autostart: boolean;
   managedSave: boolean;
-  /** Whether the guest gives memory and processors back when it is asked. */
+  /** Whether the guest releases memory and vCPUs on request. */
   cooperative: boolean;
 }
 
@@ -49,11 +48,11 @@ export class LibvirtModel {
   readonly networks = new Map<string, ModelNetwork>();
   readonly volumes = new Set<string>();
   readonly volumeBytes = new Map<string, number>();
-  /** What was applied last, by kind and name. */
+  /** Records of the applied definitions, by kind and name. */
   readonly applied = new Map<string, AppliedDefinition>();
   #serial = 0;
 
-  /** How it reads what is new to it, and what is remembered. */
+  /** Returns the applied and normalized definitions for the promises. */
   knowledge(promises: readonly EnvironmentPromise[]): NonNullable<FetchedXml["definitions"]> {
     const of = (kind: EnvironmentPromise["kind"]): DefinitionKnowledge => {
       const named = promises.filter((promise) => promise.kind === kind);
@@ -81,7 +80,7 @@ export class LibvirtModel {
     return writeXml(stated.name === "network" ? chosen : this.#filledIn(chosen, ""));
   }
 
-  /** Does the step, or tells why a running guest does not take it. */
+  /** Performs a step. For a best-effort live change, returns the error message instead of throwing. */
   attempt(step: Step): string | undefined {
     if (step.asks === undefined) {
       this.perform(step);
@@ -95,7 +94,7 @@ export class LibvirtModel {
     }
   }
 
-  /** What the bulk calls say. Sizes are left at 0: not every driver reports them. */
+  /** Returns what a poll would report. Sizes are 0, because not every driver reports them. */
   observe(): Observation {
     return {
       domains: [...this.domains].map(([name, domain]) => ({
@@ -118,7 +117,7 @@ export class LibvirtModel {
     };
   }
 
-  /** Exactly what was asked for, and nothing more: what the planner forgot to ask for is missing. */
+  /** Returns exactly what was requested, so that anything the planner forgot to request is missing. */
   fetch(needed: NeededXml): FetchedXml {
     const texts = (things: ReadonlyMap<string, ModelDomain | ModelNetwork>, names: NeededXml["domains"]) => ({
       inactive: new Map(
@@ -289,7 +288,6 @@ export class LibvirtModel {
     return `00000000-0000-4000-8000-${String(this.#serial).padStart(12, "0")}`;
   }
 
-  /** What libvirt adds to a definition. */
   #filledIn(xml: XmlElement, uuid: string): XmlElement {
     const memory = childNamed(xml, "memory") ?? newElement("memory", {}, ["1048576"]);
     const kib = String(sizeKib(memory) ?? 0);
@@ -306,7 +304,7 @@ export class LibvirtModel {
     return withChild(domain, this.#filledDevices(childNamed(domain, "devices") ?? newElement("devices")));
   }
 
-  /** Disks before interfaces whatever the order was, a MAC, an address, a controller, a balloon. */
+  /** Moves interfaces after the other devices, and adds MAC addresses, PCI addresses and a balloon. */
   #filledDevices(devices: XmlElement): XmlElement {
     const interfaces = childrenNamed(devices, "interface").map((device) => {
       if (childNamed(device, "mac") !== undefined) return device;
@@ -324,7 +322,7 @@ export class LibvirtModel {
     return hasBalloon ? filled : withChild(filled, newElement("memballoon", { model: "virtio" }));
   }
 
-  /** What a start adds: memory in whole MiB, an alias for each device. */
+  /** Rounds memory up to whole MiB, as a start does. */
   #atStart(inactive: XmlElement): XmlElement {
     const kib = Math.ceil(domainSize(inactive).memoryKib / 1024) * 1024;
     const domain = withChild(inactive, newElement("memory", { unit: "KiB" }, [String(kib)]));

@@ -14,17 +14,16 @@ import {
 import { capabilitiesXml } from "./capabilities.ts";
 import type { LibvirtModel } from "./libvirt-model.ts";
 
-/** What one pass is made of. */
 export interface Pass {
   readonly promises: readonly EnvironmentPromise[];
   readonly ownership: ReadonlyMap<string, Ownership>;
   readonly settings?: PlannerSettings;
   readonly cache?: ComparisonCache;
-  /** Reasons for names, guests and networks alike, whose XML the hypervisor does not tell. */
+  /** Errors by name, for guests and networks whose XML the hypervisor refuses to return. */
   readonly refused?: ReadonlyMap<string, string>;
 }
 
-/** Observes the model, fetches what is asked for, and plans. */
+/** Observes the model, fetches what the planner needs, and plans. */
 export function planPass(model: LibvirtModel, pass: Pass): Plan {
   const observation = model.observe();
   const settings = pass.settings ?? defaultPlannerSettings;
@@ -45,7 +44,7 @@ function withRefusals(xml: FetchedXml, refused: ReadonlyMap<string, string>): Fe
   return { ...xml, domains: { ...xml.domains, refused }, networks: { ...xml.networks, refused } };
 }
 
-/** Carries out all that is not withheld, and remembers what was applied, as the agent does. */
+/** Performs all steps that are not withheld, and records the applied definitions, as the agent does. */
 export function performPlan(model: LibvirtModel, made: Plan): void {
   const { domains } = model.observe();
   for (const item of made.items) {

@@ -11,12 +11,12 @@ const position: SourcePosition = { file: "policy.cf", line: 7, column: 3 };
 const fix: PromiseAction = { policy: "fix", ifElapsedMinutes: 1, expireAfterMinutes: 1 };
 const common = { resources: {}, action: fix, classes: {}, meta: [], dependsOn: [], bundle: "main", position };
 
-/** A promise about a guest of which only the interesting parts are stated. */
+/** Returns a guest promise with defaults for everything that `parts` omits. */
 export function guest(name: string, parts: Partial<GuestPromise> = {}): GuestPromise {
   return { ...common, kind: "guest", type: "kvm", name, state: "create", hostClass: "any", hostHolds: true, ...parts };
 }
 
-/** A promise about a network of which only the interesting parts are stated. */
+/** Returns a network promise with defaults for everything that `parts` omits. */
 export function network(name: string, parts: Partial<NetworkPromise> = {}): NetworkPromise {
   return {
     ...common,
@@ -30,12 +30,10 @@ export function network(name: string, parts: Partial<NetworkPromise> = {}): Netw
   };
 }
 
-/** Resources that consist of a definition. */
 export function spec(xml: string): EnvironmentResources {
   return { spec: { xml, position } };
 }
 
-/** A small definition of a guest. */
 export function guestXml(
   name: string,
   parts: { memoryMib?: number; vcpu?: string; extra?: string; devices?: string } = {},

@@ -1,4 +1,4 @@
-/** A pass that changes a host, and the second one after it, which must find nothing to do. */
+/** Helpers that converge a host and assert that a second run has nothing to do. */
 import { ComparisonCache } from "@berth/domain-xml";
 import type { GuestPromise } from "@berth/model";
 import { checkPlan, type PromisePlan } from "@berth/planner";
@@ -7,10 +7,9 @@ import { LibvirtModel } from "./libvirt-model.ts";
 import { performPlan, planPass } from "./pass.ts";
 import { sole } from "./promises.ts";
 
-/** The guest `g` belongs to this host alone. */
+/** Ownership in which this host is the sole owner of the guest `g`. */
 export const ownership = new Map([["g", sole]]);
 
-/** A host on which `g` runs as this XML defines it. */
 export function runningHost(xml: string): LibvirtModel {
   const model = new LibvirtModel();
   model.define("g", xml);
@@ -18,7 +17,10 @@ export function runningHost(xml: string): LibvirtModel {
   return model;
 }
 
-/** Plans, checks, performs; then a second pass must have no step. Returns both passes' plans of the guest. */
+/**
+ * Plans, checks and performs one run, and asserts that a second run has no steps. Returns the guest's plans of both
+ * runs.
+ */
 export function converge(model: LibvirtModel, promise: GuestPromise): [PromisePlan, PromisePlan] {
   const pass = { promises: [promise], ownership, cache: new ComparisonCache() };
   const first = planPass(model, pass);
@@ -31,5 +33,4 @@ export function converge(model: LibvirtModel, promise: GuestPromise): [PromisePl
   return [before, after];
 }
 
-/** What the steps of a plan are. */
 export const kinds = (item: PromisePlan) => item.steps.map((step) => step.kind);

@@ -1,12 +1,12 @@
 /**
- * An account in a cloud that has instances and nothing else: what the public API reference says of their calls, with what goes wrong around
- * them. States take time, new instances are not found for a while, and a client token stands for one instance in each zone.
+ * A fake EC2 account that implements the instance calls of the public API reference, with their failure modes. State
+ * changes take time, new instances are not listed for a while, and a client token identifies one instance per zone.
  */
 import { createHash, randomBytes } from "node:crypto";
 import { describeImages, describeOfferings, describeSubnets, describeTypes, types } from "./cloud-catalog.ts";
 import { type Answer, type FormNode, itemsIn, nodeIn, page, textIn } from "./query-form.ts";
 
-/** What the API refuses, with the code that it has for it. */
+/** An API error, with its EC2 error code. */
 export class Refusal extends Error {
   readonly code: string;
   readonly status: number;
@@ -18,20 +18,18 @@ export class Refusal extends Error {
   }
 }
 
-/** How fast the account is. All in ms. */
 export interface AccountTiming {
-  /** Time in `pending` and `stopping`. @default 5 */
+  /** Time spent in `pending` and `stopping`. @default 5 */
   readonly stepMs: number;
-  /** Before a new instance is found. @default 0 */
+  /** Time until a new instance is listed. @default 0 */
   readonly lateMs: number;
-  /** Before a guest that does not hear is ended by the cloud. @default 500 */
+  /** Time until the cloud forces off a guest that ignores the shutdown request. @default 500 */
   readonly patienceMs: number;
 }
 
 type StateName = "pending" | "running" | "stopping" | "stopped" | "terminated";
 const codes = { pending: 0, running: 16, terminated: 48, stopping: 64, stopped: 80 };
 
-/** One instance. */
 export interface AccountInstance {
   readonly id: string;
   readonly image: string;
@@ -40,7 +38,6 @@ export interface AccountInstance {
   readonly address: string;
   readonly key: string | undefined;
   readonly rootGib: number;
-  /** The parameters of its launch. */
   readonly request: FormNode;
   readonly madeMs: number;
   readonly hibernates: boolean;
@@ -49,16 +46,16 @@ export interface AccountInstance {
   type: string;
   state: StateName;
   next?: { readonly state: StateName; readonly atMs: number };
-  /** How it was stopped last. */
+  /** How the instance was last stopped. */
   stopped?: "hibernated" | "forced" | "asked";
   reason?: string;
-  /** Replaces the name of its state in answers. */
+  /** Overrides the state name in responses. */
   shownState?: string | undefined;
-  /** As an hour after its termination. */
+  /** Hides the instance from lists, as EC2 does an hour after termination. */
   unlisted?: boolean;
 }
 
-/** The account's calls by their names in the API reference. */
+/** The fake account. It dispatches calls by their action names in the API reference. */
 export class CloudAccount {
   readonly instances = new Map<string, AccountInstance>();
   readonly timing: AccountTiming;
@@ -72,7 +69,7 @@ export class CloudAccount {
     this.timing = { stepMs: 5, lateMs: 0, patienceMs: 500, ...timing };
   }
 
-  /** Those with this name that are not terminated. */
+  /** Returns the instances with this Name tag that are not terminated. */
   named(name: string): readonly AccountInstance[] {
     return this.#settled().filter(({ tags, state }) => tags.get("Name") === name && state !== "terminated");
   }
@@ -246,7 +243,7 @@ export class CloudAccount {
   }
 }
 
-/** States that take time are worked out when they are looked at. */
+/** Completes a pending state change if it is due. Timed changes are applied lazily, on access. */
 function settle(instance: AccountInstance): AccountInstance {
   if (instance.next === undefined || performance.now() < instance.next.atMs) return instance;
   instance.state = instance.next.state;
@@ -254,7 +251,10 @@ function settle(instance: AccountInstance): AccountInstance {
   return instance;
 }
 
-/** Empty if the request leaves the zone open. A subnet's id ends in the letter of its zone. */
+/**
+ * Returns the zone letter of a request, or an empty string if it names no zone. A subnet's ID ends in its zone's
+ * letter.
+ */
 function zoneOf(request: FormNode): string {
   const subnet = textIn(request, "SubnetId") ?? textIn(itemsIn<FormNode>(request, "NetworkInterface")[0], "SubnetId");
   return (subnet ?? textIn(nodeIn(request, "Placement"), "AvailabilityZone") ?? "").slice(-1);

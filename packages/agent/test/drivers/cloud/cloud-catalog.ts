@@ -1,4 +1,4 @@
-/** What the stand-in's region offers: instance types, images and subnets in two zones. */
+/** The fake region's catalog: instance types, images, and subnets in two zones. */
 import { type Answer, type FormNode, itemsIn, page, textIn } from "./query-form.ts";
 
 export const types: Readonly<Record<string, readonly [cpus: number, mib: number, architecture: string]>> = {
@@ -14,7 +14,7 @@ export const types: Readonly<Record<string, readonly [cpus: number, mib: number,
   "m5.4xlarge": [16, 65_536, "x86_64"],
 };
 
-/** The one type that each zone lacks. */
+/** The instance type that each zone does not offer. */
 const notOffered: Readonly<Record<string, string>> = { "test-1a": "m5.4xlarge", "test-1b": "m5.xlarge" };
 
 export const uefiImage = "ami-0000ef10";
@@ -54,7 +54,7 @@ export function describeOfferings(request: FormNode): Answer {
   return { instanceTypeOfferingSet: items.map((instanceType) => ({ instanceType, location })), nextToken };
 }
 
-/** Any id that ends in 0 is an image. */
+/** Every image ID that ends in 0 exists, unless it is withdrawn. */
 export function describeImages(request: FormNode, withdrawn: ReadonlySet<string>): Answer {
   const known = itemsIn<string>(request, "ImageId").filter((id) => id.endsWith("0") && !withdrawn.has(id));
   return {

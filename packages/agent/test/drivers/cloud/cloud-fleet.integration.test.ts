@@ -12,11 +12,11 @@ import { type CloudStandin, startCloud } from "./cloud-standin.ts";
 
 const resources = { env_baseline: "ami-01234560", env_cpus: "2", env_memory: "1048576" };
 const web1 = (state: string): GuestLine => ({ name: "web1", type: "ec2", state, resources });
-/** A fleet on a busy machine may need long until it has its first lease. */
+/** Timeout for fleet conditions. On a busy machine a fleet can take long to get its first lease. */
 const patienceMs = 60_000;
 
 let cloud: CloudStandin;
-// All hosts of the fleet are in this process, which stands still while it loads.
+// The SDK is loaded first, because loading blocks this process, in which all hosts of the fleet run.
 beforeAll(async () => {
   await import("@aws-sdk/client-ec2");
 });
@@ -25,7 +25,10 @@ beforeEach(async () => {
 });
 afterEach(() => cloud.close());
 
-/** On a slow machine the manager may change before the first launch, which must then not wait five minutes. */
+/**
+ * Shortens the list lag. On a slow machine the manager may change before the first launch, which would then wait five
+ * minutes.
+ */
 const openWithShortLag: HypervisorOpener = async (uri, config) => {
   if (uri !== cloud.endpoint) return openHypervisor(uri, config);
   const settings = config.clouds.ec2 ?? {};
@@ -35,7 +38,7 @@ const openWithShortLag: HypervisorOpener = async (uri, config) => {
   );
 };
 
-/** Two hosts that manage, and a witness. */
+/** Starts a fleet of two hosts that can manage the guest, and a witness. */
 const startFleet = (
   clouds: (host: string) => BerthConfig["clouds"] = () => ({}),
   init: Partial<DaemonFleetInit> = {},
@@ -49,7 +52,7 @@ const startFleet = (
     start: () => ({ openHypervisor: openWithShortLag }),
     ...init,
   });
-/** Calls that changed something, by name. */
+/** Returns the action names of the successful mutating calls. */
 const changes = () =>
   cloud.calls.flatMap(({ action, done }) => (done && !action.startsWith("Describe") ? [action] : []));
 const managersIn = (fleet: DaemonFleet) =>
@@ -60,7 +63,7 @@ const managersIn = (fleet: DaemonFleet) =>
 const states = () => cloud.account.named("web1").map(({ state }) => state);
 const otherThan = (host: string) => (host === "h1" ? "h2" : "h1");
 
-test("one host of a fleet makes the instance, others take over its management and touch nothing, and the last one does what policy says then", async () => {
+test("one host launches the instance, others take over its management without changing it, and the last applies new policy", async () => {
   await using fleet = await startFleet();
   const managers = () => managersIn(fleet);
   await fleet.until(states, ["running"], patienceMs);
@@ -87,7 +90,7 @@ test("one host of a fleet makes the instance, others take over its management an
   expect(changes()).toEqual(["RunInstances", "StopInstances"]);
 });
 
-test("a host that would look for the instance in another region makes no second one, and says why", async () => {
+test("a host that is configured for another region launches no second instance, and reports why", async () => {
   await using fleet = await startFleet((host) => ({ ec2: { region: `region-of-${host}` } }));
   await fleet.until(states, ["running"], patienceMs);
   const [first = ""] = managersIn(fleet);

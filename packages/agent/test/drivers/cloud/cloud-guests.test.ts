@@ -31,7 +31,7 @@ const web1 = (state: string, resources: GuestLine["resources"] = sized, more: Pa
   ...more,
 });
 
-/** One pass of a host that remembers nothing of those before it. */
+/** Runs one convergence run on a new host object, without in-memory state from earlier runs. */
 async function pass(line: GuestLine, dryRun = false, differences: Partial<BerthConfig> = {}): Promise<PassReport> {
   const file = join(directory, "policy.cf");
   writeFileSync(file, fleetPolicy([line]));
@@ -51,21 +51,21 @@ const reasons = ({ promises }: PassReport) =>
 const changes = () => cloud.calls.filter(({ action, done }) => done && !action.startsWith("Describe")).length;
 const states = () => cloud.account.named("web1").map(({ state }) => state);
 
-/** The same cloud, slower. */
+/** Replaces the fake cloud with one that has these delays. */
 async function slowCloud(timing: Partial<AccountTiming>): Promise<void> {
   await cloud.close();
   cloud = await startCloud(timing);
 }
 
-describe("a guest in a cloud", () => {
-  test("is shown in a dry run with its type and that it costs money, and nothing is changed by that", async () => {
+describe("a cloud guest", () => {
+  test("appears in a dry run with its type and a cost warning, and nothing is changed", async () => {
     const said = reasons(await pass(web1("create"), true));
     expect(said).toMatch(/an instance of type t3\.small for 2 CPUs and 2048 MiB from ami-01234560 in subnet-0000000a/);
     expect(said).toMatch(/costs money while it runs, and its volumes until they are deleted/);
     expect(changes()).toBe(0);
   });
 
-  test("is made with the size, disk, address and network of its promise, and as configured where that says nothing", async () => {
+  test("is launched with its promise's size, disk, address and network, and with configured defaults for the rest", async () => {
     const more = { interface: { env_addresses: '{ "10.0.0.77" }', env_network: "web" } };
     const clouds = { ec2: { key: "ops", subnet: "data" } };
     await pass(web1("create", { ...sized, env_disk: "20480" }, more), false, { clouds });
@@ -74,13 +74,13 @@ describe("a guest in a cloud", () => {
     ]);
   });
 
-  test.each(["lost", "throttled"] as const)("is made once where the first answer is %s", async (fate) => {
+  test.each(["lost", "throttled"] as const)("is launched once if the first response is %s", async (fate) => {
     cloud.fates.set("RunInstances", [fate]);
     expect(outcomes(await pass(web1("create")))).toEqual(["repaired"]);
     expect(states()).toEqual(["running"]);
   });
 
-  test("is made once by hosts that do not see yet what another one has made, also where the policy has changed meanwhile", async () => {
+  test("is launched once by hosts that cannot see each other's instance yet, even after a policy change", async () => {
     await slowCloud({ lateMs: 300 });
     await Promise.all([pass(web1("create")), pass(web1("create"))]);
     const bigger = await pass(web1("create", { ...sized, env_cpus: "4" }));
@@ -88,14 +88,14 @@ describe("a guest in a cloud", () => {
     expect(cloud.account.instances.size).toBe(1);
   });
 
-  test("is made anew where somebody has terminated it", async () => {
+  test("is launched again if someone has terminated it", async () => {
     await pass(web1("create"));
     for (const instance of cloud.account.instances.values()) instance.state = "terminated";
     await pass(web1("create"));
     expect([...cloud.account.instances.values()].map(({ state }) => state)).toEqual(["terminated", "running"]);
   });
 
-  test("leaves its disk behind when it is deleted, and the report names it", async () => {
+  test("keeps its disk when it is deleted, and the report names the disk", async () => {
     await pass(web1("create"));
     const [disk] = [...(cloud.account.named("web1")[0]?.disks.values() ?? [])];
     if (disk !== undefined) disk.deleted = true;
@@ -105,7 +105,7 @@ describe("a guest in a cloud", () => {
     expect(outcomes(await pass(web1("delete")))).toEqual(["kept"]);
   });
 
-  test("hibernates where its instance can, and else the plan says that its memory is lost", async () => {
+  test("hibernates if its instance supports that, and otherwise the plan warns that its memory is lost", async () => {
     await pass(web1("create"));
     expect(reasons(await pass(web1("suspended")))).toContain("stopped, not hibernated: its memory is lost");
     await pass(web1("delete"));
@@ -117,7 +117,7 @@ describe("a guest in a cloud", () => {
     expect(states()).toEqual(["running"]);
   });
 
-  test("gets another size when it is stopped, and until then the report says that it waits", async () => {
+  test("is resized when it is stopped, and the change is pending until then", async () => {
     await pass(web1("create"));
     const bigger = { ...sized, env_cpus: "8" };
     const waits = await pass(web1("create", bigger));
@@ -128,7 +128,7 @@ describe("a guest in a cloud", () => {
     expect((await pass(web1("create", bigger))).promises).toMatchObject([{ outcome: "kept", pending: [] }]);
   });
 
-  test("keeps what its instance is set up with to itself", async () => {
+  test("has its user data masked in the report", async () => {
     const env_spec = ` {"ImageId": "${image}", "InstanceType": "t3.small", "UserData": "#!/bin/sh # sesame"}`;
     const report = await pass(web1("create", { env_spec }));
     expect(outcomes(report)).toEqual(["repaired"]);
@@ -136,7 +136,7 @@ describe("a guest in a cloud", () => {
     expect(JSON.stringify(report)).not.toContain(Buffer.from("#!/bin/sh # sesame").toString("base64"));
   });
 
-  test("is left alone where its class does not hold here, and where there are two of it", async () => {
+  test("is left alone if its class is undefined here, or if it has two instances", async () => {
     await pass(web1("create"));
     const before = changes();
     for (const state of ["create", "down", "delete"]) await pass(web1(state, sized, { host: "other_host" }));
@@ -147,20 +147,20 @@ describe("a guest in a cloud", () => {
     expect(changes()).toBe(before);
   });
 
-  test("of another fleet or of nobody is not touched", async () => {
+  test("is not touched if it belongs to another fleet", async () => {
     await pass(web1("create"), false, { identitySeed: "other" });
     await pass(web1("delete"));
     expect(states()).toEqual(["running"]);
   });
 });
 
-describe("what a promise cannot say", () => {
+describe("an invalid cloud promise", () => {
   test.each([
     ["<domain type='kvm'/>", "this is libvirt XML"],
     [' {"ImageId": "ami-01234560",\n "InstanceTyp": "t3.small"}', "InstanceTyp"],
     [' {"ImageId": "ami-01234560",\n "MaxCount": 2}', "set by Berth"],
     [' {"ImageId": "ami-01234560",\n "SubnetId" "x"}', "cannot be read"],
-  ])("is told with its line before the cloud is asked: %j", async (env_spec, message) => {
+  ])("is reported with its line if the error is in env_spec: %j", async (env_spec, message) => {
     const { diagnostics, promises } = await pass(web1("create", { env_spec }), true);
     const line = env_spec.includes("\n") ? 16 : 15;
     expect(diagnostics).toMatchObject([
@@ -173,14 +173,14 @@ describe("what a promise cannot say", () => {
     [{ env_baseline: "ami-0123456f", env_cpus: "1" }, "there is no image"],
     [{ env_baseline: image, env_cpus: "1000" }, "names no type"],
     [{ env_cpus: "1" }, "does not define it"],
-  ])("is told where only the cloud knows it: %j", async (resources, message) => {
+  ])("fails with the reason if its resources cannot be launched: %j", async (resources, message) => {
     const report = await pass(web1("create", resources));
     expect(report.promises).toMatchObject([{ outcome: "failed", reason: expect.stringContaining(message) }]);
     expect(changes()).toBe(0);
   });
 });
 
-test("a guest of Eucalyptus is made, stopped and deleted at the configured address", async () => {
+test("a Eucalyptus guest is launched, stopped and deleted at the configured address", async () => {
   const file = join(directory, "policy.cf");
   await using host = new BerthHost({
     config: { ...defaultConfig, stateDir: directory, uris: { eucalyptus: cloud.endpoint } },
@@ -192,7 +192,7 @@ test("a guest of Eucalyptus is made, stopped and deleted at the configured addre
   }
 });
 
-test("a cloud without region, or without an address, is an error before anything is asked", async () => {
+test("a missing region or address is an error before any API call", async () => {
   delete process.env.AWS_REGION;
   const noRegion = await pass(web1("create"));
   expect(noRegion.promises[0]?.failure).toMatchObject({

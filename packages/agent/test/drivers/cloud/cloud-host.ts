@@ -4,7 +4,6 @@ import type { InstanceRequest } from "@berth/planner";
 import type { MatrixHost } from "../state-matrix.ts";
 import { startCloud } from "./cloud-standin.ts";
 
-/** A region of a cloud that is made for the test. */
 export async function cloudHost(): Promise<MatrixHost> {
   const cloud = await startCloud();
   const drafts = new Map<string, InstanceRequest>();
@@ -26,7 +25,7 @@ export async function cloudHost(): Promise<MatrixHost> {
     volumeFolder: "/none",
     undefineOfActiveNetwork: "OPERATION_INVALID",
     arrangeTransientNetwork: async () => {},
-    // The machine under an instance failed, and EC2 stopped it.
+    // Simulates a hardware failure, after which EC2 stops the instance.
     arrangeCrashed: async (name) => {
       const instances = cloud.account.instances.values();
       for (const instance of instances) if (instance.tags.get("berth:guest") === `/${name}`) instance.state = "stopped";
@@ -45,7 +44,7 @@ export async function cloudHost(): Promise<MatrixHost> {
   };
 }
 
-/** Where every cloud departs from the contract. */
+/** The ways in which every cloud deviates from the contract. */
 export const cloudLimits = {
   refuses: {
     "set-vcpus of the next boot": /cannot do this/,
@@ -57,7 +56,10 @@ export const cloudLimits = {
   },
 } satisfies Partial<MatrixHost>;
 
-/** A request for a small instance, with a blank before it: policy text would take it for a list. `deaf`: its guest does not react when it is asked to power off. */
+/**
+ * Returns a request for a small instance. The leading space keeps the policy writer from treating it as a list. With
+ * `deaf`, the guest ignores shutdown requests.
+ */
 export const instanceSpec: MatrixHost["guestXml"] = (_name, { deaf } = {}) =>
   ` ${JSON.stringify({
     ImageId: "ami-01234560",

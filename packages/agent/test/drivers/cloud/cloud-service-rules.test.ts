@@ -1,4 +1,4 @@
-/** The driver against rules and failures that EC2 documents. */
+/** Tests the driver against rules and failures that EC2 documents. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -47,7 +47,7 @@ async function openHypervisor(): Promise<CloudHypervisor> {
   );
 }
 
-/** One pass of a new process. */
+/** Converges one promise on a new host object, and returns its report. */
 async function promise(state: string, resources: Record<string, string> = sized(2, 2048)) {
   const file = join(stateDir, "policy.cf");
   writeFileSync(file, fleetPolicy([{ name: "web1", type: "ec2", state, resources }]));
@@ -94,12 +94,12 @@ describe("a launch", () => {
     [{ InstanceType: "m5.xlarge", SubnetId: "subnet-0000000b" }, "not offered in test-1b"],
     [{ Placement: { AvailabilityZone: "test-1c" } }, "no default subnet is in the zone test-1c"],
     [{ SubnetId: "web", Placement: { AvailabilityZone: "test-1a" } }, "the subnet web is not in the zone"],
-  ])("is not tried where it cannot work: %j", async (request, text) => {
+  ])("is not attempted if it cannot succeed: %j", async (request, text) => {
     expect(await promise("create", spec(request))).toMatchObject(failed(text));
     expect(states()).toEqual([]);
   });
 
-  test("replaces no instance that is still shutting down", async () => {
+  test("does not replace an instance that is still shutting down", async () => {
     await promise("create");
     const first = Object.assign(instance(), { shownState: "shutting-down" });
     lagMs = 50;
@@ -114,7 +114,7 @@ describe("a launch", () => {
     expect(await promise("create")).toMatchObject({ outcome: "repaired" });
   });
 
-  test("outlasts the SDK's attempts under throttling", async () => {
+  test("is retried beyond the SDK's attempts while it is throttled", async () => {
     refuse("RunInstances", "RequestResourceCountExceeded", 6);
     expect(await promise("create")).toMatchObject({ outcome: "repaired" });
     expect(states()).toEqual(["running"]);
@@ -131,14 +131,14 @@ describe("a launch", () => {
     expect((cloud.calls.at(-1)?.atMs ?? 0) - beganMs).toBeGreaterThan(290);
   });
 
-  test("is followed by changes that wait until the instance is known", async () => {
+  test("is followed by changes that are retried until EC2 knows the instance", async () => {
     refuse("CreateTags", "InvalidInstanceID.NotFound", 2);
     expect(await promise("suspended")).toMatchObject({ outcome: "repaired" });
   });
 });
 
-describe("a client token that was used with other values", () => {
-  test("is skipped at once if this host terminated its instance", async () => {
+describe("a client token that was used with other parameters", () => {
+  test("is skipped immediately if this host terminated its instance", async () => {
     await promise("create");
     await promise("delete");
     instance().unlisted = true;
@@ -146,7 +146,7 @@ describe("a client token that was used with other values", () => {
     expect(states()).toEqual(["terminated", "running"]);
   });
 
-  test("is skipped after the lists have had time, if someone else did", async () => {
+  test("is skipped after the list lag if someone else terminated its instance", async () => {
     await promise("create");
     Object.assign(instance(), { state: "terminated", unlisted: true });
     lagMs = 50;
@@ -168,11 +168,11 @@ describe("a client token that was used with other values", () => {
   });
 });
 
-describe("a launch in another zone, where the client token does not count,", () => {
+describe("a launch in another zone, where the client token does not apply,", () => {
   const [here, there] = [spec({ SubnetId: "data" }), spec({ SubnetId: "web" })];
   const listings = () => cloud.calls.filter(({ action }) => action === "DescribeInstances").length;
 
-  /** Lists the newest instance only after the pass has ended, or has looked for it many times. */
+  /** Converges while the newest instance is unlisted, until the run has ended or has polled for it many times. */
   async function whileUnlisted(resources: Record<string, string>) {
     const newest = Object.assign(instance(), { unlisted: true });
     const enough = listings() + 10;
@@ -195,7 +195,7 @@ describe("a launch in another zone, where the client token does not count,", () 
     expect(states()).toEqual(["running"]);
   });
 
-  test("waits if the first answer was lost, whatever the retry was told", async () => {
+  test("waits if the first response was lost, whatever the retry returned", async () => {
     cloud.fates.set("RunInstances", ["lost", new Refusal("UnauthorizedOperation", "no")]);
     expect(await promise("create", here)).toMatchObject({ outcome: "failed" });
     await whileUnlisted(there);
@@ -209,13 +209,13 @@ describe("a launch in another zone, where the client token does not count,", () 
     expect(states()).toEqual(["terminated", "running"]);
   });
 
-  test.each(["InvalidParameterValue", "InsufficientInstanceCapacity"])("begins at once after %s", async (code) => {
+  test.each(["InvalidParameterValue", "InsufficientInstanceCapacity"])("starts immediately after %s", async (code) => {
     refuse("RunInstances", code);
     expect(await promise("create", here)).toMatchObject({ outcome: "failed" });
     expect(await promise("create", there)).toMatchObject({ outcome: "repaired" });
   });
 
-  test("begins at once after a refusal that followed a spent token", async () => {
+  test("starts immediately after a rejection that followed a spent token", async () => {
     cloud.fates.set("RunInstances", [
       new Refusal("IdempotentInstanceTerminated", "no"),
       new Refusal("InvalidParameterValue", "no"),
@@ -224,7 +224,7 @@ describe("a launch in another zone, where the client token does not count,", () 
     expect(await promise("create", there)).toMatchObject({ outcome: "repaired" });
   });
 
-  test("begins at once if the first instance is listed as terminated", async () => {
+  test("starts immediately if the first instance is listed as terminated", async () => {
     await promise("create", here);
     instance().state = "terminated";
     await promise("create", there);
@@ -246,7 +246,7 @@ describe("an existing instance", () => {
     expect(instance()).toMatchObject({ subnet: "subnet-0000000b", type: "m5.2xlarge" });
   });
 
-  test("is resized without its image", async () => {
+  test("is resized although its image was deregistered", async () => {
     await promise("create");
     await promise("down");
     cloud.account.withdrawnImages.add(image);
@@ -270,7 +270,7 @@ describe("an existing instance", () => {
     expect((await promise("create", spec({ ...first, ...change })))?.pending).toMatchObject([{ what }]);
   });
 
-  test("of the Spot market is terminated without a stop, and its request is cancelled", async () => {
+  test("on the Spot market is terminated without a stop, and its request is canceled", async () => {
     const spot = spec({ InstanceMarketOptions: { MarketType: "spot" } });
     await promise("create", spot);
     expect(await promise("down", spot)).toMatchObject({ outcome: "failed" });
@@ -280,7 +280,7 @@ describe("an existing instance", () => {
   });
 
   test.each(["DisableApiStop", "DisableApiTermination"])(
-    "with %s is not deleted, and the report says why",
+    "with %s is not deleted, and the report names the protection",
     async (key) => {
       await promise("create", spec({ [key]: true }));
       const report = await promise("delete", spec({ [key]: true }));
@@ -296,13 +296,13 @@ describe("an existing instance", () => {
     expect(states()).toEqual(["running"]);
   });
 
-  test("is not taken for absent when a proxy answers", async () => {
+  test("is not mistaken for absent when a proxy responds instead of EC2", async () => {
     await promise("create");
     cloud.fates.set("DescribeInstances", Array(10).fill("garbled"));
     expect(await promise("delete")).toMatchObject(failed("without a list of instances"));
   });
 
-  test("that ignores a shutdown is forced off after the timeout, unless it was only to be asked", async () => {
+  test("that ignores a shutdown is forced off after the timeout, unless askOnly is set", async () => {
     await promise("create");
     instance().tags.set("deaf", "yes");
     const hypervisor = await openHypervisor();
@@ -314,7 +314,7 @@ describe("an existing instance", () => {
   });
 });
 
-test.each(["launch", "start"])("a %s that the cloud gives up fails at once, with the cloud's reason", async (kind) => {
+test.each(["launch", "start"])("a %s that fails in the cloud is reported immediately, with the cloud's reason", async (kind) => {
   if (kind === "start") for (const state of ["create", "down"]) await promise(state);
   cloud.account.startFailure = "Server.InsufficientInstanceCapacity";
   expect(await promise("create")).toMatchObject(failed("Server.InsufficientInstanceCapacity"));

@@ -1,6 +1,6 @@
 /**
- * A cloud on loopback, and an environment in which the SDK can reach nothing else. Without any of it the SDK looks for credentials and region at
- * addresses of its own, so a test gets both together or neither.
+ * A fake cloud on loopback, and an environment in which the SDK can reach nothing else. Without that environment the
+ * SDK would look for credentials and a region at its own default addresses, so a test always gets both together.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -10,29 +10,30 @@ import { join } from "node:path";
 import { type AccountTiming, CloudAccount, Refusal } from "./cloud-account.ts";
 import { parseForm, textIn, writeAnswer } from "./query-form.ts";
 
-/** What becomes of a call: `lost`: it is carried out, and its answer does not arrive. `throttled`: it is refused for now. `garbled`: a proxy answers instead. */
+/**
+ * An injected failure. `lost`: the call is executed, but its response does not arrive. `throttled`: the call is
+ * rejected by rate limiting. `garbled`: a proxy responds instead.
+ */
 export type CallFate = "lost" | "throttled" | "garbled" | Refusal;
 
-/** One call that arrived. */
 export interface CloudCall {
   readonly action: string;
   readonly done: boolean;
   readonly atMs: number;
 }
 
-/** A cloud for one test file. */
 export interface CloudStandin {
   readonly account: CloudAccount;
   readonly endpoint: string;
   readonly calls: readonly CloudCall[];
-  /** Of the next calls of an action, one each. */
+  /** Failures to inject into the next calls of each action, one per call. */
   readonly fates: Map<string, CallFate[]>;
-  /** Access keys that are refused, each with the error code. */
+  /** Access keys that are rejected, each with its error code. */
   readonly refusedKeys: Map<string, string>;
   close(): Promise<void>;
 }
 
-/** Starts it, and shuts the SDK of this process in with it. */
+/** Starts the fake cloud, and confines this process's SDK to it. */
 export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<CloudStandin> {
   const account = new CloudAccount(timing);
   const calls: CloudCall[] = [];
@@ -56,7 +57,10 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
   };
 }
 
-/** The variables that the SDK reads, all of them set. @returns puts back what was there */
+/**
+ * Sets every environment variable that the SDK reads, so that it reaches only `endpoint`.
+ * @returns a function that restores the previous values
+ */
 export function enclose(endpoint: string, region = "test-1"): () => void {
   const directory = mkdtempSync(join(tmpdir(), "berth-cloud-"));
   const variables: Readonly<Record<string, string>> = {

@@ -1,4 +1,7 @@
-/** moto as a host of the contract. It runs in a network namespace with only loopback, and is reached through a Unix socket. */
+/**
+ * A contract host on moto, the AWS emulator. moto runs in a network namespace with only loopback, and is reached
+ * through a unix socket.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -77,7 +80,7 @@ export async function motoHost({ endpoint, image }: Moto): Promise<ContractHost>
       const instances = await other.instances({ "tag:berth:guest": [`/${name}`], "instance-state-name": ["running"] });
       for (const { InstanceId = "" } of instances) await other.stop(InstanceId, { Force: true }, () => {});
     },
-    // A second instance with the guest's tag.
+    // A second instance with the guest's tag makes its state unknown.
     arrangeUnknown: async (name) => {
       const TagSpecifications = [
         { ResourceType: "instance" as const, Tags: [{ Key: "berth:guest", Value: `/${name}` }] },

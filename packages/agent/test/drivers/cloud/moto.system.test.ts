@@ -17,7 +17,7 @@ afterAll(() => moto?.close());
 
 describeHypervisorContract("instances in moto", () => motoHost(moto), { guestsPowerOff: true, inCloud: true });
 
-test("a promise with only an image and a size reaches each state in one pass, and is kept in the next", async () => {
+test("a promise with only an image and a size reaches each state in one run, and is kept in the next", async () => {
   const stateDir = mkdtempSync(join(tmpdir(), "berth-moto-host-"));
   const client = await openCloudClient("ec2", moto.endpoint, {});
   onTestFinished(() => {

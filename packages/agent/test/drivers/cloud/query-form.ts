@@ -1,13 +1,13 @@
-/** EC2's Query API on the wire: parameters with dots in their names, and XML with `item` in its lists. */
+/** The wire format of EC2's Query API: dotted parameter names in requests, and XML with `item` lists in responses. */
 
-/** A value of a request: a text, or more parameters below it. */
+/** A request value: a string, or nested parameters. */
 export type FormValue = string | FormNode;
-/** Parameters by name; those of a list have numbers for names. */
+/** Parameters by name. List items are named by their index. */
 export interface FormNode {
   [name: string]: FormValue | undefined;
 }
 
-/** `Filter.1.Name=x` as `{ Filter: { 1: { Name: "x" } } }`. */
+/** Parses `Filter.1.Name=x` as `{ Filter: { 1: { Name: "x" } } }`. */
 export function parseForm(text: string): FormNode {
   const root: FormNode = {};
   for (const [key, value] of new URLSearchParams(text)) {
@@ -35,16 +35,15 @@ export function nodeIn(node: FormNode | undefined, name: string): FormNode | und
   return typeof value === "object" ? value : undefined;
 }
 
-/** The items of a list in the order of their numbers. */
+/** Returns a list's items in index order. */
 export function itemsIn<Item extends FormValue = FormValue>(node: FormNode | undefined, name: string): Item[] {
   const list = Object.entries(nodeIn(node, name) ?? {}) as [string, Item][];
   return list.sort(([left], [right]) => Number(left) - Number(right)).map(([, item]) => item);
 }
 
-/** Anything that an answer may hold. */
 export type Answer = string | number | boolean | undefined | readonly Answer[] | { readonly [name: string]: Answer };
 
-/** An answer as XML, without its root. */
+/** Serializes a response as XML, without its root element. */
 export function writeAnswer(answer: Answer): string {
   if (isList(answer)) return answer.map((item) => `<item>${writeAnswer(item)}</item>`).join("");
   if (typeof answer !== "object") return String(answer).replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
@@ -58,7 +57,7 @@ function isList(answer: Answer): answer is readonly Answer[] {
   return Array.isArray(answer);
 }
 
-/** At most as many as are asked for, and where the next page begins. */
+/** Returns one page of at most three items, and the token of the next page. */
 export function page<Item>(
   items: readonly Item[],
   request: FormNode,

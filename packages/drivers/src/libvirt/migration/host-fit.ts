@@ -1,4 +1,3 @@
-/** Whether this host can continue a guest that runs elsewhere. */
 import { childNamed, childrenNamed, withChild, type XmlElement } from "@berth/domain-xml";
 import { diskHost } from "@berth/storage";
 import type { Connection } from "node-libvirt";
@@ -8,7 +7,7 @@ import { findShortfalls } from "../libvirt-host-fit.ts";
 import { hostRequirements, machineOf } from "../requirements.ts";
 import { rootOf, stated } from "./running-disks.ts";
 
-/** Everything that is missing, disks aside. */
+/** Returns all unmet requirements, except disks, as one obstacle. */
 export async function hostObstacle(connection: Connection, root: XmlElement): Promise<Obstacle | undefined> {
   // Nothing starts a network for an incoming migration.
   const context = { disks: diskHost(), promisedNetworks: new Set<string>() };
@@ -17,7 +16,7 @@ export async function hostObstacle(connection: Connection, root: XmlElement): Pr
   return found.length === 0 ? undefined : { why: all("why"), remedy: all("remedy") };
 }
 
-/** libvirt's own words, where it refuses the call. */
+/** Returns an obstacle with libvirt's message if libvirt rejects the call. */
 export async function refusal(call: Promise<unknown>, remedy: string): Promise<Obstacle | undefined> {
   try {
     await call;
@@ -28,7 +27,10 @@ export async function refusal(call: Promise<unknown>, remedy: string): Promise<O
   }
 }
 
-/** "The processor of the host" means another one on each host: this spells out what it is here. */
+/**
+ * Replaces a host-passthrough or maximum CPU with this host's explicit model, because those modes mean a different CPU
+ * on each host.
+ */
 export async function withRealProcessor({ host }: Connection, root: XmlElement): Promise<XmlElement> {
   if (!["host-passthrough", "maximum"].includes(stated(root, "cpu", "mode") ?? "")) return root;
   const offered = childNamed(rootOf(await host.domainCapabilities(machineOf(root))), "cpu");

@@ -7,7 +7,7 @@ export function libvirtCheckpoints({ checkpoints }: Connection, domain: () => Pr
     try {
       return await checkpoints.list(await domain(), { topological: true });
     } catch (error) {
-      // A transient guest that has left takes its metadata along.
+      // A transient guest that has migrated away leaves no metadata behind.
       if (isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_NO_DOMAIN")) return [];
       throw error;
     }
@@ -28,7 +28,7 @@ export function libvirtCheckpoints({ checkpoints }: Connection, domain: () => Pr
         return true;
       } catch (error) {
         if (!validate || !isLibvirtCode(error, "VIR_ERR_CHECKPOINT_INCONSISTENT")) throw error;
-        // Its children need it as their parent, and their bitmaps may be intact.
+        // The checkpoint is still defined, because its children need their parent and their bitmaps may be intact.
         await checkpoints.create(await domain(), xml, { redefine: true });
         return false;
       }

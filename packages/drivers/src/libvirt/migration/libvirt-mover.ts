@@ -1,4 +1,7 @@
-/** Migration of QEMU's guests. Each agent calls the phases at its own libvirtd, so no host gets at the libvirtd of another. */
+/**
+ * Live migration of QEMU guests. Each agent calls the migration phases on its own libvirtd, so no host needs access to
+ * another's libvirtd.
+ */
 
 import { isIPv6 } from "node:net";
 import { domainSize, writeXml } from "@berth/domain-xml";
@@ -30,7 +33,10 @@ const endless = { deadlineMs: Number.POSITIVE_INFINITY };
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT */
 const migrationOut = 5;
 
-/** Over a connection of its own: libvirt clears a migration away when that ends. @throws AgentError HYPERVISOR_UNREACHABLE */
+/**
+ * Opens a dedicated connection, because libvirt cleans up a migration when its connection ends.
+ * @throws AgentError HYPERVISOR_UNREACHABLE
+ */
 export async function openLibvirtMover(uri: string, guest: string): Promise<MigrationDriver> {
   const connection = await connect(uri).catch((error: unknown) => {
     throw unreachable(uri, error);
@@ -64,7 +70,9 @@ class LibvirtMover implements MigrationDriver {
     };
   }
 
-  /** Without `changeProtection` the first phase only checks. Disks are judged with the destination. */
+  /**
+   * Without `changeProtection`, the begin phase only validates. Disks are checked later, together with the destination.
+   */
   async sourceObstacle(): Promise<Obstacle | undefined> {
     const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
     return refusal(checked, "detach it from the guest first");
@@ -111,7 +119,7 @@ class LibvirtMover implements MigrationDriver {
   async prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
     await writeSeed(rootOf(offer.xml));
-    // libvirt could do it in the last phase, but the guest stands still then.
+    // libvirt could define the guest in the finish phase, but that would add to the downtime.
     if (offer.definition !== undefined) {
       const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, terms.copied));
       if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
@@ -119,7 +127,8 @@ class LibvirtMover implements MigrationDriver {
     await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
     const flags = flagsOf(terms);
     const parameters = parametersOf(terms, await this.sockets(), direct);
-    // Without it QEMU listens on every address. Only this phase accepts it beside a unix socket for disks.
+    // Without `listen_address`, QEMU listens on every address. Only this phase accepts it together with a unix socket
+    // for disks.
     const listen = direct === undefined ? [] : [["listen_address", direct.address] as const];
     const xml = ["destination_xml", withoutBacking(offer.xml, terms.copied)] as const;
     const { cookie } = await migration.prepare([...parameters, ...listen, xml], offer.cookie, flags, endless);
@@ -175,7 +184,7 @@ async function unlessOff<Result>(call: () => Promise<Result>): Promise<Result | 
 
 function flagsOf({ copied, vouched, autoConverge, postCopy, direct }: MigrationOptions): MigrationFlags {
   const copyDisks = copied.length > 0;
-  // Without synchronous writes a guest that writes faster than the link would never arrive.
+  // Without synchronous writes, the migration of a guest that writes faster than the link would never finish.
   const disks = { copyDisks, synchronousWrites: copyDisks && autoConverge, unsafe: vouched };
   return { live: true, abortOnError: true, autoConverge, postCopy, parallel: (direct?.channels ?? 1) > 1, ...disks };
 }

@@ -1,4 +1,3 @@
-/** What a migration needs on this host's file system: a folder for its sockets, and empty disks. */
 import { hash, randomUUID } from "node:crypto";
 import { chmod, chown, mkdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
@@ -8,10 +7,13 @@ import type { Connection, StoragePool } from "node-libvirt";
 import type { MigrationSockets, RunningDisk } from "../../migration-driver.ts";
 import { rootOf } from "./running-disks.ts";
 
-/** libvirt's AppArmor profile lets a guest's QEMU, and no other, use `*.tunnelmigrate.dest.NAME` in folders below /run/libvirt. */
+/**
+ * libvirt's AppArmor profile lets only the guest's own QEMU use `*.tunnelmigrate.dest.NAME` in directories below
+ * /run/libvirt.
+ */
 const directory = "/run/libvirt/berth";
 
-/** The folder is open to QEMU's group. */
+/** Creates the socket directory, accessible to QEMU's group, and returns the guest's socket paths. */
 export async function migrationSockets({ host }: Connection, guest: string): Promise<MigrationSockets> {
   const group = /<baselabel type='\w+'>\+\d+:\+(\d+)</.exec(await host.capabilities())?.[1];
   await mkdir(directory, { recursive: true });
@@ -21,7 +23,7 @@ export async function migrationSockets({ host }: Connection, guest: string): Pro
 }
 
 export function migrationSocketPaths(guest: string): MigrationSockets {
-  // A socket's path has 107 bytes at most, and stands in a URI.
+  // A socket path is limited to 107 bytes, and must be valid in a URI.
   const name = /^[\w.-]{1,64}$/.test(guest) ? guest : hash("sha1", guest);
   return {
     memory: join(directory, `m.tunnelmigrate.dest.${name}`),
@@ -29,10 +31,10 @@ export function migrationSocketPaths(guest: string): MigrationSockets {
   };
 }
 
-/** libvirt refuses to look into a pool while it makes a volume there. */
+/** Serializes disk creation, because libvirt refuses to refresh a pool while it creates a volume there. */
 const turn = new Semaphore(1);
 
-/** Through the pool of its folder, or through one that lasts for this call. */
+/** Creates an empty disk through its directory's pool, or through a temporary pool if there is none. */
 export function makeEmptyDisk(connection: Connection, disk: RunningDisk): Promise<void> {
   const { pools, volumes } = connection;
   return turn.run(async () => {
@@ -62,7 +64,7 @@ function poolXml(path: string): string {
 }
 
 function volumeXml({ path, format, capacityBytes }: RunningDisk): string {
-  // The older qcow2, libvirt's default, would store every zero.
+  // The older qcow2 version, which is libvirt's default, would allocate space for zeros.
   const compat = format === "qcow2" ? newElement("compat", {}, ["1.1"]) : undefined;
   return writeXml(
     newElement("volume", {}, [

@@ -28,7 +28,7 @@ export function stated(element: XmlElement, child: string, attribute: string): s
   return childNamed(element, child)?.attributes.get(attribute);
 }
 
-/** Those that are files or devices of this host. */
+/** Returns the domain's disks that are files or devices on this host. */
 export async function runningDisks(connection: Connection, domain: Domain, root: XmlElement): Promise<RunningDisk[]> {
   const disks: RunningDisk[] = [];
   for (const disk of devicesOf(root, "disk")) {
@@ -46,7 +46,10 @@ export async function runningDisks(connection: Connection, domain: Domain, root:
   return disks;
 }
 
-/** The files that a guest of QEMU writes to. A volume that libvirt does not find is left out: its start fails anyway. */
+/**
+ * Returns the files that a QEMU guest writes to. A volume that libvirt cannot find is omitted, since the start then
+ * fails anyway.
+ */
 export async function writtenFiles(connection: Connection, root: XmlElement): Promise<string[]> {
   if (!["kvm", "qemu"].includes(root.attributes.get("type") ?? "")) return [];
   const disks = devicesOf(root, "disk").filter(isWritableDisk);
@@ -73,7 +76,10 @@ function backingOf(image: XmlElement): readonly string[] {
   return below === undefined || path === undefined ? [] : [path, ...backingOf(below)];
 }
 
-/** A copied disk arrives as one image: a file of the backing image's name at the destination may hold something else. */
+/**
+ * Removes the backing chains of copied disks. A copied disk arrives as a single image, and a file with the backing
+ * image's name at the destination may hold other data.
+ */
 export function withoutBacking(xml: string, targets: readonly string[]): string {
   const root = rootOf(xml);
   const devices = childNamed(root, "devices");
