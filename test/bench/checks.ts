@@ -8,7 +8,7 @@ import { PolicyMemo } from "../../packages/agent/src/policy/policy-memo.ts";
 import { defaultConfig } from "../../packages/runtime/src/config/berth-config.ts";
 import type { Figure, Target } from "./figures.ts";
 import { writeIteratedPolicy, writePolicy } from "./fleet.ts";
-import { measureInTurns } from "./process.ts";
+import { measureInterleaved } from "./process.ts";
 import { berthCheck, cfPromises } from "./programs.ts";
 
 const masterfiles = "/usr/share/cfengine3/masterfiles";
@@ -22,15 +22,15 @@ export interface CheckBench {
 /** @param defaultRuns number of runs of each program, unless a comparison overrides it */
 export async function benchChecks(
   directory: string,
-  usualRuns: number,
+  defaultRuns: number,
   progress: (text: string) => void,
 ): Promise<CheckBench> {
   const count = 1000;
   const figures: Figure[] = [];
-  const compare = async (fleet: string, guests: number, policy: string, runs = usualRuns, environment = {}) => {
+  const compare = async (fleet: string, guests: number, policy: string, runs = defaultRuns, environment = {}) => {
     progress(`check of ${fleet}`);
     const programs = [{ ...berthCheck(policy), environment }, cfPromises(policy)];
-    const samples = await measureInTurns(programs.map((program) => ({ program, runs })));
+    const samples = await measureInterleaved(programs.map((program) => ({ program, runs })));
     for (const [index, sample] of samples.entries())
       figures.push({ program: index === 0 ? "berth check" : "cf-promises -c", fleet, guests, ...sample, runs });
     const [ours, theirs] = samples;
@@ -64,8 +64,8 @@ export async function benchChecks(
   const { ours } = await compare(framework, 0, entry);
   // A compile cache cannot be created in /dev/null, so each run is as cold as the first after an installation.
   await compare(`${framework}, no compiled code`, 0, entry, 5, { NODE_COMPILE_CACHE: "/dev/null" });
-  const unchanged = await secondsUnchanged(entry, directory, usualRuns);
-  const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs: usualRuns };
+  const unchanged = await secondsUnchanged(entry, directory, defaultRuns);
+  const common = { fleet: framework, guests: 0, cpuSeconds: Number.NaN, peakMib: 0, runs: defaultRuns };
   figures.push({ program: "berth, nothing changed, in one process", wallSeconds: unchanged, ...common });
   targets.push(
     { what: `berth check on ${framework}`, limit: 0.5, seen: ours.wallSeconds, unit: "s" },

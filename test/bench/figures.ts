@@ -26,7 +26,7 @@ export function isMet({ limit, seen }: Target): boolean {
   return seen <= limit;
 }
 
-const options = { wide: false, headers: true, paint: (_colour: unknown, text: string) => text };
+const options = { wide: false, headers: true, paint: (_color: unknown, text: string) => text };
 
 /** Renders the table of measurements and the table of targets. */
 export function renderFigures(figures: readonly Figure[], targets: readonly Target[]): string {

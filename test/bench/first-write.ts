@@ -57,7 +57,7 @@ export async function benchFirstWrite(names: readonly string[], cuts: number): P
       { title: "RATIO", cell: (storage) => ratios.get(storage) ?? "-" },
     ],
     [...times.keys()],
-    { wide: false, headers: true, paint: (_colour, text) => text },
+    { wide: false, headers: true, paint: (_color, text) => text },
   );
   process.stdout.write(`${table}\n${renderTargets(targets)}\nProfile lan; the NFS lease is ${nfsLeaseSeconds} s.\n`);
   return targets.every(isMet);

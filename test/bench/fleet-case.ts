@@ -13,10 +13,10 @@ const { values, positionals } = parseArgs({
   options: { quick: { type: "boolean", default: false } },
 });
 const [name = "", directory = ""] = positionals;
-const one = [...fleetCases, ...longCases].find((candidate) => candidate.name === name);
-if (one === undefined) throw new Error(`no case ${name}`);
+const benchCase = [...fleetCases, ...longCases].find((candidate) => candidate.name === name);
+if (benchCase === undefined) throw new Error(`no case ${name}`);
 try {
-  for await (const result of one.measure({ folder: directory, quick: values.quick })) {
+  for await (const result of benchCase.measure({ directory, quick: values.quick })) {
     writeFileSync(join(directory, "result.new"), JSON.stringify(result));
     renameSync(join(directory, "result.new"), join(directory, "result.json"));
   }

@@ -6,8 +6,8 @@ import { installReleasedCheckout, releases } from "../support/released-checkout.
 import type { Target } from "./figures.ts";
 import { claimMs, measureClaims } from "./fleet-claim.ts";
 import { compareFailover, measureDuplicate, measureFailover, measureIsolation } from "./fleet-failover.ts";
-import { type FleetFigure, middle } from "./fleet-figures.ts";
-import { type IdleCase, type IdleCost, measureAsking, measureGrowth, measureIdle } from "./fleet-idle.ts";
+import { type FleetFigure, median } from "./fleet-figures.ts";
+import { type IdleCase, type IdleCost, measureStatusRequests, measureGrowth, measureIdle } from "./fleet-idle.ts";
 import { install, type Peer, peers } from "./fleet-peers.ts";
 
 /** The cumulative results of a case. Passed between processes as JSON. */
@@ -19,7 +19,7 @@ export interface CaseResult {
 
 export interface CaseInit {
   /** Directory for the case's data and logs. */
-  readonly folder: string;
+  readonly directory: string;
   /** Runs fewer rounds, which gives less reliable results. */
   readonly quick: boolean;
 }
@@ -33,10 +33,10 @@ export interface FleetCase {
 }
 
 /** The fleet size to which the idle cost targets apply. */
-export const judged: IdleCase = { peers: 10, guests: 1000 };
+export const targetSize: IdleCase = { peers: 10, guests: 1000 };
 
 const idleSizes: readonly (IdleCase & Pick<FleetCase, "limitSeconds">)[] = [
-  { ...judged, limitSeconds: 300 },
+  { ...targetSize, limitSeconds: 300 },
   { peers: 3, guests: 10, limitSeconds: 150 },
   { peers: 3, guests: 1000, limitSeconds: 240 },
   { peers: 10, guests: 10, limitSeconds: 180 },
@@ -60,8 +60,8 @@ export const fleetCases: readonly FleetCase[] = [
 
 /** Cases that run only if `--case` names them. */
 export const longCases: readonly FleetCase[] = [
-  sizedCase("status", 3, 200, measureAsking),
-  sizedCase("status", 50, 2000, measureAsking),
+  sizedCase("status", 3, 200, measureStatusRequests),
+  sizedCase("status", 50, 2000, measureStatusRequests),
   sizedCase("growth", 10, 1000, measureGrowth),
   sizedCase("growth", 60, 1000, measureGrowth),
 ];
@@ -70,17 +70,17 @@ function sizedCase(name: string, hosts: number, guests: number, targetsOf: typeo
   return {
     name: `${name}-${hosts}-${guests}`,
     limitSeconds: 1200,
-    async *measure({ folder }) {
+    async *measure({ directory: folder }) {
       yield { targets: await targetsOf(folder, { peers: hosts - 1, guests }) };
     },
   };
 }
 
-async function* claimCase({ folder, quick }: CaseInit): AsyncGenerator<CaseResult> {
+async function* claimCase({ directory: folder, quick }: CaseInit): AsyncGenerator<CaseResult> {
   const ms = claimMs(await measureClaims(folder, quick ? 50 : 300));
   yield {
     figures: [{ group: "claim", program: "berth, a claim", ms }],
-    targets: [{ what: "claim durable at a majority, p50", limit: 7, seen: middle(ms), unit: "ms" }],
+    targets: [{ what: "claim durable at a majority, p50", limit: 7, seen: median(ms), unit: "ms" }],
   };
 }
 
@@ -98,7 +98,7 @@ const diskCostMs = 2_000;
 
 async function* isolationCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
   for await (const { withDisk, without } of measureIsolation("lan", quick ? 1 : 5)) {
-    const costs = (middle(withDisk) - middle(without)) / 1000;
+    const costs = (median(withDisk) - median(without)) / 1000;
     yield {
       figures: [
         { group: "isolated", program: "berth, guest with a shared disk", ms: withDisk },
@@ -114,7 +114,7 @@ async function* isolationCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
  * minus half a renewal period, plus fencing and claiming. The start itself is excluded, because it depends on the
  * hypervisor and the machine.
  */
-const judgedSeconds = { lan: 5.1, fast: 3 } as const;
+const targetSeconds = { lan: 5.1, fast: 3 } as const;
 
 function failoverCase(profile: "lan" | "fast"): FleetCase {
   return {
@@ -122,7 +122,7 @@ function failoverCase(profile: "lan" | "fast"): FleetCase {
     limitSeconds: 240,
     async *measure({ quick }) {
       for await (const { takeovers, overlapMs, startsAlone } of measureFailover(profile, quick ? 1 : 5)) {
-        const withoutStart = (middle(takeovers) - middle(startsAlone)) / 1000;
+        const withoutStart = (median(takeovers) - median(startsAlone)) / 1000;
         yield {
           figures: [
             { group: "failover", program: `berth, profile ${profile}`, ms: takeovers },
@@ -132,7 +132,7 @@ function failoverCase(profile: "lan" | "fast"): FleetCase {
             { what: `two copies at once, profile ${profile}`, limit: 0, seen: overlapMs, unit: "ms" },
             {
               what: `takeover less the start, profile ${profile}`,
-              limit: judgedSeconds[profile],
+              limit: targetSeconds[profile],
               seen: withoutStart,
               unit: "s",
             },
@@ -154,7 +154,7 @@ async function* releaseCase({ quick }: CaseInit): AsyncGenerator<CaseResult> {
         { group: "release", program: "berth", ms: current },
         { group: "release", program: name, ms: other },
       ],
-      targets: [{ what: "failover", limit: noise, seen: middle(current) / middle(other), unit: `x ${name}` }],
+      targets: [{ what: "failover", limit: noise, seen: median(current) / median(other), unit: `x ${name}` }],
     };
   }
 }
@@ -163,7 +163,7 @@ function peerCase(peer: Peer): FleetCase {
   return {
     name: peer.name,
     limitSeconds: peer.name === "pacemaker" ? 360 : 150,
-    async *measure({ folder, quick }) {
+    async *measure({ directory: folder, quick }) {
       install(peer);
       for await (const figures of peer.measure(folder, quick ? 1 : 3)) yield { figures };
     },
@@ -174,7 +174,7 @@ function idleCase({ peers: others, guests, limitSeconds }: (typeof idleSizes)[nu
   return {
     name: `idle-${others}-${guests}`,
     limitSeconds,
-    async *measure({ folder, quick }) {
+    async *measure({ directory: folder, quick }) {
       yield { costs: [await measureIdle(folder, { peers: others, guests }, quick ? 15 : 30)] };
     },
   };

@@ -39,14 +39,14 @@ const machine = createHost({
 });
 const prepared = new Map<string, number>();
 const promisedMs = new Map<string, number>();
-const noteFirst = (moments: Map<string, number>, guest: string) => {
-  if (!moments.has(guest)) moments.set(guest, performance.now());
+const recordFirst = (times: Map<string, number>, guest: string) => {
+  if (!times.has(guest)) times.set(guest, performance.now());
 };
 const send = network.send.bind(network);
 network.send = (host, message) => {
   // The message to the local voter bypasses the network, but is sent at the same time.
-  if (message.kind === "prepare") for (const guest of message.guests) noteFirst(prepared, guest);
-  if (message.kind === "accept") for (const { guest } of message.values) noteFirst(promisedMs, guest);
+  if (message.kind === "prepare") for (const guest of message.guests) recordFirst(prepared, guest);
+  if (message.kind === "accept") for (const { guest } of message.values) recordFirst(promisedMs, guest);
   return send(host, message);
 };
 const writes: number[] = [];
@@ -62,10 +62,10 @@ const observed = new Map<string, GuestObservation>();
 const events = new EventEmitter<HostEvents>();
 const link = openDeadManLink("/run/berth", bootId);
 // The lease extender is stubbed out, so that only ordinary renewals keep the lease.
-const keeper = { order: () => {}, takeReports: () => [], stop: async () => {} };
-const loop = new ProtocolLoop({ machine, clock, store: timedStore, link, keeper, network, events });
+const keeper = { send: () => {}, takeReports: () => [], stop: async () => {} };
+const loop = new ProtocolLoop({ machine, clock, store: timedStore, link, extender: keeper, network, events });
 // A fake hypervisor that completes every action immediately.
-events.on("action", (act) => setImmediate(() => carryOut(act)));
+events.on("action", (action) => setImmediate(() => performAction(action)));
 events.on("protocol-note", ({ code, guest, text }) => {
   if (code === "CLAIMED" && guest !== undefined) claimed.set(guest, performance.now());
   else console.log(code, text);
@@ -75,11 +75,11 @@ events.on("fatal", (error) => {
   process.exit(1);
 });
 
-function carryOut(act: Action): void {
-  const { guest } = act;
-  const state = act.kind === "resume" ? "running" : act.kind === "destroy" ? "off" : "paused";
+function performAction(action: Action): void {
+  const { guest } = action;
+  const state = action.kind === "resume" ? "running" : action.kind === "destroy" ? "off" : "paused";
   observed.set(guest, { guest, uuid: uuidOf(guest), state, process: { pid: 1, startTicks: 1 } });
-  loop.handle({ kind: "act-done", act, outcome: "done" });
+  loop.handle({ kind: "act-done", act: action, outcome: "done" });
   loop.handle({ kind: "observed", guests: [...observed.values()] });
 }
 
@@ -121,10 +121,10 @@ if (Number(count) > 0) {
     guests.push(promised(name));
     loop.handle({ kind: "policy", guests });
     await until(`${name} is claimed`, () => claimed.has(name), 30_000, 1);
-    const asked = prepared.get(name) ?? Number.NaN;
-    const answered = promisedMs.get(name) ?? Number.NaN;
-    const known = claimed.get(name) ?? Number.NaN;
-    claims.push({ promiseMs: answered - asked, acceptMs: known - answered });
+    const prepareMs = prepared.get(name) ?? Number.NaN;
+    const acceptSentMs = promisedMs.get(name) ?? Number.NaN;
+    const claimedMs = claimed.get(name) ?? Number.NaN;
+    claims.push({ promiseMs: acceptSentMs - prepareMs, acceptMs: claimedMs - acceptSentMs });
     await until(`${name} runs`, () => observed.get(name)?.state === "running", 30_000, 1);
   }
   const { user, system } = process.cpuUsage(cpuBefore);

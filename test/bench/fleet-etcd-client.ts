@@ -8,7 +8,7 @@ const [url = "", count = "100"] = process.argv.slice(2);
 // Use one persistent connection, as a client library would.
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
-function ask(path: string, body: object): Promise<Record<string, unknown>> {
+function post(path: string, body: object): Promise<Record<string, unknown>> {
   return new Promise((resolve, reject) => {
     const sent = request(`${url}${path}`, { method: "POST", agent }, (response) => {
       let text = "";
@@ -33,12 +33,12 @@ async function timed(action: () => Promise<unknown>): Promise<number> {
 }
 
 const inBase64 = (text: string) => Buffer.from(text).toString("base64");
-const { ID: lease } = await ask("/v3/lease/grant", { TTL: 600 });
+const { ID: lease } = await post("/v3/lease/grant", { TTL: 600 });
 const writes: number[] = [];
 const locks: number[] = [];
 for (let index = 0; index < Number(count); index += 1) {
-  writes.push(await timed(() => ask("/v3/kv/put", { key: inBase64(`key-${index}`), value: inBase64("h1") })));
-  locks.push(await timed(() => ask("/v3/lock/lock", { name: inBase64(`lock-${index}`), lease })));
+  writes.push(await timed(() => post("/v3/kv/put", { key: inBase64(`key-${index}`), value: inBase64("h1") })));
+  locks.push(await timed(() => post("/v3/lock/lock", { name: inBase64(`lock-${index}`), lease })));
 }
 agent.destroy();
 const sorted = (times: number[]) => times.sort((a, b) => a - b);

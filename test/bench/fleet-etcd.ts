@@ -23,7 +23,7 @@ export interface EtcdTimes {
 export async function* measureEtcd(directory: string, runs: number): AsyncGenerator<EtcdTimes> {
   await using rack = await PeerRack.start(directory);
   for (const host of rack.hosts) startEtcd(directory, host, "new");
-  await whole(rack);
+  await waitUntilHealthy(rack);
   const [first] = rack.hosts as [PeerHost];
   const { writes, locks } = JSON.parse(
     await first.run(process.execPath, client, `http://${first.address}:2379`, "200"),
@@ -31,12 +31,12 @@ export async function* measureEtcd(directory: string, runs: number): AsyncGenera
   const takeovers: number[] = [];
   yield { takeovers, writes, locks };
   for (let round = 0; round < runs; round += 1) {
-    takeovers.push(await oneTakeover(directory, rack, round));
+    takeovers.push(await timeFailover(directory, rack, round));
     yield { takeovers, writes, locks };
   }
 }
 
-async function oneTakeover(directory: string, rack: PeerRack, round: number): Promise<number> {
+async function timeFailover(directory: string, rack: PeerRack, round: number): Promise<number> {
   const holder = rack.hosts[round % rack.hosts.length] as PeerHost;
   const name = `guest-${round}`;
   const lock = (host: PeerHost) => {
@@ -48,20 +48,20 @@ async function oneTakeover(directory: string, rack: PeerRack, round: number): Pr
   lock(holder);
   await until(`${holder.name} holds the lock`, () => holder.has(takenFile), 20_000);
   for (const host of rack.others(holder)) lock(host);
-  await until("the others wait for it", () => waiting(holder, name, rack.hosts.length), 20_000, 50);
+  await until("the others wait for it", () => hasWaiters(holder, name, rack.hosts.length), 20_000, 50);
   const ms = await takeoverMs(rack, holder);
   startEtcd(directory, await rack.boot(holder.number), "existing");
-  await whole(rack);
+  await waitUntilHealthy(rack);
   return ms;
 }
 
 /** Whether `count` hosts hold or wait for the lock. Each has its own key under the lock's name. */
-async function waiting(host: PeerHost, name: string, count: number): Promise<boolean> {
+async function hasWaiters(host: PeerHost, name: string, count: number): Promise<boolean> {
   const keys = await host.run("etcdctl", "--endpoints", `${host.address}:2379`, "get", "--prefix", "--keys-only", name);
   return keys.split("\n").filter((line) => line !== "").length === count;
 }
 
-async function whole(rack: PeerRack): Promise<void> {
+async function waitUntilHealthy(rack: PeerRack): Promise<void> {
   const endpoints = rack.hosts.map(({ address }) => `${address}:2379`).join(",");
   const [first] = rack.hosts as [PeerHost];
   const isHealthy = () =>

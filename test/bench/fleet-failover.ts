@@ -57,7 +57,7 @@ export async function* compareFailover(
  * @param phase where in the renewal period the power is cut, from 0 to 1
  */
 async function timeFailover(fleet: Fleet, phase: number): Promise<number> {
-  await fleet.until("every voter is past its quarantine", () => isWhole(fleet), { withinMs: 60_000 });
+  await fleet.until("every voter is past its quarantine", () => votersPastQuarantine(fleet), { withinMs: 60_000 });
   const victim = await fleet.ownerOf("web1");
   const { renewMs } = fleet.profile;
   await fleet.pass(((1 + phase) * renewMs - (Date.now() % renewMs)) % renewMs);
@@ -73,11 +73,11 @@ async function timeFailover(fleet: Fleet, phase: number): Promise<number> {
 /** Times five starts of a renamed clone of the guest, with Berth's hook removed. */
 async function timeStarts(host: FleetHost, guest: string): Promise<readonly number[]> {
   const definition = await host.libvirtd.virsh("dumpxml", "--inactive", guest);
-  const twin = definition
+  const clone = definition
     .replace(`<name>${guest}<`, "<name>twin<")
     .replace(/<uuid>.*<\/uuid>/, "")
     .replace(/<metadata>[\s\S]*<\/metadata>/, "");
-  writeFileSync(host.libvirtd.outsidePath("/run/twin.xml"), twin);
+  writeFileSync(host.libvirtd.outsidePath("/run/twin.xml"), clone);
   host.setHook(false);
   const times: number[] = [];
   for (let run = 0; run < 5; run += 1) {
@@ -112,7 +112,7 @@ export async function* measureIsolation(profile: "fast" | "lan", runs: number): 
 
 async function isolate(fleet: Fleet, guest: string): Promise<number> {
   await fleet.calm(fleet.guests, 60_000);
-  await fleet.until("every voter is past its quarantine", () => isWhole(fleet), { withinMs: 60_000 });
+  await fleet.until("every voter is past its quarantine", () => votersPastQuarantine(fleet), { withinMs: 60_000 });
   const owner = (await fleet.ownerOf(guest)).name;
   const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== owner);
   const cutMs = await fleet.partition([owner], others);
@@ -127,7 +127,7 @@ async function isolate(fleet: Fleet, guest: string): Promise<number> {
  * Whether every voter is past its quarantine and may therefore fence. Without waiting for this, a failover within a
  * second of another host's return takes up to a second longer.
  */
-async function isWhole(fleet: Fleet): Promise<boolean> {
+async function votersPastQuarantine(fleet: Fleet): Promise<boolean> {
   const snapshots = await Promise.all(fleet.hosts.map((host) => host.snapshot()));
   return snapshots.every(({ claims: { voter } }) => voter !== undefined && voter.quarantineMs <= 0);
 }
@@ -145,8 +145,8 @@ export async function* measureDuplicate(profile: "fast" | "lan", runs: number): 
     const owner = (await fleet.ownerOf("web1")).name;
     const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== owner);
     await fleet.partition([owner], others);
-    const isTwice = (record: RunRecord) => executingOn(record, "web1").length === 2;
-    await fleet.until("each side executes web1", isTwice, { withinMs: 60_000 });
+    const runsTwice = (record: RunRecord) => executingOn(record, "web1").length === 2;
+    await fleet.until("each side executes web1", runsTwice, { withinMs: 60_000 });
     const healMs = await fleet.heal();
     // Wait until the guest has settled, because on a busy machine a copy may miss ticks briefly and then continue.
     const record = await fleet.settled(["web1"], { withinMs: 60_000 });

@@ -26,11 +26,11 @@ export function renderFleetFigures(figures: readonly FleetFigure[]): string {
   const groups = (Object.keys(titles) as FigureGroup[]).map((group) => {
     const rows = figures
       .filter((figure) => figure.group === group && figure.ms.length > 0)
-      .sort((a, b) => middle(a.ms) - middle(b.ms))
+      .sort((a, b) => median(a.ms) - median(b.ms))
       .map(({ program, ms }) => {
         const name = program.startsWith("berth") ? `**${program}**` : program;
         const range = `${duration(Math.min(...ms))} to ${duration(Math.max(...ms))}`;
-        return [name, duration(middle(ms)), range, String(ms.length)];
+        return [name, duration(median(ms)), range, String(ms.length)];
       });
     return rows.length === 0 ? "" : markdown([titles[group], "median", "least to most", "runs"], rows);
   });
@@ -48,11 +48,11 @@ export function renderFleetTargets(targets: readonly Target[]): string {
 /** Formats the median, the range and the number of samples in one line. */
 export function rangeOf(ms: readonly number[]): string {
   const runs = ms.length === 1 ? "1 run" : `${ms.length} runs`;
-  return `${duration(middle(ms))} (${duration(Math.min(...ms))} to ${duration(Math.max(...ms))}, ${runs})`;
+  return `${duration(median(ms))} (${duration(Math.min(...ms))} to ${duration(Math.max(...ms))}, ${runs})`;
 }
 
 /** Returns the median, or NaN for an empty list. */
-export function middle(ms: readonly number[]): number {
+export function median(ms: readonly number[]): number {
   return [...ms].sort((a, b) => a - b)[Math.floor(ms.length / 2)] ?? Number.NaN;
 }
 

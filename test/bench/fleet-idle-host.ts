@@ -29,7 +29,7 @@ const checkout = fileURLToPath(new URL("../..", import.meta.url));
  * Installs a private copy of the CLI and of Node, and returns the launcher. Only this host's agent and dead-man map
  * these files, so the kernel can report their combined memory.
  */
-function ownCommand(directory: string): string {
+function installPrivateCopy(directory: string): string {
   const cli = join(directory, "packages/cli");
   for (const part of ["package.json", "packages/cli/bin", "packages/cli/dist"]) {
     cpSync(join(checkout, part), join(directory, part), { recursive: true });
@@ -40,7 +40,7 @@ function ownCommand(directory: string): string {
 }
 
 /** CPU and memory usage of one of Berth's processes. */
-export interface ProcessUse {
+export interface ProcessUsage {
   /** User plus system time since the process started. */
   readonly cpuSeconds: number;
   readonly memoryMib: number;
@@ -73,7 +73,7 @@ export class IdleHost {
     connection: Connection,
   ) {
     this.#stateDir = stateDir;
-    this.#launcher = deadMan ? ownCommand(join(stateDir, "installed")) : join(checkout, "packages/cli/bin/berth.js");
+    this.#launcher = deadMan ? installPrivateCopy(join(stateDir, "installed")) : join(checkout, "packages/cli/bin/berth.js");
     this.#policy = join(stateDir, "promises.cf");
     this.socketPath = join(runDir, "agent.sock");
     this.#heartbeat = new DeadManDouble(runDir);
@@ -125,7 +125,7 @@ export class IdleHost {
     renameSync(`${this.#policy}.new`, this.#policy);
   }
 
-  get hasBegun(): boolean {
+  get hasPolicy(): boolean {
     return this.#count("POLICY_IN_FORCE") > 0;
   }
 
@@ -148,24 +148,24 @@ export class IdleHost {
 
   /** Counts events with this code by reading the agent's event log, which adds no load to the agent. */
   #count(code: string): number {
-    const journal = join(this.#stateDir, "events.jsonl");
-    return existsSync(journal) ? readFileSync(journal, "utf8").split(`"${code}"`).length - 1 : 0;
+    const eventLog = join(this.#stateDir, "events.jsonl");
+    return existsSync(eventLog) ? readFileSync(eventLog, "utf8").split(`"${code}"`).length - 1 : 0;
   }
 
   /** Returns undefined if the host does not run this daemon. */
-  use(daemon: "agent" | "dead-man"): ProcessUse | undefined {
+  usage(daemon: "agent" | "dead-man"): ProcessUsage | undefined {
     const pid = this.#daemons.get(daemon)?.pid;
     return pid === undefined ? undefined : { cpuSeconds: cpuSeconds(pid), memoryMib: memoryMib(pid) };
   }
 
   /** Combined memory (PSS) of the host's daemons in MiB. Shared pages count once. */
-  get memoryTogether(): number {
+  get combinedMemoryMib(): number {
     const pids = [...this.#daemons.values()].flatMap(({ pid }) => (pid === undefined ? [] : [pid]));
     return pids.reduce((sum, pid) => sum + mibIn(`/proc/${pid}/smaps_rollup`, "Pss"), 0);
   }
 
   /** The last log lines of a daemon that has exited, or undefined while all are running. */
-  get lastWords(): string | undefined {
+  get exitReport(): string | undefined {
     for (const [name, { exitCode }] of this.#daemons) {
       if (exitCode === null) continue;
       const lines = readFileSync(join(this.#stateDir, `${name}.log`), "utf8")
@@ -178,13 +178,13 @@ export class IdleHost {
 
   async stop(): Promise<void> {
     this.#heartbeat.stop();
-    await Promise.all([...this.#daemons.values()].map(killed));
+    await Promise.all([...this.#daemons.values()].map(killAndWait));
     await this.#connection.close();
     await this.#libvirtd.stop();
   }
 }
 
-async function killed(daemon: ChildProcess): Promise<void> {
+async function killAndWait(daemon: ChildProcess): Promise<void> {
   if (daemon.exitCode !== null || daemon.signalCode !== null) return;
   const gone = new Promise((resolve) => daemon.once("exit", resolve));
   daemon.kill("SIGKILL");

@@ -6,12 +6,12 @@ import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { profiles } from "@berth/claims";
 import { fleetPolicy } from "../../packages/agent/test/dead-man/fleet-policy.ts";
 import type { Target } from "./figures.ts";
-import { middle } from "./fleet-figures.ts";
+import { median } from "./fleet-figures.ts";
 import { IdleHost } from "./fleet-idle-host.ts";
 import { viewTargetsOf } from "./views.ts";
 
 /** Number of hosts that are booted concurrently. */
-const hostsAtOnce = 3;
+const bootConcurrency = 3;
 
 /**
  * Chooses the timing profile. The more hosts share the machine, the longer each waits for a CPU, so leases must be
@@ -50,46 +50,46 @@ export interface IdleCost extends IdleCase {
  * Starts a fleet, waits until every guest runs and CPU usage is steady, and measures all hosts for `windowSeconds`. The
  * hosts' state and logs remain in `directory`.
  */
-export async function measureIdle(directory: string, one: IdleCase, windowSeconds: number): Promise<IdleCost> {
-  await using fleet = await IdleFleet.start(directory, one.peers);
-  const settledSeconds = await fleet.promise(one.guests);
-  await fleet.untilQuiet();
-  const agents = await fleet.watch("agent", windowSeconds);
-  const deadMen = await fleet.watch("dead-man", windowSeconds);
+export async function measureIdle(directory: string, size: IdleCase, windowSeconds: number): Promise<IdleCost> {
+  await using fleet = await IdleFleet.start(directory, size.peers);
+  const settledSeconds = await fleet.promise(size.guests);
+  await fleet.untilSteady();
+  const agents = await fleet.measure("agent", windowSeconds);
+  const deadMen = await fleet.measure("dead-man", windowSeconds);
   return {
-    ...one,
-    memoryMib: middle(agents.memories),
+    ...size,
+    memoryMib: median(agents.memories),
     memoryMaxMib: Math.max(...agents.memories),
-    core: middle(agents.cores),
+    core: median(agents.cores),
     coreMax: Math.max(...agents.cores),
-    deadManMib: middle(deadMen.memories),
-    deadManCore: middle(deadMen.cores),
-    togetherMib: fleet.memoryTogether,
+    deadManMib: median(deadMen.memories),
+    deadManCore: median(deadMen.cores),
+    togetherMib: fleet.combinedMemoryMib,
     settledSeconds,
   };
 }
 
 /** Starts an idle fleet and times requests for the status and the status page on its first host. */
-export async function measureAsking(directory: string, one: IdleCase): Promise<readonly Target[]> {
-  await using fleet = await IdleFleet.start(directory, one.peers);
-  await fleet.promise(one.guests);
-  await fleet.untilQuiet();
-  return await viewTargetsOf(fleet.firstSocket, `${one.peers + 1} real agents and ${one.guests} guests`);
+export async function measureStatusRequests(directory: string, size: IdleCase): Promise<readonly Target[]> {
+  await using fleet = await IdleFleet.start(directory, size.peers);
+  await fleet.promise(size.guests);
+  await fleet.untilSteady();
+  return await viewTargetsOf(fleet.firstSocket, `${size.peers + 1} real agents and ${size.guests} guests`);
 }
 
 /** Starts a fleet without guests and then promises all guests at once. */
 export async function measureGrowth(directory: string, { peers, guests }: IdleCase): Promise<readonly Target[]> {
   await using fleet = await IdleFleet.start(directory, peers);
-  await fleet.untilQuiet();
+  await fleet.untilSteady();
   const lostBefore = fleet.leasesLost;
   const seconds = await fleet.promise(guests);
-  await fleet.untilQuiet();
+  await fleet.untilSteady();
   const size = `${guests} guests on ${peers + 1} agents`;
-  const fullest = (Math.max(...(await fleet.loads())) * (peers + 1)) / guests;
+  const maxLoadRatio = (Math.max(...(await fleet.loads())) * (peers + 1)) / guests;
   return [
     { what: `${size}: all run after`, limit: 120, seen: seconds, unit: "s" },
     { what: `${size}: leases lost`, limit: 0, seen: fleet.leasesLost - lostBefore, unit: "" },
-    { what: `${size}: fullest host beside the mean`, limit: 1.5, seen: fullest, unit: "x" },
+    { what: `${size}: fullest host beside the mean`, limit: 1.5, seen: maxLoadRatio, unit: "x" },
   ];
 }
 
@@ -123,8 +123,8 @@ class IdleFleet {
     for (const [index, { stateDir }] of plans.entries()) {
       const init = { stateDir, runFolder: this.#runDirectory, policy: policyOf(0), deadMan: index === 0 };
       this.#hosts.push(await IdleHost.boot(init));
-      const areUp = async () => this.#hosts.slice(-hostsAtOnce).every((host) => host.hasBegun);
-      if ((index + 1) % hostsAtOnce === 0) await this.#until(`${index + 1} agents begin`, 120_000, areUp);
+      const areUp = async () => this.#hosts.slice(-bootConcurrency).every((host) => host.hasPolicy);
+      if ((index + 1) % bootConcurrency === 0) await this.#until(`${index + 1} agents begin`, 120_000, areUp);
     }
     await this.#allLinked();
   }
@@ -167,25 +167,25 @@ class IdleFleet {
    * Waits, for at most a minute, until the busiest agent's CPU usage differs by less than a factor of 1.5 between two
    * consecutive five-second windows.
    */
-  async untilQuiet(): Promise<void> {
+  async untilSteady(): Promise<void> {
     let last = Number.POSITIVE_INFINITY;
     for (let round = 0; round < 12; round += 1) {
-      const spent = Math.max(...(await this.watch("agent", 5)).cores);
+      const spent = Math.max(...(await this.measure("agent", 5)).cores);
       if (spent > last * 0.67 && spent < last * 1.5) return;
       last = spent;
     }
   }
 
   /** Measures the daemon on every host: its share of a core over `seconds`, and its memory at the end. */
-  async watch(daemon: "agent" | "dead-man", seconds: number) {
-    const before = this.#hosts.flatMap((host) => host.use(daemon)?.cpuSeconds ?? []);
+  async measure(daemon: "agent" | "dead-man", seconds: number) {
+    const before = this.#hosts.flatMap((host) => host.usage(daemon)?.cpuSeconds ?? []);
     const fromMs = performance.now();
     while (performance.now() - fromMs < seconds * 1000) await delay(250);
-    const passed = (performance.now() - fromMs) / 1000;
-    const uses = this.#hosts.flatMap((host) => host.use(daemon) ?? []);
+    const elapsedSeconds = (performance.now() - fromMs) / 1000;
+    const usages = this.#hosts.flatMap((host) => host.usage(daemon) ?? []);
     return {
-      cores: uses.map(({ cpuSeconds }, index) => (cpuSeconds - (before[index] ?? 0)) / passed),
-      memories: uses.map(({ memoryMib }) => memoryMib),
+      cores: usages.map(({ cpuSeconds }, index) => (cpuSeconds - (before[index] ?? 0)) / elapsedSeconds),
+      memories: usages.map(({ memoryMib }) => memoryMib),
     };
   }
 
@@ -194,8 +194,8 @@ class IdleFleet {
   }
 
   /** Combined memory in MiB on the one host that runs both daemons. */
-  get memoryTogether(): number {
-    return this.#hosts[0]?.memoryTogether ?? Number.NaN;
+  get combinedMemoryMib(): number {
+    return this.#hosts[0]?.combinedMemoryMib ?? Number.NaN;
   }
 
   async #until(
@@ -207,7 +207,7 @@ class IdleFleet {
   ): Promise<void> {
     const endMs = performance.now() + withinMs;
     while (!(await holds())) {
-      for (const { lastWords } of this.#hosts) if (lastWords !== undefined) throw new Error(lastWords);
+      for (const { exitReport: lastWords } of this.#hosts) if (lastWords !== undefined) throw new Error(lastWords);
       if (performance.now() > endMs) throw new Error(`not within ${withinMs / 1000} s: ${what}: ${describe()}`);
       await delay(everyMs);
     }

@@ -11,8 +11,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Target } from "./figures.ts";
-import { type CaseResult, type FleetCase, fleetCases, judged, longCases } from "./fleet-cases.ts";
-import { type FleetFigure, middle, rangeOf } from "./fleet-figures.ts";
+import { type CaseResult, type FleetCase, fleetCases, targetSize, longCases } from "./fleet-cases.ts";
+import { type FleetFigure, median, rangeOf } from "./fleet-figures.ts";
 import type { IdleCost } from "./fleet-idle.ts";
 import { markdown } from "./markdown.ts";
 
@@ -41,7 +41,7 @@ export interface FleetBenchInit {
 export function casesNamed(names: readonly string[]): readonly FleetCase[] {
   if (names.length === 0) return fleetCases;
   const all = [...fleetCases, ...longCases];
-  const unknown = names.find((name) => !all.some((one) => one.name === name));
+  const unknown = names.find((name) => !all.some((benchCase) => benchCase.name === name));
   if (unknown === undefined) return all.filter(({ name }) => names.includes(name));
   throw new Error(`no case ${unknown}; there are ${all.map(({ name }) => name).join(", ")}`);
 }
@@ -55,20 +55,20 @@ export async function benchFleet(init: FleetBenchInit): Promise<FleetBench> {
     const figures = results.flatMap(({ figures: of }) => of ?? []);
     const costs = results.flatMap(({ costs: of }) => of ?? []);
     const targets = results.flatMap(({ targets: of }) => of ?? []);
-    return { figures, costs, targets: [...targets, ...judgeTakeovers(figures), ...judgeCosts(costs)], skipped };
+    return { figures, costs, targets: [...targets, ...failoverTargets(figures), ...idleTargets(costs)], skipped };
   };
-  for (const one of casesNamed(init.cases)) {
+  for (const benchCase of casesNamed(init.cases)) {
     const leftMs = endMs - performance.now();
     if (leftMs < 10_000) {
-      skipped.push(`${one.name} was not measured: the ${init.minutes} minutes are over`);
+      skipped.push(`${benchCase.name} was not measured: the ${init.minutes} minutes are over`);
       continue;
     }
-    process.stderr.write(`fleet: ${one.name}\n`);
+    process.stderr.write(`fleet: ${benchCase.name}\n`);
     const began = performance.now();
-    const { result, problem } = await runCase(one, init.quick, Math.min(leftMs, one.limitSeconds * 1000));
+    const { result, problem } = await runCase(benchCase, init.quick, Math.min(leftMs, benchCase.limitSeconds * 1000));
     const seconds = Math.round((performance.now() - began) / 1000);
     if (problem !== undefined)
-      skipped.push(`${one.name} ${result ? "is not complete" : "was not measured"}: ${problem}`);
+      skipped.push(`${benchCase.name} ${result ? "is not complete" : "was not measured"}: ${problem}`);
     if (result !== undefined) results.push(result);
     process.stderr.write(`${summaryOf(result)}${problem === undefined ? "" : `  ${problem}\n`}  (${seconds} s)\n`);
     init.onProgress(soFar());
@@ -76,29 +76,29 @@ export async function benchFleet(init: FleetBenchInit): Promise<FleetBench> {
   return soFar();
 }
 
-interface CaseEnd {
+interface CaseOutcome {
   readonly result?: CaseResult;
   readonly problem?: string;
 }
 
-async function runCase(one: FleetCase, quick: boolean, limitMs: number): Promise<CaseEnd> {
-  const directory = mkdtempSync(join(tmpdir(), `berth-bench-${one.name}-`));
-  const args = [program, one.name, directory, ...(quick ? ["--quick"] : [])];
+async function runCase(benchCase: FleetCase, quick: boolean, limitMs: number): Promise<CaseOutcome> {
+  const directory = mkdtempSync(join(tmpdir(), `berth-bench-${benchCase.name}-`));
+  const args = [program, benchCase.name, directory, ...(quick ? ["--quick"] : [])];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "ignore", "pipe"] });
-  let words = "";
+  let stderr = "";
   child.stderr.on("data", (chunk) => {
-    words += chunk;
+    stderr += chunk;
   });
-  let isLate = false;
+  let timedOut = false;
   const limit = setTimeout(() => {
-    isLate = true;
+    timedOut = true;
     child.kill("SIGKILL");
   }, limitMs);
   // Wait for `exit` rather than `close`, because the case's children may hold the pipe open a little longer.
   const status = await new Promise<number | null>((resolve) => child.once("exit", resolve));
   clearTimeout(limit);
   const result = resultIn(directory);
-  const why = isLate ? `ended after ${Math.round(limitMs / 1000)} s` : words.trim().split("\n").slice(-8).join("; ");
+  const why = timedOut ? `ended after ${Math.round(limitMs / 1000)} s` : stderr.trim().split("\n").slice(-8).join("; ");
   if (status === 0) rmSync(directory, { recursive: true, force: true });
   const problem = status === 0 ? undefined : `${why || `status ${status}`}; logs in ${directory}`;
   return { ...(result && { result }), ...(problem !== undefined && { problem }) };
@@ -123,21 +123,21 @@ function summaryOf(result: CaseResult | undefined): string {
   return lines.map((line) => `  ${line}\n`).join("");
 }
 
-function judgeTakeovers(figures: readonly FleetFigure[]): readonly Target[] {
-  const rival = figures.find(({ program: name }) => name === "pacemaker + corosync");
-  if (rival === undefined) return [];
+function failoverTargets(figures: readonly FleetFigure[]): readonly Target[] {
+  const pacemaker = figures.find(({ program: name }) => name === "pacemaker + corosync");
+  if (pacemaker === undefined) return [];
   return figures
     .filter(({ group, program: name }) => group === "failover" && name.startsWith("berth"))
     .map(({ program: name, ms }) => {
-      const seen = middle(ms) / middle(rival.ms);
+      const seen = median(ms) / median(pacemaker.ms);
       return { what: `power cut to takeover, ${name}`, limit: 1, seen, unit: "x pacemaker" };
     });
 }
 
-function judgeCosts(costs: readonly IdleCost[]): readonly Target[] {
-  const cost = costs.find(({ peers, guests }) => peers === judged.peers && guests === judged.guests);
+function idleTargets(costs: readonly IdleCost[]): readonly Target[] {
+  const cost = costs.find(({ peers, guests }) => peers === targetSize.peers && guests === targetSize.guests);
   if (cost === undefined) return [];
-  const size = `${judged.peers} peers and ${judged.guests} guests`;
+  const size = `${targetSize.peers} peers and ${targetSize.guests} guests`;
   return [
     { what: `agent's memory, ${size}`, limit: 150, seen: cost.memoryMib, unit: "MiB" },
     { what: `agent and dead-man together, ${size}`, limit: 160, seen: cost.togetherMib, unit: "MiB" },

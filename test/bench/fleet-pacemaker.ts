@@ -46,17 +46,17 @@ export async function* measurePacemaker(
 ): AsyncGenerator<readonly (readonly number[])[]> {
   await using rack = await PeerRack.start(directory);
   const results: number[][] = [];
-  for (const [index, one] of cases.entries()) {
+  for (const [index, pacemakerCase] of cases.entries()) {
     if (index === 0) {
-      for (const host of rack.hosts) startCluster(host, one.tokenMs);
+      for (const host of rack.hosts) startCluster(host, pacemakerCase.tokenMs);
       await allOnline(rack);
       await createResource(rack);
     }
-    await applyCase(rack, one);
+    await applyCase(rack, pacemakerCase);
     const times: number[] = [];
     results.push(times);
     for (let round = 0; round < runs; round += 1) {
-      times.push(await oneTakeover(rack, one));
+      times.push(await timeFailover(rack, pacemakerCase));
       yield results;
     }
   }
@@ -94,11 +94,11 @@ function startCluster(host: PeerHost, tokenMs: number): void {
 }
 
 async function allOnline(rack: PeerRack): Promise<void> {
-  const isWhole = async () =>
+  const areOnline = async () =>
     (await Promise.all(rack.hosts.map((host) => host.run("crm_mon", "-1").catch(() => "")))).every((text) =>
       text.includes("Online: [ p1 p2 p3 ]"),
     );
-  await until("every host is online in Pacemaker", isWhole, 90_000, 250);
+  await until("every host is online in Pacemaker", areOnline, 90_000, 250);
 }
 
 async function createResource(rack: PeerRack): Promise<void> {
@@ -133,19 +133,19 @@ async function applyCase(rack: PeerRack, { tokenMs, stonith }: PacemakerCase): P
   await host.run("crm_attribute", "--name", "stonith-enabled", "--update", String(stonith));
 }
 
-async function oneTakeover(rack: PeerRack, { tokenMs }: PacemakerCase): Promise<number> {
+async function timeFailover(rack: PeerRack, { tokenMs }: PacemakerCase): Promise<number> {
   const active = () => rack.hosts.filter((host) => host.has(takenFile));
   await until("the resource runs on one host", () => active().length === 1, 60_000, 50);
   const [victim] = active() as [PeerHost];
   // The fake fence device confirms immediately, because the victim is already dead.
-  const answerFence = () => {
+  const confirmFence = () => {
     for (const host of rack.others(victim)) {
       if (!host.has("/run/bench/fence-wanted")) continue;
       host.remove("/run/bench/fence-wanted");
       host.write("/run/bench/fence-done", "");
     }
   };
-  const ms = await takeoverMs(rack, victim, answerFence);
+  const ms = await takeoverMs(rack, victim, confirmFence);
   startCluster(await rack.boot(victim.number), tokenMs);
   await allOnline(rack);
   return ms;

@@ -24,12 +24,12 @@ export class PeerHost {
   readonly #child: ChildProcess;
   readonly #rack: PeerRack;
 
-  constructor(parts: { rack: PeerRack; name: string; number: number; pid: number; child: ChildProcess }) {
-    this.#rack = parts.rack;
-    this.name = parts.name;
-    this.number = parts.number;
-    this.pid = parts.pid;
-    this.#child = parts.child;
+  constructor(init: { rack: PeerRack; name: string; number: number; pid: number; child: ChildProcess }) {
+    this.#rack = init.rack;
+    this.name = init.name;
+    this.number = init.number;
+    this.pid = init.pid;
+    this.#child = init.child;
   }
 
   get address(): string {
@@ -55,14 +55,14 @@ export class PeerHost {
 
   /** Runs a command in the host and returns its standard output. Rejects if the exit code is not 0. */
   async run(command: string, ...args: readonly string[]): Promise<string> {
-    const { stdout } = await run("nsenter", [...this.#entering, command, ...args], { encoding: "utf8" });
+    const { stdout } = await run("nsenter", [...this.#nsenterArgs, command, ...args], { encoding: "utf8" });
     return stdout;
   }
 
   /** Starts a daemon in the host, with its output in a log in the rack's directory. The daemon exits with the host. */
   start(command: string, ...args: readonly string[]): void {
-    const log = openSync(join(this.#rack.folder, `${this.name}.log`), "a");
-    spawn("nsenter", [...this.#entering, command, ...args], { stdio: ["ignore", log, log] }).on("error", () => {});
+    const log = openSync(join(this.#rack.directory, `${this.name}.log`), "a");
+    spawn("nsenter", [...this.#nsenterArgs, command, ...args], { stdio: ["ignore", log, log] }).on("error", () => {});
     closeSync(log);
   }
 
@@ -81,7 +81,7 @@ export class PeerHost {
     await gone;
   }
 
-  get #entering(): readonly string[] {
+  get #nsenterArgs(): readonly string[] {
     return ["-t", String(this.pid), "-m", "-u", "-i", "-n", "-p", "--"];
   }
 }
@@ -89,12 +89,12 @@ export class PeerHost {
 /** A set of bare hosts on one bridge, three by default. `await using` stops them. */
 export class PeerRack {
   readonly fabric: Fabric;
-  readonly folder: string;
+  readonly directory: string;
   readonly hosts: PeerHost[] = [];
 
   private constructor(fabric: Fabric, directory: string) {
     this.fabric = fabric;
-    this.folder = directory;
+    this.directory = directory;
   }
 
   /** @param directory where logs and data are written */
@@ -155,12 +155,12 @@ export async function until(
 }
 
 /** Cuts the power of `victim` and returns the milliseconds until another host creates {@link takenFile}. */
-export async function takeoverMs(rack: PeerRack, victim: PeerHost, meanwhile: () => void = () => {}): Promise<number> {
+export async function takeoverMs(rack: PeerRack, victim: PeerHost, onPoll: () => void = () => {}): Promise<number> {
   const others = rack.others(victim);
   for (const host of others) host.remove(takenFile);
   const cutMs = await victim.cutPower();
   const isTaken = () => {
-    meanwhile();
+    onPoll();
     return others.some((host) => host.has(takenFile));
   };
   await until(`another host takes over from ${victim.name}`, isTaken, 60_000);

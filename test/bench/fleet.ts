@@ -6,12 +6,12 @@ import { type PrivateLibvirtd, startTestDriverLibvirtd } from "../support/libvir
 import { type RecordingProxy, startRecordingProxy } from "../support/recording-proxy.ts";
 
 /** The state of all guests, which their promises also request. */
-export type Condition = "running" | "down";
+export type GuestState = "running" | "down";
 
 /** A libvirtd with `count` guests in the same state. `await using` stops it. */
 export interface Fleet {
   readonly count: number;
-  readonly condition: Condition;
+  readonly condition: GuestState;
   /** Direct URI of the daemon, in the long form that virsh and cf-agent also accept. */
   readonly uri: string;
   /** URI of the same daemon through a proxy that counts calls. */
@@ -26,7 +26,7 @@ export interface Fleet {
  * Starts a daemon and defines its guests. With `fill` false it stays empty, for convergence runs that create all
  * guests.
  */
-export async function startFleet(count: number, condition: Condition, fill = true): Promise<Fleet> {
+export async function startFleet(count: number, condition: GuestState, fill = true): Promise<Fleet> {
   const host = await startTestDriverLibvirtd();
   try {
     const connection = await connect(host.testUri());
@@ -44,7 +44,7 @@ interface FleetDependencies {
   readonly connection: Connection;
   readonly proxy: RecordingProxy;
   readonly count: number;
-  readonly condition: Condition;
+  readonly condition: GuestState;
 }
 
 function fleetOf({ host, connection, proxy, count, condition }: FleetDependencies): Fleet {
@@ -77,7 +77,7 @@ function guestXml(name: string): string {
 }
 
 /** Defines the guests in two concurrent loops to shorten the setup, which is not measured. */
-async function fillDaemon(connection: Connection, count: number, condition: Condition): Promise<void> {
+async function fillDaemon(connection: Connection, count: number, condition: GuestState): Promise<void> {
   const fillLane = async (first: number): Promise<void> => {
     for (let index = first; index < count; index += 2) {
       const domain = await connection.domains.define(guestXml(guestName(index)));

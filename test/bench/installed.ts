@@ -7,7 +7,7 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDebianPackage } from "../support/debian-package.ts";
 import type { Figure, Target } from "./figures.ts";
-import { measureInTurns, type Program } from "./process.ts";
+import { measureInterleaved, type Program } from "./process.ts";
 
 /** Each command is run this many times per sample, because one run is too short for the kernel's 10 ms accounting. */
 const starts = 10;
@@ -21,8 +21,8 @@ export async function measureInstalled(
   const release = join(directory, "usr/lib/berth/package");
   const launcher = join(release, "packages/cli/bin/berth.js");
   const node = join(release, "packages/cli/bin/node");
-  const nothing = join(directory, "nothing.mjs");
-  writeFileSync(nothing, "");
+  const emptyScript = join(directory, "nothing.mjs");
+  writeFileSync(emptyScript, "");
   const simulation = join(directory, "simulation");
   execFileSync(launcher, ["sim", "up", "--detach", "-n", "3", "--dir", simulation], { stdio: "ignore" });
   const commands: readonly [name: string, limit: number, args: readonly string[]][] = [
@@ -36,8 +36,8 @@ export async function measureInstalled(
   };
   const environment = { BERTH_CONFIG: join(release, "deploy/config.yaml"), BERTH_RUN_DIR: runDir };
   try {
-    const programs = [repeated(node, [nothing]), ...commands.map(([, , args]) => repeated(launcher, args))];
-    const samples = await measureInTurns(programs.map((one) => ({ program: { ...one, environment }, runs })));
+    const programs = [repeated(node, [emptyScript]), ...commands.map(([, , args]) => repeated(launcher, args))];
+    const samples = await measureInterleaved(programs.map((program) => ({ program: { ...program, environment }, runs })));
     const names = ["node, an empty file", ...commands.map(([name]) => name)];
     const figures = samples.map((sample, index) => ({
       program: names[index] ?? "",

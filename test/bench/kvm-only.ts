@@ -12,7 +12,7 @@ import { startLibvirtd } from "../support/libvirtd.ts";
 import { installReleasedCheckout } from "../support/released-checkout.ts";
 import { tinyGuestXml } from "../support/tiny-guest.ts";
 import type { Figure, Target } from "./figures.ts";
-import { measureInTurns, type Program } from "./process.ts";
+import { measureInterleaved, type Program } from "./process.ts";
 
 const guests = 10;
 /** Two runs of the same program differ by about this factor. */
@@ -36,14 +36,14 @@ export async function measureKvmOnly(
   const libvirtd = await startLibvirtd();
   try {
     const programs = [join(import.meta.dirname, "../.."), releasedCheckout].map((checkout, index): Program => {
-      const places = {
+      const directories = {
         BERTH_STATE_DIR: join(directory, `state-${index}`),
         BERTH_RUN_DIR: join(directory, `run-${index}`),
       };
-      const environment = { ...places, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
+      const environment = { ...directories, BERTH_URIS: `kvm=${libvirtd.qemuUri()}` };
       return { command: join(checkout, "packages/cli/bin/berth.js"), args: ["converge", "-K", policy], environment };
     });
-    const samples = await measureInTurns(programs.map((program) => ({ program, runs })));
+    const samples = await measureInterleaved(programs.map((program) => ({ program, runs })));
     const figures = samples.map((sample, index) => {
       return {
         program: `berth converge${index === 0 ? "" : ", released"}`,

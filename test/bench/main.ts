@@ -15,15 +15,15 @@ import { buildBundle } from "../../packages/cli/build/bundle.ts";
 import { benchChecks } from "./checks.ts";
 import { type Figure, isMet, renderFigures, type Target } from "./figures.ts";
 import { benchFirstWrite } from "./first-write.ts";
-import { type Condition, type Fleet, startFleet, writePolicy } from "./fleet.ts";
+import { type GuestState, type Fleet, startFleet, writePolicy } from "./fleet.ts";
 import { renderFleetFigures, renderFleetTargets } from "./fleet-figures.ts";
 import { benchFleet, casesNamed, type FleetBench, fleetNotes, renderCosts } from "./fleet-main.ts";
 import { measureInstalled } from "./installed.ts";
 import { measureKvmOnly } from "./kvm-only.ts";
 import { benchMassFailover } from "./mass-failover.ts";
 import { benchMove } from "./move.ts";
-import { measure, measureInTurns, type Program, requireTools } from "./process.ts";
-import { berthConverge, cfAgent, type RunPlace, virshList, virshStates } from "./programs.ts";
+import { measure, measureInterleaved, type Program, requireTools } from "./process.ts";
+import { berthConverge, cfAgent, type RunContext, virshList, virshStates } from "./programs.ts";
 import { measureReadiness } from "./readiness.ts";
 import { benchRecordWindow } from "./record-window.ts";
 import { benchSoak } from "./soak.ts";
@@ -94,8 +94,8 @@ try {
   if (values.only === "mass-failover" && !(await benchMassFailover(guests ?? 0, rounds ?? (values.quick ? 1 : 3))))
     process.exitCode = 1;
   if (!targets.every(isMet)) process.exitCode = 1;
-  keep();
-  if (values.only.includes("fleet")) await benchFleetToo();
+  writeJson();
+  if (values.only.includes("fleet")) await runFleetBench();
 } finally {
   rmSync(directory, { recursive: true, force: true });
 }
@@ -108,20 +108,20 @@ function countOf(option: "guests" | "rounds"): number | undefined {
 }
 
 /** Writes the results so far to the `--json` file. */
-function keep(fleet?: FleetBench): void {
+function writeJson(fleet?: FleetBench): void {
   if (values.json === undefined) return;
   const measured = { figures, targets: [...targets, ...(fleet?.targets ?? [])], ...(fleet && { fleet }) };
   writeFileSync(values.json, `${JSON.stringify(measured, undefined, 2)}\n`);
 }
 
-async function benchFleetToo(): Promise<void> {
+async function runFleetBench(): Promise<void> {
   const before = loadavg()[0]?.toFixed(1);
   const { quick, case: cases } = values;
-  const fleet = await benchFleet({ quick, cases, minutes: Number(values.minutes), onProgress: keep });
+  const fleet = await benchFleet({ quick, cases, minutes: Number(values.minutes), onProgress: writeJson });
   const tables = [renderFleetFigures(fleet.figures), renderCosts(fleet.costs), renderFleetTargets(fleet.targets)];
   process.stdout.write(`${tables.filter((table) => table !== "").join("\n")}\n${fleetNotes}`);
   process.stdout.write(`${machine}; load before the first case ${before}.\n`);
-  for (const sentence of fleet.skipped) process.stdout.write(`${sentence}\n`);
+  for (const message of fleet.skipped) process.stdout.write(`${message}\n`);
   if (!fleet.targets.every(isMet) || fleet.skipped.length > 0) process.exitCode = 1;
 }
 
@@ -140,7 +140,7 @@ async function benchHost(): Promise<void> {
   }
   await benchPolicyChecks();
   await passOverTenThousand();
-  judge();
+  addHostTargets();
   process.stdout.write(`${renderFigures(figures, targets)}\n${notes}\n`);
 }
 
@@ -165,29 +165,29 @@ async function benchPolicyChecks(): Promise<void> {
 }
 
 /** Measures all programs on guests that already match their policy. */
-async function compareOnFleet(count: number, condition: Condition, onlyPasses = false): Promise<void> {
+async function compareOnFleet(count: number, condition: GuestState, onlyPasses = false): Promise<void> {
   await using fleet = await startFleet(count, condition);
   const policy = writePolicy(directory, count, { state: condition, withSpec: false });
   const withSpec = writePolicy(directory, count, { state: condition, withSpec: true });
   const name = `${count} ${condition}`;
   progress(name);
-  const all: readonly [name: string, build: (place: RunPlace) => Program][] = [
-    ["berth converge", (place) => berthConverge(policy, place)],
-    ["berth converge, XML compared", (place) => berthConverge(withSpec, place)],
-    ["cf-agent -K", (place) => cfAgent(policy, place)],
+  const all: readonly [name: string, build: (context: RunContext) => Program][] = [
+    ["berth converge", (context) => berthConverge(policy, context)],
+    ["berth converge, XML compared", (context) => berthConverge(withSpec, context)],
+    ["cf-agent -K", (context) => cfAgent(policy, context)],
     ["virsh list --all", virshList],
-    ["virsh domstate for each", (place) => virshStates(fleet, place)],
+    ["virsh domstate for each", (context) => virshStates(fleet, context)],
   ];
   const programs = onlyPasses ? all.slice(0, 2) : all;
   const isSlow = (program: string) => program === "cf-agent -K" && condition === "running" && count > 100;
   const contenders = programs.map(([program, build]) => {
-    return { program: build({ folder: directory, uri: fleet.uri }), runs: isSlow(program) ? 1 : (rounds ?? runs) };
+    return { program: build({ directory, uri: fleet.uri }), runs: isSlow(program) ? 1 : (rounds ?? runs) };
   });
-  const samples = await measureInTurns(contenders);
+  const samples = await measureInterleaved(contenders);
   for (const [index, [program, build]] of programs.entries()) {
     const [sample, contender] = [samples[index], contenders[index]];
     if (sample === undefined || contender === undefined) continue;
-    const calls = await countCalls(fleet, build({ folder: directory, uri: fleet.countedUri }));
+    const calls = await countCalls(fleet, build({ directory, uri: fleet.countedUri }));
     figures.push({ program, fleet: name, guests: count, ...sample, calls, runs: contender.runs });
   }
   if (count !== 1000) return;
@@ -226,7 +226,7 @@ async function passOverTenThousand(): Promise<void> {
   const policy = writePolicy(directory, count, { state: "create", withSpec: true });
   for (const program of ["berth converge, all created", "berth converge, XML compared"]) {
     progress(`${count} guests: ${program}`);
-    const sample = await measure(berthConverge(policy, { folder: directory, uri: fleet.uri }));
+    const sample = await measure(berthConverge(policy, { directory, uri: fleet.uri }));
     figures.push({ program, fleet: `${count} running`, guests: count, ...sample, runs: 1 });
     targets.push({ what: `peak memory, ${count} guests, ${program}`, limit: 400, seen: sample.peakMib, unit: "MiB" });
   }
@@ -235,7 +235,7 @@ async function passOverTenThousand(): Promise<void> {
   targets.push({ what: `guests that do not run after one pass over ${count}`, limit: 0, seen: count - ours, unit: "" });
 }
 
-function judge(): void {
+function addHostTargets(): void {
   for (const condition of ["down", "running"]) {
     const fleet = `1000 ${condition}`;
     targets.push({

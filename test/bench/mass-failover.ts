@@ -12,7 +12,7 @@ import { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { agentOf } from "../support/fleet/moving-fleet.ts";
 import { overlapMs, type RunRecord } from "../support/fleet/run-record.ts";
-import { middle } from "./fleet-figures.ts";
+import { median } from "./fleet-figures.ts";
 import { clusterDaemons, corosyncConf, debianTokenMs, fenceResource, pacemakerPackages } from "./fleet-pacemaker.ts";
 import { install } from "./fleet-peers.ts";
 import { markdown } from "./markdown.ts";
@@ -40,7 +40,7 @@ export async function benchMassFailover(count: number, rounds: number): Promise<
     process.stderr.write(`round ${round + 1}, Pacemaker: ${seconds(Math.max(...(theirs[round] ?? [])))} s\n`);
   }
   const medians = (pick: (...ms: number[]) => number) =>
-    [ours, theirs].map((all) => middle(all.map((starts) => pick(...starts)))) as [number, number];
+    [ours, theirs].map((all) => median(all.map((starts) => pick(...starts)))) as [number, number];
   const cells = ([one, other]: [number, number]) => [seconds(one), seconds(other), (one / other).toFixed(2)];
   const last = medians(Math.max);
   const [isMet, isJudged] = [last[0] / last[1] <= target.ratio, count === target.guests];
@@ -81,13 +81,13 @@ async function withPacemaker(guests: readonly string[]): Promise<number[]> {
   await using fleet = await Fleet.start({ guests: guests.map((name) => ({ name })), berth: false, hook: false });
   await Promise.all(fleet.hosts.map((host) => startCluster(fleet, host)));
   const { run } = fleet.host("h2").libvirtd;
-  const says = (text: string, ...command: [string, ...string[]]) =>
+  const waitForOutput = (text: string, ...command: [string, ...string[]]) =>
     fleet.until(
       `${command[0]} says "${text}"`,
       async () => (await run(...command).catch(() => undefined))?.stdout.includes(text) === true,
       { withinMs: 120_000, everyMs: 500 },
     );
-  await says("Online: [ h1 h2 h3 ]", "crm_mon", "-1");
+  await waitForOutput("Online: [ h1 h2 h3 ]", "crm_mon", "-1");
   const create = (scope: string, xml: string) => run("cibadmin", "--create", "--scope", scope, "--xml-text", xml);
   // The guests start on h1, and stickiness keeps them there after the constraint is removed.
   await run("crm_attribute", "--type", "rsc_defaults", "--name", "resource-stickiness", "--update", "1000");

@@ -21,17 +21,17 @@ interface Setting {
   readonly rate?: string;
   readonly judged: boolean;
   /** `tls`: both Berth and virsh encrypt. `direct`: neither does. @default only Berth encrypts */
-  readonly alike?: "tls" | "direct";
+  readonly likeForLike?: "tls" | "direct";
   /** Minimum throughput relative to virsh in a like-for-like comparison. Such comparisons have no downtime target. */
-  readonly speedLeast?: number;
+  readonly speedMin?: number;
 }
 
 const settings: readonly Setting[] = [
   { title: "256 MiB, 1 Gbit/s", mib: 256, rate: "1gbit", judged: true },
   { title: "256 MiB, no limit but the processors", mib: 256, judged: false },
   { title: "1 MiB, no limit: the hand-over alone", mib: 1, judged: false },
-  { title: "256 MiB, no limit, default beside virsh --tls", mib: 256, judged: true, alike: "tls", speedLeast: 1 },
-  { title: "256 MiB, no limit, direct beside plain virsh", mib: 256, judged: true, alike: "direct", speedLeast: 0.9 },
+  { title: "256 MiB, no limit, default beside virsh --tls", mib: 256, judged: true, likeForLike: "tls", speedMin: 1 },
+  { title: "256 MiB, no limit, direct beside plain virsh", mib: 256, judged: true, likeForLike: "direct", speedMin: 0.9 },
 ];
 
 const pauseMax = 1.3;
@@ -42,13 +42,13 @@ interface Sample {
 }
 
 /** Prints the results and returns whether the targets are met. */
-export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boolean> {
+export async function benchMove(rounds: number, onlyLikeForLike: boolean): Promise<boolean> {
   const load = loadavg()[0]?.toFixed(1);
   const rows: string[][] = [];
   let isMet = true;
-  for (const setting of settings.filter(({ alike }) => alike !== undefined || !onlyAlike)) {
-    const { speedLeast = 0.8 } = setting;
-    const { ours, bare } = await takeTurns(setting, rounds);
+  for (const setting of settings.filter(({ likeForLike: alike }) => alike !== undefined || !onlyLikeForLike)) {
+    const { speedMin = 0.8 } = setting;
+    const { ours, bare } = await measureAlternately(setting, rounds);
     const row = (what: string, key: keyof Sample, target: string, holds: (ratio: number) => boolean) => {
       const [one = 0, other = 0] = [ours, bare].map((all) =>
         quantile(
@@ -60,8 +60,8 @@ export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boo
       rows.push([setting.title, what, one.toFixed(0), other.toFixed(0), (one / other).toFixed(2), verdict]);
       isMet &&= !setting.judged || holds(one / other);
     };
-    if (setting.alike === undefined) row("pause, ms", "pauseMs", `at most ${pauseMax}`, (ratio) => ratio <= pauseMax);
-    if (setting.mib > 1) row("MiB/s", "mibPerSecond", `at least ${speedLeast}`, (ratio) => ratio >= speedLeast);
+    if (setting.likeForLike === undefined) row("pause, ms", "pauseMs", `at most ${pauseMax}`, (ratio) => ratio <= pauseMax);
+    if (setting.mib > 1) row("MiB/s", "mibPerSecond", `at least ${speedMin}`, (ratio) => ratio >= speedMin);
   }
   process.stdout.write(
     markdown(["memory in use, network", "what", "berth move", "virsh migrate", "ratio", "target"], rows),
@@ -75,7 +75,7 @@ export async function benchMove(rounds: number, onlyAlike: boolean): Promise<boo
 /**
  * Alternately migrates two identical guests between the same hosts: one with Berth, and an unmanaged one with virsh.
  */
-async function takeTurns({ mib, rate, alike }: Setting, rounds: number) {
+async function measureAlternately({ mib, rate, likeForLike: alike }: Setting, rounds: number) {
   const edit = (xml: string) => withBallast(xml, mib);
   using certificates = alike === "tls" ? migrationCertificates([1, 2].map(addressOf)) : undefined;
   const transport = alike === "direct" ? "direct" : "relay";

@@ -63,7 +63,7 @@ export interface Contender {
  * Returns the median of each figure for each program. Runs are interleaved, so that background load affects all
  * programs equally. An extra first round warms the caches.
  */
-export async function measureInTurns(contenders: readonly Contender[]): Promise<Sample[]> {
+export async function measureInterleaved(contenders: readonly Contender[]): Promise<Sample[]> {
   for (const { program, runs } of contenders) if (runs > 1) await measure(program);
   const samples = contenders.map((): Sample[] => []);
   const rounds = Math.max(...contenders.map(({ runs }) => runs));

@@ -8,13 +8,13 @@ import type { Program } from "./process.ts";
 const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 
 /** The working directory of a run and its libvirt URI, which may point to the counting proxy. */
-export interface RunPlace {
-  readonly folder: string;
+export interface RunContext {
+  readonly directory: string;
   readonly uri: string;
 }
 
 /** One convergence run of Berth. */
-export function berthConverge(policy: string, { folder: directory, uri }: RunPlace): Program {
+export function berthConverge(policy: string, { directory, uri }: RunContext): Program {
   return {
     command: launcher,
     args: ["converge", "-K", policy, "--uri", `test=${uri}`, "--state-dir", join(directory, "state")],
@@ -36,7 +36,7 @@ export function cfPromises(policy: string): Program {
  * setting overrides this, and libvirt's `uri_aliases` do not match names with `:` or `/`. The benchmark therefore runs
  * a copy of the binary in which only that string is emptied. For an empty URI, libvirt uses `LIBVIRT_DEFAULT_URI`.
  */
-export function cfAgent(policy: string, { folder: directory, uri }: RunPlace): Program {
+export function cfAgent(policy: string, { directory, uri }: RunContext): Program {
   return {
     command: cfAgentWithoutUri(directory),
     args: ["-K", "-f", policy],
@@ -56,12 +56,12 @@ function cfAgentWithoutUri(directory: string): string {
 }
 
 /** The cheapest use of virsh: one process that lists all guests. */
-export function virshList({ uri }: RunPlace): Program {
+export function virshList({ uri }: RunContext): Program {
   return { command: "/usr/bin/virsh", args: ["-q", "-c", uri, "list", "--all"] };
 }
 
 /** Queries the state of each guest in one virsh process, as a shell script would. */
-export function virshStates(fleet: Fleet, { uri }: RunPlace): Program {
-  const asks = Array.from({ length: fleet.count }, (_, index) => `domstate ${guestName(index)}`).join("; ");
-  return { command: "/usr/bin/virsh", args: ["-q", "-c", uri, asks] };
+export function virshStates(fleet: Fleet, { uri }: RunContext): Program {
+  const commands = Array.from({ length: fleet.count }, (_, index) => `domstate ${guestName(index)}`).join("; ");
+  return { command: "/usr/bin/virsh", args: ["-q", "-c", uri, commands] };
 }

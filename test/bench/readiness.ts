@@ -75,9 +75,9 @@ async function measureIdle(uri: string, directory: string, blocked: number): Pro
 
 function definition(path: string): string {
   const image = `<disk type='file' device='disk'><source file='${path}'/><target dev='vda'/></disk>`;
-  const card = "<interface type='direct'><source dev='lo'/></interface>";
+  const nic = "<interface type='direct'><source dev='lo'/></interface>";
   const os = "<os><type arch='x86_64' machine='q35'>hvm</type></os>";
-  return `<domain type='qemu'>${os}<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>${image}${card}</devices></domain>`;
+  return `<domain type='qemu'>${os}<devices><emulator>/usr/bin/qemu-system-x86_64</emulator>${image}${nic}</devices></domain>`;
 }
 
 /** Sums utime, stime, cutime and cstime, which are in hundredths of a second. See proc_pid_stat(5). */

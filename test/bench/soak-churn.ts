@@ -14,7 +14,7 @@ const backlogMax = 12;
  * backlog of register deletions, and thus the space that the store reserves, would depend on the machine's load.
  */
 const registersMax = 900;
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 
 export class Churn {
   names = 0;
@@ -31,14 +31,14 @@ export class Churn {
 
   async start(): Promise<void> {
     await this.#fleet.start(policyOf(this.#promised));
-    await this.until("the guest that stays to run", () => this.#look().running.has("stays"));
+    await this.until("the guest that stays to run", () => this.#observe().running.has("stays"));
   }
 
   /**
    * Pushes a batch of new guests. One of them has no definition in the policy, so that its state record is replicated.
    */
   async addGuests(): Promise<void> {
-    await this.#retire(() => this.#hasRoom());
+    await this.#retire(() => this.#hasCapacity());
     const own = `own-${this.names++}`;
     const step = { kind: "define-domain", domain: own, xml: domainXml(own), reason: "by hand", tag: "live" };
     await new EmbeddedHypervisor({ store: this.#fleet.first.hypervisor }).perform(step as Step);
@@ -57,12 +57,12 @@ export class Churn {
     const { hosts } = this.#fleet;
     for (const beganMs = performance.now(); !(await holds()); await delay(pollMs)) {
       for (const host of hosts) host.requireAlive();
-      if (performance.now() - beganMs > patienceMs)
+      if (performance.now() - beganMs > timeoutMs)
         throw new Error(`waited in vain for ${what}\n${hosts.map((host) => host.logTail()).join("\n\n")}`);
     }
   }
 
-  async #hasRoom(): Promise<boolean> {
+  async #hasCapacity(): Promise<boolean> {
     if (this.#promised.size >= backlogMax * this.#perPush) return false;
     const starting = [...this.#promised.values()].filter((state) => state === "create").length;
     return (await this.#fleet.first.registers()) + 2 * starting < registersMax;
@@ -70,7 +70,7 @@ export class Churn {
 
   async #retire(isEnough: () => boolean | Promise<boolean>): Promise<void> {
     const advance = async () => {
-      const { running, defined } = this.#look();
+      const { running, defined } = this.#observe();
       // A host with an outdated policy may have defined a guest after all other hosts deleted it.
       for (const name of defined) if (name !== "stays" && !this.#promised.has(name)) this.#promised.set(name, "delete");
       for (const [name, state] of this.#promised) {
@@ -94,7 +94,7 @@ export class Churn {
     await this.until(`policy ${number}`, () => this.#fleet.hosts.every((host) => host.policyNumber === number));
   }
 
-  #look() {
+  #observe() {
     const domains = this.#fleet.hosts.flatMap(({ hypervisor }) => [...hypervisor.read().domains]);
     return {
       defined: new Set(domains.map(([name]) => name)),
@@ -126,11 +126,11 @@ ${promises.join("\n")}
  * Lists the state that hosts still keep for deleted guests: registers, gossip entries, per-guest files and snapshot
  * entries.
  */
-export async function leftOvers({ hosts }: SoakFleet): Promise<readonly string[]> {
+export async function leftovers({ hosts }: SoakFleet): Promise<readonly string[]> {
   const found = hosts.map(async (host) => {
     const { claims, gossip } = JSON.parse(await host.snapshotText());
     const files = [...host.stateFiles().keys()];
-    const count = (what: string, seen: number, most: number) => (seen <= most ? [] : [`${host.name}: ${seen} ${what}`]);
+    const count = (what: string, seen: number, max: number) => (seen <= max ? [] : [`${host.name}: ${seen} ${what}`]);
     return [
       // Three registers remain: the permanent guest, its UUID, and the floor.
       ...count("registers", claims.voter.registers, 3),

@@ -52,8 +52,8 @@ export class SoakHost {
 
   start(policy: string): void {
     const config = join(this.#directory, "config.yaml");
-    const places = { state_dir: this.stateDir, run_dir: join(this.#directory, "run"), policy };
-    writeFileSync(config, JSON.stringify({ ...places, embedded: true, http_listen: "", mdns: false, pass_period: 5 }));
+    const paths = { state_dir: this.stateDir, run_dir: join(this.#directory, "run"), policy };
+    writeFileSync(config, JSON.stringify({ ...paths, embedded: true, http_listen: "", mdns: false, pass_period: 5 }));
     const env = {
       ...process.env,
       BERTH_TEST_RETENTION: String(retentionSeconds),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Churn, leftOvers } from "./soak-churn.ts";
+import { Churn, leftovers } from "./soak-churn.ts";
 import { SoakFleet } from "./soak-fleet.ts";
 
 test("leaves no state behind for 100 deleted guests, and keeps the permanent guest running", {
@@ -12,10 +12,10 @@ test("leaves no state behind for 100 deleted guests, and keeps the permanent gue
   const before = stays();
   for (let round = 0; round < 5; round += 1) await churn.addGuests();
   await expect
-    .poll(() => leftOvers(fleet), { timeout: 60_000 })
+    .poll(() => leftovers(fleet), { timeout: 60_000 })
     .toContainEqual(expect.stringMatching(/h2: \d+ state records/));
   await churn.drain();
-  await expect.poll(() => leftOvers(fleet), { timeout: 90_000, interval: 500 }).toEqual([]);
+  await expect.poll(() => leftovers(fleet), { timeout: 90_000, interval: 500 }).toEqual([]);
   const logged = fleet.hosts.flatMap((host) => [...host.log("agent"), ...host.log("dead-man")]);
   expect(stays(), logged.filter((line) => /stays|LEASE|STALLED/.test(line)).join("\n")).toEqual(before);
 });

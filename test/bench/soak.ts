@@ -7,7 +7,7 @@ import { loadavg } from "node:os";
 import { isMet, renderTargets, type Target } from "./figures.ts";
 import { markdown } from "./markdown.ts";
 import { growthPerName, type SoakSample, sum, warmUp } from "./plateau.ts";
-import { Churn, leftOvers } from "./soak-churn.ts";
+import { Churn, leftovers } from "./soak-churn.ts";
 import { SoakFleet, type SoakHost } from "./soak-fleet.ts";
 
 const namesPerPush = 20;
@@ -15,7 +15,7 @@ const namesPerPush = 20;
  * After the warm-up, the churn pauses at this interval until all deleted guests are forgotten, because a busy agent's
  * heap includes work in progress.
  */
-const roundsPerRest = 125;
+const roundsPerPause = 125;
 
 /** The limits are in bytes per guest name. Each is well below the 300 bytes of one register. */
 const gauges: readonly Gauge[] = [
@@ -55,9 +55,9 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
   const left: string[] = [];
   for (let round = 1; round <= rounds; round += 1) {
     await churn.addGuests();
-    const rests = round === rounds || (round > warmUp * rounds && round % roundsPerRest === 0);
-    if (rests) left.push(...(await rest(churn, fleet)));
-    const isRow = rests || round % (rounds / 10) === 0;
+    const pauses = round === rounds || (round > warmUp * rounds && round % roundsPerPause === 0);
+    if (pauses) left.push(...(await drainAndCheck(churn, fleet)));
+    const isRow = pauses || round % (rounds / 10) === 0;
     for (const { read, byHost } of series.filter((gauge) => isRow || round % gauge.rounds === 0))
       await Promise.all(
         byHost.map(async ({ host, samples }) => samples.push({ names: churn.names, bytes: await read(host) })),
@@ -66,7 +66,7 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
     const sizes = series.map(({ byHost }) =>
       Math.max(...byHost.map(({ samples }) => sum(Object.values(samples.at(-1)?.bytes ?? {})))),
     );
-    const state = rests ? "at rest" : "busy";
+    const state = pauses ? "at rest" : "busy";
     rows.push([
       String(churn.names),
       String(churn.pushes),
@@ -93,11 +93,11 @@ export async function benchSoak(isQuick: boolean): Promise<boolean> {
 }
 
 /** Deletes all guests and waits for their state to be removed. Returns whatever remains after the timeout. */
-async function rest(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
+async function drainAndCheck(churn: Churn, fleet: SoakFleet): Promise<readonly string[]> {
   let left: readonly string[] = [];
   const isClean = async () => {
     await churn.drain();
-    left = await leftOvers(fleet);
+    left = await leftovers(fleet);
     return left.length === 0;
   };
   await churn.until("former guests to be forgotten", isClean, 1_000).catch((error: unknown) => {

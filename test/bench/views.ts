@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { textRequest } from "../../packages/agent/src/api/socket-request.ts";
 import type { Figure, Target } from "./figures.ts";
-import { measureInTurns } from "./process.ts";
+import { measureInterleaved } from "./process.ts";
 
 const launcher = fileURLToPath(new URL("../../packages/cli/bin/berth.js", import.meta.url));
 const conditions = ["all well", "half silent", "none runs", "all twice"];
@@ -21,7 +21,7 @@ export async function measureViews(
   const figures: Figure[] = [];
   for (const condition of conditions) figures.push(...(await measureCondition(directory, condition, runs)));
   const slowest = (programs: readonly string[]) =>
-    Math.max(...figures.filter(({ program }) => programs.includes(program)).map((one) => one.wallSeconds * 1000));
+    Math.max(...figures.filter(({ program }) => programs.includes(program)).map((figure) => figure.wallSeconds * 1000));
   const targets = [
     { what: "berth status, 50 hosts and 2,000 guests", limit: 1000, seen: slowest(["berth status"]), unit: "ms" },
     { what: "the slowest view of their page", limit: 100, seen: slowest(pages), unit: "ms" },
@@ -31,12 +31,12 @@ export async function measureViews(
 
 /** Measures `berth status` and the status page against a running agent. */
 export async function viewTargetsOf(socketPath: string, fleet: string): Promise<readonly Target[]> {
-  const [status] = await measureInTurns([
+  const [status] = await measureInterleaved([
     { program: { command: launcher, args: ["status", "--socket", socketPath] }, runs: 7 },
   ]);
   return [
     { what: `berth status, ${fleet}`, limit: 1000, seen: (status?.wallSeconds ?? Number.NaN) * 1000, unit: "ms" },
-    { what: `the page, ${fleet}`, limit: 100, seen: (await answerSeconds(socketPath, "/")) * 1000, unit: "ms" },
+    { what: `the page, ${fleet}`, limit: 100, seen: (await responseSeconds(socketPath, "/")) * 1000, unit: "ms" },
   ];
 }
 
@@ -53,12 +53,12 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
     const common = { fleet, guests: 2_000 };
     for (const path of [...pages, "/v1/status", "/metrics"]) {
       const before = await cpuSecondsOf(agent);
-      const wallSeconds = await answerSeconds(socketPath, path);
+      const wallSeconds = await responseSeconds(socketPath, path);
       const cpuSeconds = ((await cpuSecondsOf(agent)) - before) / requests;
       figures.push({ ...common, program: path, wallSeconds, cpuSeconds, peakMib: 0, runs: requests });
     }
     const program = { command: launcher, args: ["status", "--socket", socketPath] };
-    const samples = await measureInTurns([{ program, runs }]);
+    const samples = await measureInterleaved([{ program, runs }]);
     return [...figures, ...samples.map((sample) => ({ ...common, ...sample, program: "berth status", runs }))];
   } finally {
     agent.kill();
@@ -66,7 +66,7 @@ async function measureCondition(parent: string, fleet: string, runs: number): Pr
 }
 
 /** Returns the median time from a request to the last byte of its response. */
-async function answerSeconds(socketPath: string, path: string): Promise<number> {
+async function responseSeconds(socketPath: string, path: string): Promise<number> {
   const times: number[] = [];
   while (times.length < requests) {
     const began = performance.now();

@@ -24,7 +24,7 @@ export class Conditions {
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet;
-    this.#noteFences();
+    this.#recordFences();
     this.#sample();
     this.#timer = setInterval(() => this.#sample(), sampleMs);
   }
@@ -43,7 +43,7 @@ export class Conditions {
 
   end(): HostCondition[] {
     clearInterval(this.#timer);
-    this.#noteFences();
+    this.#recordFences();
     const { length } = this.#fleet.hosts;
     return this.#samples.map(({ voters, ...sample }) => ({
       ...sample,
@@ -55,7 +55,7 @@ export class Conditions {
    * Records the hosts that a single voter has fenced. Such a host has one vote fewer for the rest of its incarnation,
    * and only its own log shows this.
    */
-  #noteFences(): void {
+  #recordFences(): void {
     for (const host of this.#fleet.hosts) {
       const log = readFileSync(host.daemon("agent").logFile, "utf8");
       if (log.lastIndexOf("FENCED_BY_ONE") > log.lastIndexOf("REINCARNATED")) this.#fencedByOne.add(host.name);
@@ -65,7 +65,7 @@ export class Conditions {
   #sample(): void {
     const { hosts, fabric, promises } = this.#fleet;
     const atMs = nowMs();
-    const voters = hosts.filter((host) => this.#isAnswering(host));
+    const voters = hosts.filter((host) => this.#isResponsive(host));
     const isCut = (a: FleetHost, b: FleetHost) => fabric.cuts.some(({ from, to }) => from === a.name && to === b.name);
     for (const host of hosts) {
       const reached = voters.filter((voter) => !isCut(host, voter) && !isCut(voter, host));
@@ -81,7 +81,7 @@ export class Conditions {
     }
   }
 
-  #isAnswering(host: FleetHost): boolean {
+  #isResponsive(host: FleetHost): boolean {
     const agent = host.isAwake ? host.runningDaemon("agent") : undefined;
     if (agent === undefined || agent.killed || this.#restarting.get(host) === agent) return false;
     if (!this.#started.has(agent) && !agent.log().includes("AGENT_STARTED")) return false;

@@ -63,13 +63,13 @@ export class DataChanges {
    * because the guarantee applies from then on.
    * @returns a description of the change
    */
-  async begin({ seed, number, boundMs }: EpisodeInit, struck: FleetHost | undefined): Promise<string> {
+  async begin({ seed, number, boundMs }: EpisodeInit, target: FleetHost | undefined): Promise<string> {
     const fleet = this.#fleet;
     // Use a separate random stream, so that an episode has the same faults with and without these changes.
     const choice = new SeededChoice(seed + 2, number);
     const record = await fleet.recorder.look(nowMs());
-    const there = fleet.guests.filter((guest) => executingOn(record, guest).includes(struck?.name ?? ""));
-    const guest = choice.of(there.length > 0 ? there : fleet.guests);
+    const onTarget = fleet.guests.filter((guest) => executingOn(record, guest).includes(target?.name ?? ""));
+    const guest = choice.of(onTarget.length > 0 ? onTarget : fleet.guests);
     const owner = await fleet.ownerOf(guest);
     const kind = choice.of(["snapshot", "disk move"] as const);
     const path = await this.#change(kind, guest, owner, `${guest}-${number}`, boundMs);
@@ -77,7 +77,7 @@ export class DataChanges {
     const unfit = others.length === 0 ? undefined : choice.of(others);
     const obstacle = choice.of(["stale copy", "no medium", "none"] as const);
     if (unfit === undefined || obstacle === "none") return `${kind} of ${guest}`;
-    if (obstacle === "stale copy") await this.#hide(guest, path, unfit);
+    if (obstacle === "stale copy") await this.#mountStaleCopy(guest, path, unfit);
     else {
       rmSync(unfit.disk(mediumOf(guest)));
       this.#undo.push(() => makeMedium(unfit, guest));
@@ -126,7 +126,7 @@ export class DataChanges {
    * Bind-mounts a stale copy over the disk on one host, as if its shared storage were not mounted. A power cut removes
    * the mount.
    */
-  async #hide(guest: string, path: string, host: FleetHost): Promise<void> {
+  async #mountStaleCopy(guest: string, path: string, host: FleetHost): Promise<void> {
     const copy = `${path}.stale`;
     await run("cp", ["--sparse=always", path, copy]);
     this.#remember(guest, copy);

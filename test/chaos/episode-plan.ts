@@ -5,7 +5,7 @@ import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import type { Fault } from "./fault.ts";
 import { hostFaults } from "./host-faults.ts";
 import { networkFaults } from "./network-faults.ts";
-import { peopleFaults } from "./people-faults.ts";
+import { operatorFaults } from "./people-faults.ts";
 import { resourceFaults } from "./resource-faults.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 
@@ -39,43 +39,43 @@ export function planEpisode(
   busiestFirst: readonly FleetHost[],
 ): { plan: PlannedFault[]; choice: SeededChoice } {
   const choice = new SeededChoice(seed, number);
-  const lottery = everyFault(fleet, clock).flatMap((fault) => Array<Fault>(fault.weight).fill(fault));
+  const weighted = allFaults(fleet, clock).flatMap((fault) => Array<Fault>(fault.weight).fill(fault));
   const plan: PlannedFault[] = [];
   const wanted = choice.of([1, 1, 2, 2, 3]);
   for (let attempt = 0; plan.length < wanted && attempt < 20; attempt += 1) {
-    const fault = choice.of(lottery);
+    const fault = choice.of(weighted);
     const host = choice.next() < 0.5 ? choice.of(busiestFirst.slice(0, 1)) : choice.of(busiestFirst);
     const [minimum, maximum] = fault.lasts;
     const planned = { fault, host, afterMs: choice.between(0, 3_000), lastsMs: choice.between(minimum, maximum) };
-    if (plan.every((other) => goTogether(other, planned))) plan.push(planned);
+    if (plan.every((other) => areCompatible(other, planned))) plan.push(planned);
   }
   return { plan: plan.sort((a, b) => a.afterMs - b.afterMs), choice };
 }
 
-function everyFault(fleet: Fleet, clock: boolean): readonly Fault[] {
+function allFaults(fleet: Fleet, clock: boolean): readonly Fault[] {
   const long = grantMs(fleet.profile);
   const durations = { long, short: [200, long], any: [200, 3 * long] } as const;
   return [
     ...hostFaults(durations),
     ...networkFaults(durations),
-    ...peopleFaults(durations, clock),
+    ...operatorFaults(durations, clock),
     ...resourceFaults(durations),
   ];
 }
 
-const alone: readonly string[] = ["disk of the voter lost", "all agents restarted in turn"];
+const exclusiveFaults: readonly string[] = ["disk of the voter lost", "all agents restarted in turn"];
 
 /**
  * Whether two faults may be in the same episode. There is at most one network fault, and a power or dead-man fault is
  * the only fault on its host.
  */
-function goTogether(one: PlannedFault, other: PlannedFault): boolean {
+function areCompatible(one: PlannedFault, other: PlannedFault): boolean {
   const touched = [one.fault.touches, other.fault.touches] as const;
   const once: readonly string[] = ["network", "policy", "clock"];
   if (touched[0] === touched[1] && (once.includes(touched[0]) || one.host === other.host)) return false;
   // These faults run alone. Otherwise two of three votes could be lost permanently, or a rolling restart could wait for
   // a host that is down.
-  if ([one, other].some(({ fault }) => alone.includes(fault.name))) return false;
+  if ([one, other].some(({ fault }) => exclusiveFaults.includes(fault.name))) return false;
   // A known limit, which the status reports: if both the agent and the dead-man are out of action and there is no
   // watchdog device, nothing stops the guest.
   if (touched.includes("dead-man") && touched.includes("network")) return false;

@@ -19,7 +19,7 @@ import { Conditions } from "./conditions.ts";
 import { controlOf } from "./control-guests.ts";
 import type { DataChanges } from "./data-changes.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
-import type { FaultScene } from "./fault.ts";
+import type { FaultContext } from "./fault.ts";
 import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
 import { whileGuestsMove } from "./moves-meanwhile.ts";
 import { type Outage, outagesOf } from "./outages.ts";
@@ -31,7 +31,7 @@ export interface EpisodeReport {
   readonly sinceMs: number;
   readonly overlaps: readonly Overlap[];
   /** Overlaps that a manual action caused by bypassing the libvirt hook, and that ended within the allowed time. */
-  readonly overlapsByHand: readonly Overlap[];
+  readonly manualOverlaps: readonly Overlap[];
   /**
    * Time from the end of the last fault until every guest was on exactly one host. Undefined if that exceeded the
    * bound.
@@ -60,48 +60,48 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   const notes: string[] = [];
   const planned = plan.map(describePlanned);
   if (data !== undefined)
-    await withoutError(problems, async () => planned.unshift(await data.begin(init, plan[0]?.host)));
+    await collectError(problems, async () => planned.unshift(await data.begin(init, plan[0]?.host)));
   const strayBefore = fleet.diskFaults();
   const sinceMs = nowMs();
   const note = (text: string) => notes.push(`${(nowMs() - sinceMs).toFixed(0)} ms ${text}`);
   const conditions = new Conditions(fleet);
   const powerCuts = new Map<string, number>();
-  const handActs: HandAct[] = [];
-  const sceneOf = ({ host }: PlannedFault): FaultScene => {
-    const pastHook = (guest: string) => handActs.push({ guest, host: host.name, atMs: nowMs() });
-    return { fleet, host, choice, note, pastHook, restartAgent: (each) => conditions.restartAgent(each) };
+  const manualActions: ManualAction[] = [];
+  const contextOf = ({ host }: PlannedFault): FaultContext => {
+    const pastHook = (guest: string) => manualActions.push({ guest, host: host.name, atMs: nowMs() });
+    return { fleet, host, choice, note, recordHookBypass: pastHook, restartAgent: (each) => conditions.restartAgent(each) };
   };
   const faults = Promise.all(
-    plan.map((each) => withoutError(problems, () => stage(each, sceneOf(each), powerCuts, conditions))),
+    plan.map((each) => collectError(problems, () => injectFault(each, contextOf(each), powerCuts, conditions))),
   );
   const supervisor = superviseLibvirtds(fleet, faults, note);
-  if (init.moves) await withoutError(problems, () => whileGuestsMove(fleet, faults, init, note));
+  if (init.moves) await collectError(problems, () => whileGuestsMove(fleet, faults, init, note));
   await faults;
-  if (data !== undefined) await withoutError(problems, () => data.end());
+  if (data !== undefined) await collectError(problems, () => data.end());
   const healedMs = nowMs();
-  problems.push(...(await reviveDaemons(fleet)));
-  const settled = await withoutError(problems, () =>
+  problems.push(...(await restartExitedDaemons(fleet)));
+  const settled = await collectError(problems, () =>
     fleet.settled(fleet.guests, { withinMs: boundMs, steadyMs: 1_000 }),
   );
   // A fenced host cleans up before it rejoins, and the next episode needs all hosts back.
-  problems.push(...(await reviveDaemons(fleet)));
-  const calm = await withoutError(problems, () => fleet.calm(fleet.guests, boundMs));
-  await withoutError(problems, () => supervisor.stop());
-  const now = calm ? await fleet.incarnations() : before;
+  problems.push(...(await restartExitedDaemons(fleet)));
+  const isSteady = await collectError(problems, () => fleet.calm(fleet.guests, boundMs));
+  await collectError(problems, () => supervisor.stop());
+  const now = isSteady ? await fleet.incarnations() : before;
   const fenced = fleet.hosts.map(({ name }) => name).filter((name) => now.get(name) !== before.get(name));
   const record = await fleet.recorder.look(sinceMs);
-  const figures = figuresOf({ record, powerCuts, handActs, handMaxMs: fleet.profile.stopMs, sinceMs });
+  const figures = figuresOf({ record, powerCuts, manualActions, stopMs: fleet.profile.stopMs, sinceMs });
   const outages = outagesOf({ record, sinceMs, profile: fleet.profile, conditions: conditions.end(), fenced });
   problems.push(
     ...figures.overlaps.map((o) => `OVERLAP ${o.guest} on ${o.hosts.join(" and ")}: ${o.ms.toFixed(1)} ms`),
   );
   // Stray writes are expected from a copy that was started manually, bypassing the hook.
-  const isByHand = (fault: string) => handActs.some(({ guest }) => fault.startsWith(`${guest}: `));
-  const strays = fleet.diskFaults().filter((fault) => !strayBefore.includes(fault) && !isByHand(fault));
+  const isManual = (fault: string) => manualActions.some(({ guest }) => fault.startsWith(`${guest}: `));
+  const strays = fleet.diskFaults().filter((fault) => !strayBefore.includes(fault) && !isManual(fault));
   problems.push(...strays.map((fault) => `WRITE ${fault}`));
-  if (data !== undefined && calm) {
+  if (data !== undefined && isSteady) {
     const lost = await data.faults().catch((error: unknown) => [String(error)]);
-    problems.push(...lost.filter((fault) => !isByHand(fault)).map((fault) => `DATA ${fault}`));
+    problems.push(...lost.filter((fault) => !isManual(fault)).map((fault) => `DATA ${fault}`));
   }
   for (const { kind, what, atMs, cause } of outages) {
     const text = `${(atMs - sinceMs).toFixed(0)} ms ${kind} of ${what}`;
@@ -111,8 +111,8 @@ export async function runEpisode(fleet: Fleet, init: EpisodeInit, data?: DataCha
   notes.sort((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
   const times = fleet.guests.map((guest) => timeToExactlyOne(record, guest, healedMs));
   const isEach = times.every((time) => time !== undefined);
-  const settledMs = settled && calm && isEach ? Math.max(0, ...times) : undefined;
-  if (settled && calm && !isEach) problems.push(`not on exactly one host after calm:\n${fleet.describe(record)}`);
+  const settledMs = settled && isSteady && isEach ? Math.max(0, ...times) : undefined;
+  if (settled && isSteady && !isEach) problems.push(`not on exactly one host after calm:\n${fleet.describe(record)}`);
   return { number, plan: planned.join(" + "), sinceMs, settledMs, ...figures, outages, problems, notes };
 }
 
@@ -123,36 +123,36 @@ async function busiestFirst(fleet: Fleet): Promise<readonly FleetHost[]> {
   return [...fleet.hosts].sort((a, b) => load(b) - load(a) || (a.name < b.name ? -1 : 1));
 }
 
-async function stage(
+async function injectFault(
   planned: PlannedFault,
-  scene: FaultScene,
+  context: FaultContext,
   powerCuts: Map<string, number>,
   conditions: Conditions,
 ): Promise<void> {
   const { fault, host, afterMs, lastsMs } = planned;
-  await scene.fleet.pass(afterMs);
-  scene.note(`${host.name}: ${fault.name}`);
+  await context.fleet.pass(afterMs);
+  context.note(`${host.name}: ${fault.name}`);
   if (fault.touches === "power") powerCuts.set(host.name, nowMs());
   await conditions.during(host, fault, async () => {
-    await fault.begin(scene);
-    await scene.fleet.pass(lastsMs);
-    await fault.end(scene);
+    await fault.begin(context);
+    await context.fleet.pass(lastsMs);
+    await fault.end(context);
   });
-  scene.note(`${host.name}: ${fault.name} is over`);
+  context.note(`${host.name}: ${fault.name} is over`);
 }
 
 function figuresOf(
-  scene: Scene,
+  context: EpisodeObservation,
 ): Omit<EpisodeReport, "number" | "plan" | "sinceMs" | "settledMs" | "outages" | "problems" | "notes"> {
-  const { record, sinceMs, powerCuts } = scene;
+  const { record, sinceMs, powerCuts } = context;
   const moves = handOversOf(record.spans).filter(({ firstMs }) => firstMs >= sinceMs);
   const overlaps = overlapsOf(record.spans, sinceMs);
   const migrated = (name: string) =>
     record.events.filter(({ event, detail }) => event === name && detail === "migrated");
   return {
     moves: { begun: migrated("started").length, completed: migrated("stopped").length },
-    overlaps: overlaps.filter((overlap) => !isByHand(overlap, scene)),
-    overlapsByHand: overlaps.filter((overlap) => isByHand(overlap, scene)),
+    overlaps: overlaps.filter((overlap) => !isManual(overlap, context)),
+    manualOverlaps: overlaps.filter((overlap) => isManual(overlap, context)),
     failoversMs: moves.map(({ lastMs, firstMs }) => firstMs - lastMs),
     afterPowerCutMs: moves.flatMap(({ from, firstMs }) => {
       const cutMs = powerCuts.get(from);
@@ -169,7 +169,7 @@ function describePlanned({ fault, host, afterMs, lastsMs }: PlannedFault): strin
 }
 
 /** Restarts daemons that exited unexpectedly, as an init system would, and reports each exit as a problem. */
-async function reviveDaemons(fleet: Fleet): Promise<readonly string[]> {
+async function restartExitedDaemons(fleet: Fleet): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const host of fleet.hosts) {
     for (const daemon of ["dead-man", "agent"] as const) {
@@ -181,7 +181,7 @@ async function reviveDaemons(fleet: Fleet): Promise<readonly string[]> {
   return problems;
 }
 
-async function withoutError(problems: string[], run: () => Promise<unknown>): Promise<boolean> {
+async function collectError(problems: string[], run: () => Promise<unknown>): Promise<boolean> {
   try {
     await run();
     return true;
@@ -192,18 +192,18 @@ async function withoutError(problems: string[], run: () => Promise<unknown>): Pr
 }
 
 /** A manual start or resume of a guest on a host. */
-interface HandAct {
+interface ManualAction {
   readonly guest: string;
   readonly host: string;
   readonly atMs: number;
 }
 
-interface Scene {
+interface EpisodeObservation {
   readonly record: RunRecord;
   readonly powerCuts: ReadonlyMap<string, number>;
-  readonly handActs: readonly HandAct[];
+  readonly manualActions: readonly ManualAction[];
   /** The protocol's K: the time within which the dead-man suspends or kills a guest that executes without a lease. */
-  readonly handMaxMs: number;
+  readonly stopMs: number;
   readonly sinceMs: number;
 }
 
@@ -211,8 +211,8 @@ interface Scene {
  * Whether an overlap is explained by a manual action: it involves that guest and host, begins after the action, and
  * ends within K of it.
  */
-function isByHand({ guest, hosts, fromMs, ms }: Overlap, { handActs, handMaxMs }: Scene): boolean {
-  return handActs.some((act) => {
-    return act.guest === guest && hosts.includes(act.host) && fromMs >= act.atMs && fromMs + ms <= act.atMs + handMaxMs;
+function isManual({ guest, hosts, fromMs, ms }: Overlap, { manualActions, stopMs }: EpisodeObservation): boolean {
+  return manualActions.some((action) => {
+    return action.guest === guest && hosts.includes(action.host) && fromMs >= action.atMs && fromMs + ms <= action.atMs + stopMs;
   });
 }

@@ -3,7 +3,7 @@ import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import type { SeededChoice } from "./seeded-choice.ts";
 
-export interface FaultScene {
+export interface FaultContext {
   readonly fleet: Fleet;
   /** The host that the fault targets. */
   readonly host: FleetHost;
@@ -14,7 +14,7 @@ export interface FaultScene {
    * Declares that this guest is about to be started or resumed manually on the fault's host, bypassing the libvirt
    * hook.
    */
-  pastHook(guest: string): void;
+  recordHookBypass(guest: string): void;
   /** Restarts an agent gracefully, which must not pause the host's guests. */
   restartAgent(host: FleetHost): Promise<void>;
 }
@@ -39,8 +39,8 @@ export interface Fault {
     | "load";
   /** Range of the duration in milliseconds, sampled uniformly. */
   readonly lasts: readonly [minimum: number, maximum: number];
-  begin(scene: FaultScene): Promise<void>;
-  end(scene: FaultScene): Promise<void>;
+  begin(context: FaultContext): Promise<void>;
+  end(context: FaultContext): Promise<void>;
 }
 
 /** Fault durations in milliseconds, scaled to the fleet's timing profile. */
@@ -54,15 +54,15 @@ export interface Durations {
 }
 
 /** The `end` of a fault that needs no cleanup. */
-export const nothing = async (): Promise<void> => {};
+export const noCleanup = async (): Promise<void> => {};
 
 export type Undo = () => Promise<void>;
 
-export function undoable(fault: Omit<Fault, "begin" | "end">, begin: (scene: FaultScene) => Promise<Undo>): Fault {
+export function undoable(fault: Omit<Fault, "begin" | "end">, begin: (context: FaultContext) => Promise<Undo>): Fault {
   const undos = new Map<FleetHost, Undo>();
   return {
     ...fault,
-    begin: async (scene) => void undos.set(scene.host, await begin(scene)),
+    begin: async (context) => void undos.set(context.host, await begin(context)),
     end: async ({ host }) => undos.get(host)?.(),
   };
 }

@@ -1,7 +1,7 @@
 /** Faults of a host and of its processes. */
 import { nowMs } from "../support/fleet/recorder.ts";
 import { boot, controlOf } from "./control-guests.ts";
-import { type Durations, type Fault, type FaultScene, nothing, type Undo, undoable } from "./fault.ts";
+import { type Durations, type Fault, type FaultContext, noCleanup, type Undo, undoable } from "./fault.ts";
 
 export function hostFaults(durations: Durations): readonly Fault[] {
   return [
@@ -48,7 +48,7 @@ function agentFaults({ any }: Durations): readonly Fault[] {
     {
       ...{ name: "agent restarted", weight: 2, touches: "agent", lasts: [0, 0] },
       begin: ({ host, restartAgent }) => restartAgent(host),
-      end: nothing,
+      end: noCleanup,
     },
     {
       ...{ name: "agent stopped", weight: 3, touches: "agent", lasts: any },
@@ -73,7 +73,7 @@ function agentFaults({ any }: Durations): readonly Fault[] {
           });
         }
       },
-      end: nothing,
+      end: noCleanup,
     },
   ];
 }
@@ -113,7 +113,7 @@ function libvirtFaults({ any, short }: Durations): readonly Fault[] {
  * Stops all QEMU processes of a host from one shell, so that the guests stop together with the control guest. Guests
  * may start or exit concurrently.
  */
-async function stopEveryGuest({ host, fleet }: FaultScene): Promise<Undo> {
+async function stopEveryGuest({ host, fleet }: FaultContext): Promise<Undo> {
   const files = [...fleet.guests, controlOf(host.name)].map((guest) => `/run/libvirt/qemu/${guest}.pid`);
   const stop = 'pids=$(grep -hs . "$@"); kill -STOP $pids; echo $pids';
   const { stdout } = await host.libvirtd.run("sh", "-c", stop, "sh", ...files);

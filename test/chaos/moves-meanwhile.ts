@@ -17,7 +17,7 @@ export async function whileGuestsMove(
   const over = new AbortController();
   // Use a separate random stream, so that an episode has the same faults with and without migrations.
   await Promise.all([
-    askForMoves(fleet, new SeededChoice(seed + 1, number), over.signal, note),
+    requestMoves(fleet, new SeededChoice(seed + 1, number), over.signal, note),
     faults.finally(() => over.abort()),
   ]);
   await movesEnded(fleet, boundMs);
@@ -26,7 +26,7 @@ export async function whileGuestsMove(
 /**
  * Requests a migration about once a second until `over` aborts. The bandwidth varies, so that faults hit every phase.
  */
-async function askForMoves(
+async function requestMoves(
   fleet: Fleet,
   choice: SeededChoice,
   over: AbortSignal,

@@ -1,7 +1,7 @@
 import { between } from "../support/fleet/fabric.ts";
 import type { Fleet } from "../support/fleet/fleet.ts";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
-import { type Durations, type Fault, nothing } from "./fault.ts";
+import { type Durations, type Fault, noCleanup } from "./fault.ts";
 
 /** Network faults: one-way and two-way partitions, packet loss, a flapping link, and a total outage. */
 export function networkFaults({ long, any }: Durations): readonly Fault[] {
@@ -48,7 +48,7 @@ export function networkFaults({ long, any }: Durations): readonly Fault[] {
           await f.pass(choice.between(50, 1_500));
         }
       },
-      end: nothing,
+      end: noCleanup,
     },
   ];
 }

@@ -5,10 +5,10 @@ import { type HostCondition, outagesOf } from "./outages.ts";
 
 const nowMs = 60_000;
 
-interface Story {
+interface Scenario {
   /** Intervals in which `g1` executed, by default on h1. An interval that ends at `nowMs` is still open. */
   readonly runs: readonly (readonly [fromMs: number, toMs: number, host?: string])[];
-  readonly control?: Story["runs"];
+  readonly control?: Scenario["runs"];
   readonly processes?: readonly Omit<ProcessLife, "guest">[];
   readonly events?: readonly Omit<LifecycleRecord, "guest" | "host">[];
   readonly condition?: (atMs: number) => Partial<HostCondition>;
@@ -16,14 +16,14 @@ interface Story {
   readonly gap?: readonly [fromMs: number, toMs: number];
 }
 
-function causes({ runs, control = [[0, nowMs]], processes, events = [], condition = () => ({}), gap = [0, 0] }: Story) {
-  const spansOf = (guest: string, each: Story["runs"]) =>
+function causes({ runs, control = [[0, nowMs]], processes, events = [], condition = () => ({}), gap = [0, 0] }: Scenario) {
+  const spansOf = (guest: string, each: Scenario["runs"]) =>
     each.map(([fromMs, toMs, host = "h1"]) => ({ guest, host, fromMs, toMs, ticks: 1, open: toMs === nowMs }));
   const record = {
     nowMs,
     lagMaxMs: 0,
     spans: [...spansOf("g1", runs), ...spansOf("ctl-h1", control)],
-    processes: (processes ?? [{ host: "h1", openMs: 0 }]).map((life) => ({ ...life, guest: "g1" })),
+    processes: (processes ?? [{ host: "h1", openMs: 0 }]).map((lifetime) => ({ ...lifetime, guest: "g1" })),
     events: events.map((event) => ({ ...event, guest: "g1", host: "h1" })),
   };
   const conditions = Array.from({ length: nowMs / 50 }, (_, index) => index * 50)
@@ -35,8 +35,8 @@ function causes({ runs, control = [[0, nowMs]], processes, events = [], conditio
   return outages.filter(({ what }) => what.startsWith("g1")).map(({ kind, cause }) => `${kind}: ${cause ?? "none"}`);
 }
 
-const cutOff = (fromMs: number, toMs: number) => (atMs: number) => ({ hasQuorum: atMs < fromMs || atMs > toMs });
-const pausedUntil = (toMs: number): Story => ({
+const partitioned = (fromMs: number, toMs: number) => (atMs: number) => ({ hasQuorum: atMs < fromMs || atMs > toMs });
+const pausedUntil = (toMs: number): Scenario => ({
   runs: [
     [0, 13_500],
     [toMs, nowMs],
@@ -45,19 +45,19 @@ const pausedUntil = (toMs: number): Story => ({
 });
 
 test("excuses a pause only by a quorum loss that was long enough to expire the lease", () => {
-  expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
-  expect(causes({ ...pausedUntil(17_000), condition: cutOff(10_000, 10_500) })).toEqual(["pause: none"]);
+  expect(causes({ ...pausedUntil(17_000), condition: partitioned(10_000, 16_000) })).toEqual(["pause: no quorum"]);
+  expect(causes({ ...pausedUntil(17_000), condition: partitioned(10_000, 10_500) })).toEqual(["pause: none"]);
   expect(causes({ ...pausedUntil(17_000), condition: () => ({ faults: ["state disk"] }) })).toEqual(["pause: none"]);
 });
 
 test("neither hides nor invents a quorum loss when samples are missing", () => {
-  const story: Story = { ...pausedUntil(17_000), gap: [12_000, 15_000] };
-  expect(causes({ ...story, condition: cutOff(10_000, 16_000) })).toEqual(["pause: no quorum"]);
-  expect(causes(story)).toEqual(["pause: none"]);
+  const scenario: Scenario = { ...pausedUntil(17_000), gap: [12_000, 15_000] };
+  expect(causes({ ...scenario, condition: partitioned(10_000, 16_000) })).toEqual(["pause: no quorum"]);
+  expect(causes(scenario)).toEqual(["pause: none"]);
 });
 
 test("does not excuse a pause that continues after the quorum is back", () => {
-  expect(causes({ ...pausedUntil(40_000), condition: cutOff(10_000, 16_000) })).toEqual(["pause: none"]);
+  expect(causes({ ...pausedUntil(40_000), condition: partitioned(10_000, 16_000) })).toEqual(["pause: none"]);
 });
 
 test("excuses a stall that the control guest shares, but not a longer stall or a suspend", () => {
@@ -68,7 +68,7 @@ test("excuses a stall that the control guest shares, but not a longer stall or a
 });
 
 test("treats a stall as shared even if the control guest ticks briefly during it", () => {
-  const runningUntil = (toMs: number): Story["runs"] => [
+  const runningUntil = (toMs: number): Scenario["runs"] => [
     [0, 13_500],
     [14_500, toMs],
     [17_000, nowMs],
@@ -79,7 +79,7 @@ test("treats a stall as shared even if the control guest ticks briefly during it
 });
 
 test("excuses a termination followed by a boot elsewhere only if policy required it", () => {
-  const restarted: Story = {
+  const restarted: Scenario = {
     runs: [
       [0, 10_000],
       [12_000, nowMs, "h2"],
@@ -94,7 +94,7 @@ test("excuses a termination followed by a boot elsewhere only if policy required
 });
 
 test("does not excuse the termination of a migrated copy unless the handover was interrupted", () => {
-  const dropped: Story = {
+  const dropped: Scenario = {
     runs: [[0, 10_000]],
     processes: [
       { host: "h1", openMs: 0, closeMs: 10_200 },
@@ -103,7 +103,7 @@ test("does not excuse the termination of a migrated copy unless the handover was
     events: [{ event: "stopped", detail: "migrated", atMs: 10_210 }],
   };
   expect(causes(dropped)).toEqual(["end: migration", "end: none"]);
-  expect(causes({ ...dropped, condition: cutOff(10_000, 17_000) })).toContain("end: interrupted handover");
+  expect(causes({ ...dropped, condition: partitioned(10_000, 17_000) })).toContain("end: interrupted handover");
 });
 
 test.each(["libvirtd", "load"] as const)(
@@ -113,7 +113,7 @@ test.each(["libvirtd", "load"] as const)(
       causes({
         runs: [[0, 14_000]],
         processes: [{ host: "h1", openMs: 0, closeMs }],
-        condition: (atMs) => ({ ...cutOff(10_000, 25_000)(atMs), faults }),
+        condition: (atMs) => ({ ...partitioned(10_000, 25_000)(atMs), faults }),
       }).at(-1);
     expect(killedAt(14_600)).toBe("end: none");
     expect(killedAt(19_500)).toBe("end: frozen with its locks");

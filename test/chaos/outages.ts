@@ -18,7 +18,7 @@ export interface HostCondition {
   readonly unwanted: readonly string[];
 }
 
-export interface OutageScene {
+export interface OutageInput {
   readonly record: RunRecord;
   readonly sinceMs: number;
   readonly profile: Profile;
@@ -38,7 +38,7 @@ export interface Outage {
 /** A restored link carries a lease renewal within this time plus one renewal period. */
 const reconnectMs = 1_000;
 /** Tolerance between two observations of the same event on a busy machine. */
-const sameMomentMs = 500;
+const toleranceMs = 500;
 /** Maximum delay between a cause and its effect, such as a policy reload, a shutdown timeout or a destroy. */
 const reactionMs = 5_000;
 /** Maximum time from the return of the quorum until a guest resumes, allowing for one failed attempt. */
@@ -46,85 +46,85 @@ const resumeMs = 8_000;
 /** How long a frozen guest is spared although it holds disk locks that a new owner needs. */
 const frozenWithLocksMs = 5_000;
 
-export function outagesOf(scene: OutageScene): Outage[] {
-  const { record, sinceMs } = scene;
+export function outagesOf(input: OutageInput): Outage[] {
+  const { record, sinceMs } = input;
   const pauses = record.spans.flatMap((span): Outage[] => {
-    const life = record.processes.find((each) => isSpanOf(span, each));
+    const lifetime = record.processes.find((each) => isSpanOf(span, each));
     const nextMs = record.spans.find((next) => isSame(next, span) && next.fromMs > span.toMs)?.fromMs ?? record.nowMs;
-    const untilMs = Math.min(nextMs, life?.closeMs ?? nextMs);
-    const isEnd = untilMs === life?.closeMs && untilMs - span.toMs < sameMomentMs;
+    const untilMs = Math.min(nextMs, lifetime?.closeMs ?? nextMs);
+    const isEnd = untilMs === lifetime?.closeMs && untilMs - span.toMs < toleranceMs;
     if (span.open || span.toMs < sinceMs || isEnd) return [];
     const what = `${span.guest} on ${span.host} for ${(untilMs - span.toMs).toFixed(0)} ms`;
-    return [{ kind: "pause", what, atMs: span.toMs, cause: causeOfPause(scene, span, untilMs) }];
+    return [{ kind: "pause", what, atMs: span.toMs, cause: causeOfPause(input, span, untilMs) }];
   });
-  const ends = record.processes.flatMap((life): Outage[] => {
-    const { guest, host, closeMs } = life;
+  const ends = record.processes.flatMap((lifetime): Outage[] => {
+    const { guest, host, closeMs } = lifetime;
     if (closeMs === undefined || closeMs < sinceMs) return [];
-    return [{ kind: "end", what: `${guest} on ${host}`, atMs: closeMs, cause: causeOfEnd(scene, life, closeMs) }];
+    return [{ kind: "end", what: `${guest} on ${host}`, atMs: closeMs, cause: causeOfEnd(input, lifetime, closeMs) }];
   });
   return [...pauses, ...ends].sort((a, b) => a.atMs - b.atMs);
 }
 
-function causeOfPause(scene: OutageScene, span: Span, untilMs: number): string | undefined {
+function causeOfPause(input: OutageInput, span: Span, untilMs: number): string | undefined {
   const { guest, host, toMs } = span;
-  const { record } = scene;
+  const { record } = input;
   const isSuspended = record.events.some(
     (e) => isSame(e, span) && e.event === "suspended" && e.detail === "paused" && isNear(e.atMs, toMs),
   );
   if (guest === controlOf(host)) return isSuspended ? undefined : "the control guest itself";
-  const controlMs = controlStoppedUntilMs(scene, host, toMs);
-  if (!isSuspended && controlMs >= untilMs - sameMomentMs) return "the control guest paused too";
+  const controlMs = controlStoppedUntilMs(input, host, toMs);
+  if (!isSuspended && controlMs >= untilMs - toleranceMs) return "the control guest paused too";
   if (!isSuspended && isMigrating(record, span)) return "migration";
   // CPU starvation can stall one guest and not another. libvirt would have reported a suspend, and a freeze would last
   // longer.
-  const isPressed = controlMs > 0 && untilMs - controlMs < 2 * sameMomentMs;
-  if (!isSuspended && (untilMs - toMs < 2 * sameMomentMs || isPressed)) return "stalled, not suspended";
+  const isStarved = controlMs > 0 && untilMs - controlMs < 2 * toleranceMs;
+  if (!isSuspended && (untilMs - toMs < 2 * toleranceMs || isStarved)) return "stalled, not suspended";
   if (ranElsewhere(record, span, span.fromMs, toMs) && toMs - span.fromMs < reactionMs) return "another host has it";
-  if (!mayHaveLostLease(scene, host, toMs, Math.max(toMs, controlMs))) return undefined;
+  if (!mayHaveLostLease(input, host, toMs, Math.max(toMs, controlMs))) return undefined;
   const isHindered = (c: HostCondition) => !c.hasQuorum || c.faults.length > 0;
-  const isLate = untilMs - toMs > resumeMs && !held(scene, host, untilMs - resumeMs, untilMs, isHindered);
-  return isLate && !scene.fenced.includes(host) ? undefined : "no quorum";
+  const isLate = untilMs - toMs > resumeMs && !wasEverTrue(input, host, untilMs - resumeMs, untilMs, isHindered);
+  return isLate && !input.fenced.includes(host) ? undefined : "no quorum";
 }
 
-function causeOfEnd(scene: OutageScene, life: ProcessLife, closeMs: number): string | undefined {
-  const { record, profile } = scene;
-  const { guest, host, openMs } = life;
-  if (held(scene, host, closeMs - reactionMs, closeMs, ({ faults }) => faults.includes("power"))) {
+function causeOfEnd(input: OutageInput, lifetime: ProcessLife, closeMs: number): string | undefined {
+  const { record, profile } = input;
+  const { guest, host, openMs } = lifetime;
+  if (wasEverTrue(input, host, closeMs - reactionMs, closeMs, ({ faults }) => faults.includes("power"))) {
     const control = record.processes.find((p) => p.guest === controlOf(host) && isNear(p.closeMs ?? 0, closeMs));
     if (control !== undefined) return "power cut";
   }
   if (guest === controlOf(host)) return undefined;
-  const last = record.spans.findLast((span) => isSpanOf(span, life));
+  const last = record.spans.findLast((span) => isSpanOf(span, lifetime));
   const lastMs = last?.toMs;
   const isUnwanted = ({ unwanted }: HostCondition) => unwanted.includes(guest);
-  if (held(scene, host, Math.min(lastMs ?? closeMs, closeMs) - reactionMs, closeMs, isUnwanted))
+  if (wasEverTrue(input, host, Math.min(lastMs ?? closeMs, closeMs) - reactionMs, closeMs, isUnwanted))
     return "told by policy";
-  if (lastMs === undefined) return causeOfUnusedCopy(scene, life, closeMs);
-  if (hasMigrated(record, life, closeMs)) return "migration";
-  if (ranElsewhere(record, life, lastMs - sameMomentMs, closeMs)) return "another host has it";
+  if (lastMs === undefined) return causeOfUnusedCopy(input, lifetime, closeMs);
+  if (hasMigrated(record, lifetime, closeMs)) return "migration";
+  if (ranElsewhere(record, lifetime, lastMs - toleranceMs, closeMs)) return "another host has it";
   // libvirt resumes a guest if the last round of its migration is canceled, which a source without a lease must not
   // allow.
-  if (last !== undefined && isMigrating(record, last) && mayHaveLostLease(scene, host, lastMs, closeMs))
+  if (last !== undefined && isMigrating(record, last) && mayHaveLostLease(input, host, lastMs, closeMs))
     return "interrupted handover";
-  const hadNoQuorum = mayHaveLostLease(scene, host, openMs, closeMs);
-  if (hadNoQuorum && scene.fenced.includes(host) && closeMs - lastMs >= grantMs(profile) - profile.fenceMs)
+  const hadNoQuorum = mayHaveLostLease(input, host, openMs, closeMs);
+  if (hadNoQuorum && input.fenced.includes(host) && closeMs - lastMs >= grantMs(profile) - profile.fenceMs)
     return "fenced host";
-  return hadNoQuorum ? causeOfKill(scene, host, lastMs, closeMs) : undefined;
+  return hadNoQuorum ? causeOfKill(input, host, lastMs, closeMs) : undefined;
 }
 
 /** Finds the cause of a kill, which is the fallback when a suspend does not return in time. */
-function causeOfKill(scene: OutageScene, host: string, lastMs: number, closeMs: number): string | undefined {
-  const { profile } = scene;
+function causeOfKill(input: OutageInput, host: string, lastMs: number, closeMs: number): string | undefined {
+  const { profile } = input;
   const had = (part: Fault["touches"]) =>
-    held(scene, host, lastMs - sameMomentMs, closeMs, ({ faults }) => faults.includes(part));
-  const stoodMs = closeMs - lastMs;
+    wasEverTrue(input, host, lastMs - toleranceMs, closeMs, ({ faults }) => faults.includes(part));
+  const stoppedMs = closeMs - lastMs;
   // Without libvirtd the guest could not be suspended, so it ran until it was frozen.
-  if (had("libvirtd") && scene.fenced.includes(host) && stoodMs >= grantMs(profile) - profile.fenceMs - profile.killMs)
+  if (had("libvirtd") && input.fenced.includes(host) && stoppedMs >= grantMs(profile) - profile.fenceMs - profile.killMs)
     return "fenced host";
-  if (!mayHaveLostLease(scene, host, closeMs - profile.stopMs, closeMs)) return undefined;
+  if (!mayHaveLostLease(input, host, closeMs - profile.stopMs, closeMs)) return undefined;
   // A QEMU that was stopped externally could be continued while the host has no lease, so it must be killed.
   if (had("qemu")) return "cannot be frozen";
-  const wasSpared = stoodMs >= frozenWithLocksMs - sameMomentMs;
+  const wasSpared = stoppedMs >= frozenWithLocksMs - toleranceMs;
   return wasSpared && (had("libvirtd") || had("load")) ? "frozen with its locks" : undefined;
 }
 
@@ -132,40 +132,40 @@ function causeOfKill(scene: OutageScene, host: string, lastMs: number, closeMs: 
  * Finds the cause of the termination of a copy that never executed. Such a copy matters only if a migration delivered
  * the guest's memory to it and the source is gone.
  */
-function causeOfUnusedCopy(scene: OutageScene, life: ProcessLife, closeMs: number): string | undefined {
-  const source = scene.record.processes.find(
-    (p) => p.guest === life.guest && p.host !== life.host && isMigratedAway(scene.record, p, life.openMs, closeMs),
+function causeOfUnusedCopy(input: OutageInput, lifetime: ProcessLife, closeMs: number): string | undefined {
+  const source = input.record.processes.find(
+    (p) => p.guest === lifetime.guest && p.host !== lifetime.host && isMigratedAway(input.record, p, lifetime.openMs, closeMs),
   );
   if (source === undefined) return "never executed";
-  const isStruck = ({ hasQuorum, faults }: HostCondition) =>
+  const isImpaired = ({ hasQuorum, faults }: HostCondition) =>
     !hasQuorum || faults.some((part) => ["agent", "libvirtd", "power"].includes(part));
-  const wasStruck = [source.host, life.host].some((host) => held(scene, host, life.openMs, closeMs, isStruck));
-  return wasStruck ? "interrupted handover" : undefined;
+  const wasImpaired = [source.host, lifetime.host].some((host) => wasEverTrue(input, host, lifetime.openMs, closeMs, isImpaired));
+  return wasImpaired ? "interrupted handover" : undefined;
 }
 
 /**
  * Whether the host's lease may have been expired at some time in the period, assuming that the host renewed it whenever
  * it could.
  */
-function mayHaveLostLease({ conditions, profile }: OutageScene, host: string, fromMs: number, toMs: number): boolean {
+function mayHaveLostLease({ conditions, profile }: OutageInput, host: string, fromMs: number, toMs: number): boolean {
   let reachedMs = Number.NEGATIVE_INFINITY;
   let dueMs = Number.POSITIVE_INFINITY;
   const samples = conditions.filter((each) => each.host === host);
   for (const [index, { atMs, hasQuorum }] of samples.entries()) {
-    if (atMs > toMs + sameMomentMs) break;
+    if (atMs > toMs + toleranceMs) break;
     // A busy machine leaves gaps between samples. A lost quorum counts as lost until the next sample.
-    const untilMs = hasQuorum ? atMs : Math.min(samples[index + 1]?.atMs ?? atMs, toMs + sameMomentMs);
+    const untilMs = hasQuorum ? atMs : Math.min(samples[index + 1]?.atMs ?? atMs, toMs + toleranceMs);
     if (!hasQuorum) reachedMs = Number.POSITIVE_INFINITY;
     else reachedMs = Math.min(reachedMs, atMs);
     const renewedMs = atMs - profile.renewMs;
     if (reachedMs + reconnectMs <= renewedMs) dueMs = renewedMs + profile.fenceMs;
-    else if (untilMs >= Math.max(fromMs - sameMomentMs, dueMs - sameMomentMs / 2)) return true;
+    else if (untilMs >= Math.max(fromMs - toleranceMs, dueMs - toleranceMs / 2)) return true;
   }
   return false;
 }
 
-function held(
-  { conditions }: OutageScene,
+function wasEverTrue(
+  { conditions }: OutageInput,
   host: string,
   fromMs: number,
   toMs: number,
@@ -178,20 +178,20 @@ function held(
  * Returns the end of the control guest's pause around `atMs`, or 0 if it was not paused. A few ticks between two pauses
  * do not end a pause.
  */
-function controlStoppedUntilMs({ record }: OutageScene, host: string, atMs: number): number {
+function controlStoppedUntilMs({ record }: OutageInput, host: string, atMs: number): number {
   const spans = record.spans.filter(({ guest }) => guest === controlOf(host));
   const resumedMs = (index: number) => spans[index + 1]?.fromMs ?? record.nowMs;
   const first = spans.findIndex(
     ({ open, toMs }, index) => !open && (isNear(toMs, atMs) || (toMs < atMs && atMs < resumedMs(index))),
   );
   if (first < 0) return 0;
-  const steady = spans.slice(first + 1).find(({ open, fromMs, toMs }) => open || toMs - fromMs > sameMomentMs / 2);
+  const steady = spans.slice(first + 1).find(({ open, fromMs, toMs }) => open || toMs - fromMs > toleranceMs / 2);
   return steady?.fromMs ?? record.nowMs;
 }
 
 /** Whether a newer process of the guest was waiting on another host when the span ended. */
 function isMigrating({ processes }: RunRecord, span: Span): boolean {
-  const openedMs = processes.find((life) => isSpanOf(span, life))?.openMs ?? 0;
+  const openedMs = processes.find((lifetime) => isSpanOf(span, lifetime))?.openMs ?? 0;
   return processes.some(({ guest, host, openMs, closeMs = Number.POSITIVE_INFINITY }) => {
     return (
       guest === span.guest && host !== span.host && openMs > openedMs && openMs <= span.toMs && closeMs >= span.toMs
@@ -203,24 +203,24 @@ function isMigrating({ processes }: RunRecord, span: Span): boolean {
  * Whether the process ended by migration. libvirt's event is lost if the recorder is reconnecting, so a waiting copy
  * that then executed also counts.
  */
-function hasMigrated(record: RunRecord, life: ProcessLife, closeMs: number): boolean {
-  const last = record.spans.findLast((span) => isSpanOf(span, life));
-  if (isMigratedAway(record, life, life.openMs, closeMs)) return true;
-  return record.processes.some((heir) => {
-    const wasWaiting = heir.guest === life.guest && heir.openMs > life.openMs && heir.openMs <= (last?.toMs ?? 0);
-    return wasWaiting && record.spans.some((span) => isSpanOf(span, heir));
+function hasMigrated(record: RunRecord, lifetime: ProcessLife, closeMs: number): boolean {
+  const last = record.spans.findLast((span) => isSpanOf(span, lifetime));
+  if (isMigratedAway(record, lifetime, lifetime.openMs, closeMs)) return true;
+  return record.processes.some((destination) => {
+    const wasWaiting = destination.guest === lifetime.guest && destination.openMs > lifetime.openMs && destination.openMs <= (last?.toMs ?? 0);
+    return wasWaiting && record.spans.some((span) => isSpanOf(span, destination));
   });
 }
 
-function isMigratedAway({ events }: RunRecord, life: ProcessLife, fromMs: number, toMs: number): boolean {
-  const { closeMs = 0 } = life;
+function isMigratedAway({ events }: RunRecord, lifetime: ProcessLife, fromMs: number, toMs: number): boolean {
+  const { closeMs = 0 } = lifetime;
   if (closeMs < fromMs || closeMs > toMs) return false;
   return events.some(
     (e) =>
-      isSame(e, life) &&
+      isSame(e, lifetime) &&
       e.event === "stopped" &&
       e.detail === "migrated" &&
-      e.atMs >= closeMs - sameMomentMs &&
+      e.atMs >= closeMs - toleranceMs &&
       e.atMs <= closeMs + 3 * reactionMs,
   );
 }
@@ -235,10 +235,10 @@ function isSame(a: Located, b: Located): boolean {
   return a.guest === b.guest && a.host === b.host;
 }
 
-function isSpanOf(span: Span, life: ProcessLife): boolean {
-  return isSame(span, life) && span.fromMs >= life.openMs && span.fromMs <= (life.closeMs ?? Number.POSITIVE_INFINITY);
+function isSpanOf(span: Span, lifetime: ProcessLife): boolean {
+  return isSame(span, lifetime) && span.fromMs >= lifetime.openMs && span.fromMs <= (lifetime.closeMs ?? Number.POSITIVE_INFINITY);
 }
 
 function isNear(aMs: number, bMs: number): boolean {
-  return Math.abs(aMs - bMs) <= sameMomentMs;
+  return Math.abs(aMs - bMs) <= toleranceMs;
 }

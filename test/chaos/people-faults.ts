@@ -3,13 +3,13 @@ import { execFileSync } from "node:child_process";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import { nowMs } from "../support/fleet/recorder.ts";
 import { executingOn, presentOn, type RunRecord } from "../support/fleet/run-record.ts";
-import { type Durations, type Fault, type FaultScene, nothing } from "./fault.ts";
+import { type Durations, type Fault, type FaultContext, noCleanup } from "./fault.ts";
 
 /** Timeout from a partition until a guest executes elsewhere, on a machine that is busy with other faults. */
-const takeoverMs = 15_000;
+const failoverTimeoutMs = 15_000;
 
 /** @param clock whether faults may set the machine's wall clock */
-export function peopleFaults({ long, any }: Durations, clock: boolean): readonly Fault[] {
+export function operatorFaults({ long, any }: Durations, clock: boolean): readonly Fault[] {
   return [
     {
       // The fault includes a partition, because only a partitioned host has suspended copies of guests that run
@@ -21,7 +21,7 @@ export function peopleFaults({ long, any }: Durations, clock: boolean): readonly
     {
       ...{ name: "start by hand", weight: 1, touches: "hand", lasts: [0, 0] },
       begin: startOnWrongHost,
-      end: nothing,
+      end: noCleanup,
     },
     {
       ...{ name: "class removed", weight: 2, touches: "policy", lasts: any },
@@ -48,7 +48,7 @@ export function peopleFaults({ long, any }: Durations, clock: boolean): readonly
       ...{ name: "clock set", weight: clock ? 1 : 0, touches: "clock", lasts: [500, long] },
       begin: async ({ choice }) => stepClock((choice.next() < 0.5 ? -1 : 1) * 3_600),
       end: async ({ note }) => {
-        stepClock(-stepped);
+        stepClock(-clockOffsetSeconds);
         note("the clock is right again");
       },
     },
@@ -56,18 +56,18 @@ export function peopleFaults({ long, any }: Durations, clock: boolean): readonly
 }
 
 /** Current offset of the wall clock, in seconds. */
-let stepped = 0;
+let clockOffsetSeconds = 0;
 
 function stepClock(seconds: number): void {
   execFileSync("date", ["-s", `@${(Date.now() / 1000 + seconds).toFixed(3)}`], { stdio: "ignore" });
-  stepped += seconds;
+  clockOffsetSeconds += seconds;
 }
 
 /**
  * Manually resumes a stale copy. libvirt calls no hook before a resume, so the copy executes until the dead-man or the
  * agent suspends it again.
  */
-async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): Promise<void> {
+async function resumeOnWrongHost({ fleet, host, note, recordHookBypass: pastHook }: FaultContext): Promise<void> {
   const others = fleet.hosts.map(({ name }) => name).filter((name) => name !== host.name);
   const before = await fleet.recorder.look(nowMs());
   await fleet.partition([host.name], others);
@@ -79,7 +79,7 @@ async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): P
     return copies.length > 0;
   };
   // A timeout is tolerated, because concurrent faults can delay or prevent the failover.
-  await fleet.until("a copy is left behind", isLeftBehind, { withinMs: takeoverMs, sinceMs: nowMs() }).catch(() => {});
+  await fleet.until("a copy is left behind", isLeftBehind, { withinMs: failoverTimeoutMs, sinceMs: nowMs() }).catch(() => {});
   const [guest] = copies;
   if (guest === undefined) return note(`${host.name} has no copy of a guest that is elsewhere: none to resume by hand`);
   pastHook(guest);
@@ -95,7 +95,7 @@ async function resumeOnWrongHost({ fleet, host, note, pastHook }: FaultScene): P
  * guest's owner.
  * @throws Error if the start succeeds on a host that does not own the guest
  */
-async function startOnWrongHost({ fleet, host, note }: FaultScene): Promise<void> {
+async function startOnWrongHost({ fleet, host, note }: FaultContext): Promise<void> {
   const record = await fleet.recorder.look();
   const guest = fleet.guests.find((name) => !executingOn(record, name).includes(host.name));
   if (guest === undefined || !host.isUp) return;

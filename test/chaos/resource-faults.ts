@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, symlinkSync } from "node:fs";
 import type { FleetHost } from "../support/fleet/fleet-host.ts";
-import { type Durations, type Fault, type FaultScene, type Undo, undoable } from "./fault.ts";
+import { type Durations, type Fault, type FaultContext, type Undo, undoable } from "./fault.ts";
 import { confine } from "./host-cgroups.ts";
 import { setDiskDelay } from "./slow-disk.ts";
 
@@ -62,27 +62,27 @@ export function resourceFaults({ long }: Durations): readonly Fault[] {
       },
       end: async ({ host }) => setDiskDelay(host, 0),
     },
-    undoable({ name: "mount of the policy hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (scene) =>
-      hangMount(scene, policyMount),
+    undoable({ name: "mount of the policy hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (context) =>
+      hangMount(context, policyMount),
     ),
-    undoable({ name: "mount of the disks hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (scene) =>
-      hangMount(scene, scene.fleet.storage),
+    undoable({ name: "mount of the disks hangs", weight: weightWith("/dev/fuse"), touches: "mount", lasts }, (context) =>
+      hangMount(context, context.fleet.storage),
     ),
-    undoable({ name: "CPU pressure", weight: weightWith("/sys/fs/cgroup/cpu"), touches: "load", lasts }, pressCpu),
+    undoable({ name: "CPU pressure", weight: weightWith("/sys/fs/cgroup/cpu"), touches: "load", lasts }, applyCpuPressure),
     undoable(
       { name: "memory pressure", weight: weightWith("/sys/fs/cgroup/memory"), touches: "load", lasts },
-      pressMemory,
+      applyMemoryPressure,
     ),
   ];
 }
 
 /** Covers `path` with a hung mount. Open files stay usable, so guests keep running, but every path lookup blocks. */
-async function hangMount({ host }: FaultScene, path: string): Promise<Undo> {
+async function hangMount({ host }: FaultContext, path: string): Promise<Undo> {
   return (await startInside(host, "sh", "-c", hungMount, "sh", path)).stop;
 }
 
 /** Limits the whole host to a third of a core, for which six busy loops also compete. */
-async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
+async function applyCpuPressure({ host, note }: FaultContext): Promise<Undo> {
   const loops = await startInside(host, "sh", "-c", busyLoops);
   const group = await confine(host, "cpu", {
     "cpu.shares": 10_240,
@@ -99,7 +99,7 @@ async function pressCpu({ host, note }: FaultScene): Promise<Undo> {
 }
 
 /** The limit applies only to memory that the host allocates from now on. */
-async function pressMemory({ host, note }: FaultScene): Promise<Undo> {
+async function applyMemoryPressure({ host, note }: FaultContext): Promise<Undo> {
   const hog = await startInside(host, process.execPath, "-e", memoryHog);
   const group = await confine(host, "memory", { "memory.limit_in_bytes": memoryLimitMib * mib });
   hog.input.write("\n");

@@ -9,14 +9,14 @@ export function tally(reports: readonly EpisodeReport[], windowsMs: readonly num
   );
   const failed = reports.filter(({ problems }) => problems.length > 0).map(({ number }) => number);
   const overlaps = reports.flatMap((report) => report.overlaps);
-  const byHand = reports.flatMap((report) => report.overlapsByHand);
+  const manual = reports.flatMap((report) => report.manualOverlaps);
   const moved = reports.flatMap(({ failoversMs }) => failoversMs);
   const settled = reports.flatMap(({ settledMs }) => settledMs ?? []);
   const moves = (key: keyof EpisodeReport["moves"]) => reports.reduce((sum, report) => sum + report.moves[key], 0);
   return [
     `episodes: ${reports.length}; with problems: ${failed.length}${failed.length === 0 ? "" : ` (${failed.join(", ")})`}`,
     `overlap: ${overlaps.reduce((sum, { ms }) => sum + ms, 0).toFixed(0)} ms in ${overlaps.length} cases`,
-    `overlap after a resume by hand: ${spread(byHand.map(({ ms }) => ms))}`,
+    `overlap after a resume by hand: ${spread(manual.map(({ ms }) => ms))}`,
     `live moves: ${moves("begun")} begun, ${moves("completed")} completed`,
     `snapshot or disk move to its record at a majority: ${spread(windowsMs)}`,
     `power cut to executing elsewhere: ${spread(reports.flatMap((r) => r.afterPowerCutMs))}`,

@@ -7,7 +7,7 @@ import { guestWord, operands } from "@berth/model";
 import { expect, it } from "vitest";
 import { writeGuestNames } from "../../packages/agent/src/store/guest-names-file.ts";
 import { parseGuest } from "../../packages/cli/src/core/resource-name.ts";
-import { showFleet } from "../../packages/cli/test/support/shown-agent.ts";
+import { startFakeFleet } from "../../packages/cli/test/support/shown-agent.ts";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
 
 const names = [
@@ -16,22 +16,22 @@ const names = [
   ...["-h", "--version", "two words", "it's", "$(date)", "@(list)", "a;b", "*"],
 ];
 
-const pasted = (words: string) =>
+const splitByShell = (words: string) =>
   spawnSync("sh", ["-c", `printf '%s\\n' ${words}`])
     .stdout.toString()
     .split("\n")
     .slice(0, -1);
 
 it("quotes names in suggested commands so that a shell passes them on unchanged", () => {
-  const guests = pasted(names.map(guestWord).join(" "));
+  const guests = splitByShell(names.map(guestWord).join(" "));
   expect(guests.map(parseGuest)).toEqual(names);
   expect(guests.filter((word) => word.startsWith("-"))).toEqual([]);
-  expect(pasted(operands(...names))).toEqual(["--", ...names]);
+  expect(splitByShell(operands(...names))).toEqual(["--", ...names]);
   expect(operands("web1")).toBe("web1");
 });
 
 it("imports guests and networks of any name as valid policy", async () => {
-  const file = join((await showFleet()).folder, "imported.cf");
+  const file = join((await startFakeFleet()).directory, "imported.cf");
   expect(names.filter((name) => !canBePromised(name))).toEqual(["$(date)"]);
   const existing = names.filter(canBePromised).flatMap((name) => [
     { name, type: "kvm_net", state: "create" as const, xml: `<network><name>${name}</name></network>` },
@@ -50,7 +50,7 @@ it("imports guests and networks of any name as valid policy", async () => {
 });
 
 it.each(["-h", "--version"])("the libvirt hook treats a guest named %s like any other guest", async (guest) => {
-  const { folder } = await showFleet();
+  const { directory: folder } = await startFakeFleet();
   mkdirSync(join(folder, "packages/cli/bin"), { recursive: true });
   writeFileSync(join(folder, "packages/cli/bin/berth.js"), `printf '%s\\n' "$@"`);
   writeFileSync(join(folder, "fleet.json"), "{}");
@@ -59,6 +59,6 @@ it.each(["-h", "--version"])("the libvirt hook treats a guest named %s like any 
   writeFileSync(join(folder, "hook"), script.replaceAll("@BERTH@", folder));
   const env = { PATH: process.env.PATH ?? "", BERTH_STATE_DIR: folder, BERTH_RUN_DIR: join(folder, "no-agent") };
   const { stdout } = spawnSync("sh", [join(folder, "hook"), guest, "prepare", "begin", "-"], { env });
-  const answer = await run(stdout.toString().trimEnd().split("\n"), { environment: env });
-  expect(answer).toMatchObject({ exitCode: 1, stdout: "", stderr: expect.stringContaining(guest) });
+  const result = await run(stdout.toString().trimEnd().split("\n"), { environment: env });
+  expect(result).toMatchObject({ exitCode: 1, stdout: "", stderr: expect.stringContaining(guest) });
 });

@@ -11,7 +11,7 @@ import { readLogin } from "../../packages/drivers/src/esx/login-file.ts";
 import { readSecret } from "../../packages/storage/src/fencing/fence-agent.ts";
 
 let directory = "";
-useFleetFiles(({ folder }) => {
+useFleetFiles(({ directory: folder }) => {
   directory = folder;
 });
 

@@ -7,7 +7,7 @@ import { createAgentLog } from "@berth/runtime/process/agent-log";
 import { expect, it } from "vitest";
 import { html } from "../../packages/agent/src/api/page/markup.ts";
 import { EventLog } from "../../packages/agent/src/core/events/event-log.ts";
-import { showFleet } from "../../packages/cli/test/support/shown-agent.ts";
+import { startFakeFleet } from "../../packages/cli/test/support/shown-agent.ts";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
 
 const display = "<graphics type='vnc' passwd='hunter2'/>";
@@ -18,7 +18,7 @@ function expectHidden(output: string): void {
 }
 
 it("hides a display's password in promises and policy errors", async () => {
-  const file = join((await showFleet()).folder, "site.cf");
+  const file = join((await startFakeFleet()).directory, "site.cf");
   const policy = `bundle agent main { guest_environments: "web" environment_type => "kvm",
     environment_host => "any", environment_state => "running", environment_resources => web; }
     body environment_resources web { env_spec => "<domain type='kvm'><name>web</name><memory>65536</memory><os><type>hvm</type></os><devices>${display}</devices></domain>"; }`;
@@ -29,7 +29,7 @@ it("hides a display's password in promises and policy errors", async () => {
 });
 
 it("hides secrets in the log, the event log and the status page", async () => {
-  const path = join((await showFleet()).folder, "events.jsonl");
+  const path = join((await startFakeFleet()).directory, "events.jsonl");
   const lines: string[] = [];
   const log = createAgentLog({ level: "info", destination: { write: (line) => void lines.push(line) } });
   log.error("ACT_FAILED", display, { error: new Error("cannot reach esx://root:hunter2@vcenter") });
@@ -43,10 +43,10 @@ it("hides secrets in the log, the event log and the status page", async () => {
 });
 
 it("hides secrets in API responses, also in events that an earlier release wrote", async () => {
-  const { agent } = await showFleet();
+  const { agent } = await startFakeFleet();
   const client = agentClient({ socketPath: agent.socketPath });
   const event = { id: 9_000, life: 1, at: new Date().toISOString(), level: "warning", code: "ACT_FAILED" } as const;
-  agent.say({ ...event, text: display });
+  agent.emitEvent({ ...event, text: display });
   expectHidden(JSON.stringify(await client.events({ sinceId: 8_999 })));
   for await (const followed of client.follow({ sinceId: 8_999 }, AbortSignal.timeout(20_000))) {
     expectHidden(followed.text);
@@ -55,7 +55,7 @@ it("hides secrets in API responses, also in events that an earlier release wrote
 });
 
 it("leaves fence arguments and parameters out of a debug bundle, whatever their names", async () => {
-  const { folder } = await showFleet();
+  const { directory: folder } = await startFakeFleet();
   const [config, bundle] = [join(folder, "config.yaml"), join(folder, "bundle.tar.gz")];
   const pdu = { agent: "/bin/true", cuts: "power", parameters: { auth: "hunter2" }, hosts: { h1: { plug: "17" } } };
   const settings = { state_dir: folder, disk_fence: "/bin/true -p hunter2", fencing: { devices: { pdu } } };

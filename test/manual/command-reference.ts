@@ -16,9 +16,9 @@ export async function commandReference(): Promise<string> {
   const session = new Session({ terminal: processTerminal(), run: async () => 0, wholeProgram });
   const program = await wholeProgram();
   const commands = leavesOf(program);
-  const alike = Map.groupBy(commands.flatMap(optionRows), (row) => row);
-  const common = [...alike].filter(([, same]) => same.length >= commonFrom).map(([row]) => row);
-  const usual = [...alike].filter(([, same]) => same.length >= usualFrom).map(([row]) => row);
+  const rowGroups = Map.groupBy(commands.flatMap(optionRows), (row) => row);
+  const common = [...rowGroups].filter(([, same]) => same.length >= commonFrom).map(([row]) => row);
+  const usual = [...rowGroups].filter(([, same]) => same.length >= usualFrom).map(([row]) => row);
   const listed = [...Map.groupBy(common, flagsOf).values()].map(([first = ""]) => first);
   const firstWith = (row: string) => commands.find((command) => optionRows(command).includes(row));
   return `${[
@@ -52,15 +52,15 @@ interface Sharing {
 function section(command: Command, { common, usual, firstWith }: Sharing): readonly string[] {
   const help = command.createHelp();
   const options = optionRows(command).filter((row) => !usual.includes(row));
-  const places = Map.groupBy(options, (row) => (common.includes(row) ? undefined : firstWith(row)));
+  const byOwner = Map.groupBy(options, (row) => (common.includes(row) ? undefined : firstWith(row)));
   const rows = [
-    ...help.visibleArguments(command).map((one) => rowOf(one.name(), help.argumentDescription(one))),
-    ...[...places].flatMap(([place, same]) => {
-      if (place === undefined) return [];
-      return place === command || same.length === 1 ? same : [`- ${namesOf(same)}: as for \`${nameOf(place)}\``];
+    ...help.visibleArguments(command).map((item) => rowOf(item.name(), help.argumentDescription(item))),
+    ...[...byOwner].flatMap(([owner, same]) => {
+      if (owner === undefined) return [];
+      return owner === command || same.length === 1 ? same : [`- ${namesOf(same)}: as for \`${nameOf(owner)}\``];
     }),
   ];
-  const shared = places.get(undefined);
+  const shared = byOwner.get(undefined);
   return [
     `### \`${help.commandUsage(command).replace(" [options]", "")}\``,
     `${sentence(command.description())}${shared === undefined ? "" : ` Takes ${namesOf(shared)}.`}`,
@@ -78,7 +78,7 @@ function namesOf(rows: readonly string[]): string {
 
 function optionRows(command: Command): readonly string[] {
   const help = command.createHelp();
-  return command.options.filter(({ hidden }) => !hidden).map((one) => rowOf(one.flags, help.optionDescription(one)));
+  return command.options.filter(({ hidden }) => !hidden).map((item) => rowOf(item.flags, help.optionDescription(item)));
 }
 
 function rowOf(term: string, meaning: string): string {

@@ -1,29 +1,29 @@
 import { afterAll, beforeAll, expect } from "vitest";
 import { MachineRoom } from "../support/transcript/machine-room.ts";
 import { replayPage } from "../support/transcript/replay.ts";
-import { foundShop } from "./shop.ts";
+import { bootstrapShop } from "./shop.ts";
 
-const room = new MachineRoom();
+const machines = new MachineRoom();
 
 beforeAll(async () => {
-  await foundShop(room);
+  await bootstrapShop(machines);
 }, 600_000);
-afterAll(() => room.close());
+afterAll(() => machines.close());
 
 const meanwhile = {
   "an old copy of its state is put back on nas": () =>
-    room.host("nas").must(`set -e; cd /var/lib; systemctl stop berth-agent; tar cf /root/state.tar berth
+    machines.host("nas").must(`set -e; cd /var/lib; systemctl stop berth-agent; tar cf /root/state.tar berth
       systemctl start berth-agent; systemctl stop berth-agent; rm -r berth; tar xf /root/state.tar
       systemctl start --no-block berth-agent`),
-  "a new machine stands for h2": () => room.replace("h2"),
-  "new machines stand for all three": () => Promise.all(["h1", "h2", "nas"].map((name) => room.replace(name))),
+  "a new machine stands for h2": () => machines.replace("h2"),
+  "new machines stand for all three": () => Promise.all(["h1", "h2", "nas"].map((name) => machines.replace(name))),
   "h1 and nas are lost": async () => {
-    await Promise.all([room.lose("h1"), room.lose("nas")]);
-    await expect.poll(() => room.run("h2", "berth status").output).toMatch(/^Lease +none.* 1 of 3 voters/m);
+    await Promise.all([machines.lose("h1"), machines.lose("nas")]);
+    await expect.poll(() => machines.run("h2", "berth status").output).toMatch(/^Lease +none.* 1 of 3 voters/m);
   },
 };
 
 // Each page continues with the fleet in the state that the previous page left.
 for (const page of ["writing-policy", "membership", "failures"]) {
-  replayPage(`docs/${page}.md`, { run: (host, command) => room.run(host, command), meanwhile });
+  replayPage(`docs/${page}.md`, { run: (host, command) => machines.run(host, command), meanwhile });
 }

@@ -5,17 +5,17 @@ import { Replay } from "../support/transcript/replay.ts";
 import { readTranscript } from "../support/transcript/transcript.ts";
 
 /** Boots two hosts and a storage server, and starts web1 and db1 on h1. */
-export async function openShop(room: MachineRoom): Promise<void> {
-  await room.open(["h1", "h2", "nas"]);
-  room
+export async function openShop(machines: MachineRoom): Promise<void> {
+  await machines.open(["h1", "h2", "nas"]);
+  machines
     .host("nas")
     .must("systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
-  for (const guest of ["web1", "db1"]) room.startGuest("h1", guest);
+  for (const guest of ["web1", "db1"]) machines.startGuest("h1", guest);
 }
 
 /** Boots the machines and forms a fleet by replaying the tutorial, except for its last section. */
-export async function foundShop(room: MachineRoom): Promise<void> {
-  await openShop(room);
+export async function bootstrapShop(machines: MachineRoom): Promise<void> {
+  await openShop(machines);
   const sections = readTranscript(readFileSync(new URL("../../docs/tutorial.md", import.meta.url), "utf8"));
-  await new Replay("docs/tutorial.md", room).play(sections.slice(0, -1).flatMap(({ steps }) => steps));
+  await new Replay("docs/tutorial.md", machines).play(sections.slice(0, -1).flatMap(({ steps }) => steps));
 }

@@ -5,11 +5,11 @@ import { replayPage } from "../support/transcript/replay.ts";
 import { openShop } from "./shop.ts";
 
 const problem = systemdHostProblem();
-const room = new MachineRoom();
+const machines = new MachineRoom();
 
 beforeAll(async () => {
-  if (problem === undefined) await openShop(room);
+  if (problem === undefined) await openShop(machines);
 }, 600_000);
-afterAll(() => room.close());
+afterAll(() => machines.close());
 
-replayPage("docs/tutorial.md", room, problem);
+replayPage("docs/tutorial.md", machines, problem);

@@ -58,7 +58,7 @@ const stateOf = async ({ replica }: Pick<Node, "replica">) => {
   const status = await replica.status();
   return `${status.role}/${status.peerRole}: ${summarize(status)}`;
 };
-const answer = ({ machine }: Node, exitCode: 1 | 4) => machine.run(`echo ${exitCode} >/run/answer; : >/run/calls`);
+const setHandlerExit = ({ machine }: Node, exitCode: 1 | 4) => machine.run(`echo ${exitCode} >/run/answer; : >/run/calls`);
 const write = ({ machine }: Node, text: string) =>
   machine.run(`echo ${text} | dd of=/dev/drbd1 bs=512 conv=sync,fsync`);
 const backingText = ({ machine }: Node) => machine.run("dd if=/dev/ubdb bs=512 count=1 iflag=direct | head -n 1");
@@ -84,7 +84,7 @@ describe("a DRBD resource with two volumes", () => {
   afterAll(() => lab[Symbol.asyncDispose]());
   beforeEach(async () => {
     await lab.heal();
-    for (const node of [h1, h2]) await Promise.all([node.replica.demote(), answer(node, 1)]);
+    for (const node of [h1, h2]) await Promise.all([node.replica.demote(), setHandlerExit(node, 1)]);
     await rejoin();
   });
 
@@ -113,7 +113,7 @@ describe("a DRBD resource with two volumes", () => {
 
   it("recovers from a link failure between two primaries", async () => {
     await start(h1);
-    await answer(h1, 4);
+    await setHandlerExit(h1, 4);
     await h2.replica.promoteForMigration();
     await lab.cut("h1", "h2");
     await write(h1, "source");
@@ -131,7 +131,7 @@ describe("a DRBD resource with two volumes", () => {
 
   it("is taken from a former owner only with the claim, and only a replica marked stale is discarded", async () => {
     await start(h1);
-    await answer(h2, 4);
+    await setHandlerExit(h2, 4);
     const refuse = () => {
       throw new Error("no claim");
     };
@@ -161,14 +161,14 @@ describe("a DRBD resource with two volumes", () => {
     await h1.machine.run("drbdadm resume-io r0");
     await expect(start(h1)).rejects.toThrow(/drbdadm.*primary/);
     expect(await stateOf(h1)).toMatch(/^Secondary/);
-    await answer(h1, 4);
+    await setHandlerExit(h1, 4);
     await start(h1);
     expect(await stateOf(h1)).toMatch(/^Primary.*UpToDate\/Outdated$/);
   });
 
   it("is not promoted while it is outdated", async () => {
     await start(h1);
-    await answer(h2, 4);
+    await setHandlerExit(h2, 4);
     await h2.machine.run("drbdadm disconnect r0");
     await expect(start(h2, ["h1"])).rejects.toThrow(/no up-to-date data .*Outdated/);
   });

@@ -45,7 +45,7 @@ async function startBmc() {
 async function doctor(devices: object, hypervisorMembers = ["h1"]): Promise<string[]> {
   const agent = agentConfigOf({ fencing: { devices } });
   const host = { config: defaultConfig, agent, hostname: "h2", isMember: true, root: "", hypervisorMembers };
-  return (await fencingCheck.look(host)).map(({ health, text }) => `${health}: ${text}`);
+  return (await fencingCheck.run(host)).map(({ health, text }) => `${health}: ${text}`);
 }
 
 it("fence_ipmilan powers a host off once for all its guests, and doctor shows its status", async () => {
@@ -110,16 +110,16 @@ it("fence_redfish forces a host off", async () => {
   execFileSync("openssl", [...request, "-keyout", pem, "-out", `${pem}.crt`], { stdio: "pipe" });
   const resets: string[] = [];
   const authorization = `Basic ${btoa(`${bmcLogin.username}:${bmcLogin.password}`)}`;
-  const server = createServer({ key: readFileSync(pem), cert: readFileSync(`${pem}.crt`) }, async (asked, response) => {
-    if (asked.headers.authorization !== authorization) return void response.writeHead(401).end("{}");
-    if (asked.method === "POST" && asked.url === "/reset") resets.push(JSON.parse(await text(asked)).ResetType);
+  const server = createServer({ key: readFileSync(pem), cert: readFileSync(`${pem}.crt`) }, async (incoming, response) => {
+    if (incoming.headers.authorization !== authorization) return void response.writeHead(401).end("{}");
+    if (incoming.method === "POST" && incoming.url === "/reset") resets.push(JSON.parse(await text(incoming)).ResetType);
     const Actions = { "#ComputerSystem.Reset": { target: "/reset" } };
     const resources: Record<string, object> = {
       "/redfish/v1": { Systems: { "@odata.id": "/systems" } },
       "/systems": { Members: [{ "@odata.id": "/systems/1" }] },
       "/systems/1": { PowerState: resets.at(-1) === "ForceOff" ? "Off" : "On", Actions },
     };
-    response.end(JSON.stringify(resources[asked.url ?? ""] ?? {}));
+    response.end(JSON.stringify(resources[incoming.url ?? ""] ?? {}));
   }).listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
 const root = "/sys/fs/cgroup";
-let made = 0;
+let createdCount = 0;
 
 export interface ContainerCgroups {
   /** Controller names, as their directories are named. */
@@ -26,10 +26,10 @@ export function makeContainerCgroups(): ContainerCgroups {
     throw new Error(`private hosts with containers need cgroup v1, and ${root}/freezer is not there`);
   const own = readFileSync("/proc/self/cgroup", "utf8").trim().split("\n");
   const lines = own.map((line) => line.split(":")).filter(([, names]) => names !== "" && !names?.startsWith("name="));
-  made += 1;
+  createdCount += 1;
   const folders = lines.map(([, names = "", path = ""]) => {
     const parent = join(root, names, path);
-    const folder = join(parent, `berth-${process.pid}-${made}`);
+    const folder = join(parent, `berth-${process.pid}-${createdCount}`);
     mkdirSync(folder);
     // A cpuset without CPUs and memory nodes accepts no processes.
     for (const file of names === "cpuset" ? ["cpuset.cpus", "cpuset.mems"] : [])
@@ -44,7 +44,7 @@ export function makeContainerCgroups(): ContainerCgroups {
     folders,
     remove: async () => {
       for (const folder of folders) {
-        while (!removed(folder)) {
+        while (!tryRemove(folder)) {
           thaw();
           await delay(20);
         }
@@ -56,11 +56,11 @@ export function makeContainerCgroups(): ContainerCgroups {
 function thawBelow(folder: string): void {
   const file = join(folder, "freezer.state");
   if (existsSync(file)) writeFileSync(file, "THAWED");
-  for (const inner of foldersIn(folder)) thawBelow(inner);
+  for (const inner of subdirectories(folder)) thawBelow(inner);
 }
 
-function removed(folder: string): boolean {
-  if (!foldersIn(folder).every((inner) => removed(inner))) return false;
+function tryRemove(folder: string): boolean {
+  if (!subdirectories(folder).every((inner) => tryRemove(inner))) return false;
   try {
     rmdirSync(folder);
     return true;
@@ -69,7 +69,7 @@ function removed(folder: string): boolean {
   }
 }
 
-function foldersIn(folder: string): readonly string[] {
+function subdirectories(folder: string): readonly string[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) =>
     entry.isDirectory() ? [join(folder, entry.name)] : [],

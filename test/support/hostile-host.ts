@@ -7,14 +7,14 @@ import { yamux } from "@libp2p/yamux";
 import { createLibp2p } from "libp2p";
 import type { HostKey } from "../../packages/p2p/src/identity/host-key.ts";
 
-type MuxerMaker = ReturnType<typeof yamux>;
+type MuxerFactory = ReturnType<typeof yamux>;
 
 /**
  * Starts a peer that completes the encryption and multiplexer handshakes, answers the first stream (identify), and
  * ignores all later streams. This is how a stopped process appears on the network.
  */
 export function startFrozenHost(key: HostKey, protocols: readonly string[]): Promise<Libp2p> {
-  const freezing: MuxerMaker = (...args) => {
+  const freezing: MuxerFactory = (...args) => {
     const factory = yamux()(...args);
     const create = factory.createStreamMuxer.bind(factory);
     factory.createStreamMuxer = (connection) => {
@@ -39,7 +39,7 @@ export function startFrozenHost(key: HostKey, protocols: readonly string[]): Pro
 export async function startBare(
   key: HostKey,
   protocols: readonly string[] = [],
-  muxer: MuxerMaker = yamux(),
+  muxer: MuxerFactory = yamux(),
 ): Promise<Libp2p> {
   const node = await createLibp2p({
     privateKey: key.privateKey,
@@ -58,24 +58,24 @@ export async function startBare(
  */
 export class ConnectionFlood implements Disposable {
   readonly #open = new Set<Socket>();
-  readonly #again: NodeJS.Timeout;
+  readonly #refillTimer: NodeJS.Timeout;
 
   /** @param greeting what each connection sends before it stalls; may be empty */
-  constructor(port: number, count: number, word: string) {
+  constructor(port: number, count: number, greeting: string) {
     const fill = () => {
       while (this.#open.size < count) {
         const socket = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.2" });
         this.#open.add(socket);
         socket.on("error", () => {}).on("close", () => this.#open.delete(socket));
-        if (word !== "") socket.write(word);
+        if (greeting !== "") socket.write(greeting);
       }
     };
     fill();
-    this.#again = setInterval(fill, 50);
+    this.#refillTimer = setInterval(fill, 50);
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#again);
+    clearInterval(this.#refillTimer);
     for (const socket of this.#open) socket.destroy();
   }
 }

@@ -163,7 +163,7 @@ function readyPid(child: ChildProcess): Promise<number> {
   });
 }
 
-interface HostParts {
+interface HostContext {
   readonly child: ChildProcess;
   readonly pid: number;
   readonly hostname: string;
@@ -173,20 +173,20 @@ interface HostParts {
   readonly ownCgroups: boolean;
 }
 
-function createHost(parts: HostParts): PrivateLibvirtd {
-  const { child, pid, baseUri } = parts;
+function createHost(context: HostContext): PrivateLibvirtd {
+  const { child, pid, baseUri } = context;
   const outsidePath = (insidePath: string) => `/proc/${pid}/root${insidePath}`;
   const socketPath = outsidePath("/run/libvirt/libvirt-sock");
   const gone = new Promise<void>((resolve) => {
     child.once("exit", () => resolve());
   });
   const inside = (command: string, ...args: readonly string[]): readonly [string, ...string[]] => {
-    const cgroups = parts.ownCgroups ? ["-C"] : [];
+    const cgroups = context.ownCgroups ? ["-C"] : [];
     return ["nsenter", "-t", String(pid), "-m", "-u", "-i", "-n", "-p", ...cgroups, "--", command, ...args];
   };
   const runInside = (command: string, ...args: readonly string[]) => {
     const [file, ...rest] = inside(command, ...args);
-    return run(file, rest, { env: { ...process.env, ...parts.daemonEnvironment }, maxBuffer: 64 << 20 });
+    return run(file, rest, { env: { ...process.env, ...context.daemonEnvironment }, maxBuffer: 64 << 20 });
   };
   const uri = (base: string) => {
     const [scheme, rest] = base.split("://", 2);
@@ -200,13 +200,13 @@ function createHost(parts: HostParts): PrivateLibvirtd {
   const stop = async () => {
     // Kill pid 1 rather than the child: the child waits for pid 1, so its exit shows that the kernel has killed the
     // whole namespace. Pid 1 may be gone already while the child's exit event is still pending.
-    if (child.exitCode === null && child.signalCode === null) killIfThere(pid);
+    if (child.exitCode === null && child.signalCode === null) killIfRunning(pid);
     await gone;
   };
   return {
     pid,
-    hostname: parts.hostname,
-    hostUuid: parts.hostUuid,
+    hostname: context.hostname,
+    hostUuid: context.hostUuid,
     socketPath,
     readOnlySocketPath: outsidePath("/run/libvirt/libvirt-sock-ro"),
     uri,
@@ -237,7 +237,7 @@ function createHost(parts: HostParts): PrivateLibvirtd {
   };
 }
 
-function killIfThere(pid: number): void {
+function killIfRunning(pid: number): void {
   try {
     process.kill(pid, "SIGKILL");
   } catch (error) {

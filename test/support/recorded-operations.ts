@@ -7,7 +7,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 /** The real handling of operator commands, with a fake protocol and fake peers that only record what they receive. */
 export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: string) {
   const operated: OperatorCommand[] = [];
-  const ordered: Parameters<Operations["orders"]["ask"]>[] = [];
+  const ordered: Parameters<Operations["remoteCommands"]["send"]>[] = [];
   const noMigration = () => {
     throw new AgentError("NOT_FOUND", "this agent does not support live migration");
   };
@@ -34,8 +34,8 @@ export function recordedOperations(snapshot: () => AgentSnapshot, stateDir: stri
     },
     { snapshot },
   );
-  const peers = { outcome: { kind: "taken" } as Awaited<ReturnType<Operations["orders"]["ask"]>> };
-  operations.orders.ask = async (...sent) => {
+  const peers = { outcome: { kind: "taken" } as Awaited<ReturnType<Operations["remoteCommands"]["send"]>> };
+  operations.remoteCommands.send = async (...sent) => {
     ordered.push(sent);
     return peers.outcome;
   };

@@ -43,12 +43,12 @@ export async function startRecordingProxy(target: string, init: RecordingProxyIn
   const open = new Set<Socket>();
   const server = createServer((client) => {
     const daemon = createConnection(target);
-    const note = frameReader((frame, procedure) => {
+    const onData = frameReader((frame, procedure) => {
       if (procedure !== undefined) procedures.push(procedure);
       if (procedure !== undefined) init.alter?.(frame, procedure);
       daemon.write(frame);
     });
-    client.on("data", note);
+    client.on("data", onData);
     client.on("end", () => daemon.end());
     daemon.pipe(client);
     for (const [from, to] of [

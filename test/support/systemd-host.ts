@@ -23,7 +23,7 @@ export interface Said {
 /** Returns why a systemd host cannot start on this machine, or undefined if it can. */
 export function systemdHostProblem(): string | undefined {
   if (process.getuid?.() !== 0) return "needs root";
-  const tried = spawnSync("unshare", ["--mount", "--pid", "--cgroup", "--fork", "sh", "-c", tryOut], {
+  const tried = spawnSync("unshare", ["--mount", "--pid", "--cgroup", "--fork", "sh", "-c", probeScript], {
     encoding: "utf8",
   });
   return tried.status === 0 ? undefined : `this machine lets no host be made: ${tried.stderr.trim()}`;
@@ -32,7 +32,7 @@ export function systemdHostProblem(): string | undefined {
 /**
  * Probes the operations that an unprivileged container refuses: the overlay and cgroup2 mounts, and creating a cgroup.
  */
-const tryOut = `set -e
+const probeScript = `set -e
 mount --make-rprivate /; mount -t tmpfs tmpfs /mnt; mkdir /mnt/a /mnt/b /mnt/c
 mount -t overlay -o lowerdir=/,upperdir=/mnt/a,workdir=/mnt/b overlay /mnt/c
 mount -t cgroup2 cgroup2 /mnt/a
@@ -42,7 +42,7 @@ mkdir /mnt/a/berth-try-$$; rmdir /mnt/a/berth-try-$$`;
 export class SystemdHost {
   /** A directory of this machine that is mounted at `/share` in the host. */
   readonly share: string;
-  readonly #folder = mkdtempSync(join(tmpdir(), "berth-host-"));
+  readonly #directory = mkdtempSync(join(tmpdir(), "berth-host-"));
   readonly #name = `berth-${process.pid}-${Math.random().toString(36).slice(2, 8)}`;
   /**
    * Keeps alive the mount namespace with the host's disk, so that the disk survives a power cut. Exits when its stdin
@@ -55,9 +55,9 @@ export class SystemdHost {
 
   private constructor(share: string | undefined, root: string) {
     this.#root = root;
-    this.share = share ?? join(this.#folder, "share");
+    this.share = share ?? join(this.#directory, "share");
     mkdirSync(this.share, { recursive: true });
-    mkdirSync(join(this.#folder, "root"));
+    mkdirSync(join(this.#directory, "root"));
   }
 
   /**
@@ -69,7 +69,7 @@ export class SystemdHost {
   static async boot(share?: string, root = "/"): Promise<SystemdHost> {
     const host = new SystemdHost(share, root);
     const mount = 'mount -t tmpfs -o size=4G tmpfs "$0" && echo mounted && exec cat';
-    const disk = spawn("unshare", ["--mount", "sh", "-c", mount, join(host.#folder, "root")], {
+    const disk = spawn("unshare", ["--mount", "sh", "-c", mount, join(host.#directory, "root")], {
       stdio: ["pipe", "pipe", "inherit"],
     });
     host.#disk = disk;
@@ -82,7 +82,7 @@ export class SystemdHost {
   /** Boots from the existing disk. */
   async powerOn(): Promise<void> {
     const enter = ["nsenter", "--target", String(this.#disk?.pid), "--mount"];
-    const boot = ["unshare", "--mount", script, this.#name, join(this.#folder, "root"), this.share, this.#root];
+    const boot = ["unshare", "--mount", script, this.#name, join(this.#directory, "root"), this.share, this.#root];
     const child = spawn("setpriv", ["--pdeathsig", "KILL", ...enter, ...boot], { stdio: ["ignore", "ignore", "pipe"] });
     this.#process = child;
     let errors = "";
@@ -136,7 +136,7 @@ export class SystemdHost {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.powerCut();
     this.#disk?.stdin?.end();
-    rmSync(this.#folder, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   #isSystemd(): boolean {
@@ -162,7 +162,7 @@ async function removeGroup(name: string): Promise<void> {
   const group = join(existsSync(unified) ? unified : "/sys/fs/cgroup", name);
   for (let tries = 0; existsSync(group) && tries < 100; tries += 1) {
     try {
-      removeFolders(group);
+      removeDirectories(group);
     } catch {
       await delay(50);
     }
@@ -170,8 +170,8 @@ async function removeGroup(name: string): Promise<void> {
 }
 
 /** The files of a cgroup cannot be deleted. Only its directories are removed, innermost first. */
-function removeFolders(folder: string): void {
+function removeDirectories(folder: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true }))
-    if (entry.isDirectory()) removeFolders(join(folder, entry.name));
+    if (entry.isDirectory()) removeDirectories(join(folder, entry.name));
   rmdirSync(folder);
 }

@@ -28,7 +28,7 @@ export interface AgentRun {
   readonly grace: RestartGrace;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
-  readonly gathering: StartupBarrier;
+  readonly startupBarrier: StartupBarrier;
   readonly guests: GuestController;
   readonly voter: Voter | undefined;
   readonly collection: Collection;

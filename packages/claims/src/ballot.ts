@@ -7,7 +7,7 @@ import type { Ballot, HostId } from "./types.ts";
 export const noBallot: Ballot = { n: 0, host: "", life: 0 };
 
 /** Ballot numbers reserved for each configuration. They stay safe integers for two million configurations. */
-const ballotsOfOne = 2 ** 32;
+const ballotsPerConfiguration = 2 ** 32;
 
 /**
  * Returns the lowest ballot number of a configuration, which is above the ballots of all earlier ones. After
@@ -15,7 +15,7 @@ const ballotsOfOne = 2 ** 32;
  * the new majority chooses.
  */
 export function ballotFloor(configuration: number): number {
-  return Math.max(0, configuration - 1) * ballotsOfOne;
+  return Math.max(0, configuration - 1) * ballotsPerConfiguration;
 }
 
 export function compareBallots(a: Ballot, b: Ballot): number {

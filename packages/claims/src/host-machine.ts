@@ -22,10 +22,10 @@ import type { PlacementSnapshot } from "./placement/snapshot.ts";
 import { Random } from "./random.ts";
 import type { Ready } from "./ready.ts";
 import type { Rules } from "./rules.ts";
-import { type LifeDependencies, startAgentRun } from "./start-agent-run.ts";
+import { type AgentRunDependencies, startAgentRun } from "./start-agent-run.ts";
 import type { Now } from "./time.ts";
 import type { GuestId, HostId } from "./types.ts";
-import { guestView, hostStanding, hostView } from "./view.ts";
+import { guestView, hostSummary, hostView } from "./view.ts";
 
 /**
  * Limit on evaluation rounds per step, far above what 10,000 guests need. Exceeding it throws, because a crashed agent
@@ -39,24 +39,24 @@ type ConfirmDead = Extract<OperatorCommand, { readonly kind: "confirm-dead" }>;
 export class HostMachine implements Host {
   readonly #init: HostInit;
   readonly #outbox: Outbox;
-  readonly #deps: LifeDependencies;
-  #life: AgentRun | undefined;
+  readonly #deps: AgentRunDependencies;
+  #agentRun: AgentRun | undefined;
   #wasLeased = false;
   #fedUntilMs = Number.NaN;
   #nextWakeMs: number | undefined;
 
-  constructor(components: { readonly rules: Rules }, init: HostInit) {
-    const { rules } = components;
+  constructor(deps: { readonly rules: Rules }, init: HostInit) {
+    const { rules } = deps;
     this.#init = init;
     this.#outbox = new Outbox({ rules });
     this.#deps = { rules, outbox: this.#outbox, random: new Random(init.seed) };
   }
 
   step(event: HostEvent, now: Now): void {
-    if (event.kind === "start") this.#life = startAgentRun(this.#deps, this.#init, event, now);
-    const life = this.#started;
-    if (event.kind !== "start") this.#dispatch(life, event, now);
-    this.#finish(life, now, event.kind === "wake" ? (event.aheadMs ?? 0) : 0);
+    if (event.kind === "start") this.#agentRun = startAgentRun(this.#deps, this.#init, event, now);
+    const agentRun = this.#started;
+    if (event.kind !== "start") this.#dispatch(agentRun, event, now);
+    this.#finish(agentRun, now, event.kind === "wake" ? (event.aheadMs ?? 0) : 0);
   }
 
   takeReady(): Ready {
@@ -67,64 +67,64 @@ export class HostMachine implements Host {
     return hostView(this.#started, now);
   }
 
-  standing(now: Now): HostSummary {
-    return hostStanding(this.#started, now);
+  summary(now: Now): HostSummary {
+    return hostSummary(this.#started, now);
   }
 
   guest(guest: GuestId): GuestView | undefined {
-    const found = this.#life?.guests.parts.all.get(guest);
-    return found === undefined ? undefined : guestView(this.#started.guests.parts, found);
+    const found = this.#agentRun?.guests.context.all.get(guest);
+    return found === undefined ? undefined : guestView(this.#started.guests.context, found);
   }
 
   gossipEntries(now: Now): readonly ReceivedEntry[] {
-    return this.#life?.gossip.heard(now) ?? [];
+    return this.#agentRun?.gossip.entries(now) ?? [];
   }
 
   placementSnapshot(now: Now): PlacementSnapshot {
-    return buildPlacementSnapshot(this.#started.guests.parts, now);
+    return buildPlacementSnapshot(this.#started.guests.context, now);
   }
 
   refusesArrival(guest: GuestId, from: HostId, now: Now): string | undefined {
-    return refusesArrival(this.#started.guests.parts, guest, from, now);
+    return refusesArrival(this.#started.guests.context, guest, from, now);
   }
 
   get #started(): AgentRun {
-    if (this.#life === undefined) throw new TypeError("the first event of a host must be `start`");
-    return this.#life;
+    if (this.#agentRun === undefined) throw new TypeError("the first event of a host must be `start`");
+    return this.#agentRun;
   }
 
-  #dispatch(life: AgentRun, event: Exclude<HostEvent, StartEvent>, now: Now): void {
-    const { guests, here, gossip, gathering } = life;
+  #dispatch(agentRun: AgentRun, event: Exclude<HostEvent, StartEvent>, now: Now): void {
+    const { guests, here, gossip, startupBarrier } = agentRun;
     switch (event.kind) {
       case "wake":
         return;
       case "message":
-        onMessage(this.#deps, life, event.from, event.message, now);
+        onMessage(this.#deps, agentRun, event.from, event.message, now);
         return;
       case "leases-extended":
-        onLeasesExtended(life, event.reports, now);
+        onLeasesExtended(agentRun, event.reports, now);
         return;
       case "observed":
         guests.onObserved(event.guests, now);
         return;
       case "act-done":
-        guests.onActDone(event, now);
+        guests.onActionDone(event, now);
         return;
       case "arrival":
       case "arrival-over":
-        onArrival(guests.parts, event, now);
+        onArrival(guests.context, event, now);
         return;
       case "recorded":
-        onRecorded(guests.parts, event, now);
+        onRecorded(guests.context, event, now);
         return;
       case "guest-fault":
-        onGuestFault(guests.parts, event, now);
+        onGuestFault(guests.context, event, now);
         return;
       case "readiness":
-        onReadiness(guests.parts, event);
+        onReadiness(guests.context, event);
         return;
       case "stores":
-        onStores(guests.parts, event, now);
+        onStores(guests.context, event, now);
         return;
       case "policy":
         guests.onPolicy(event.guests, now);
@@ -133,31 +133,31 @@ export class HostMachine implements Host {
         here.samePolicySinceMs = event.everywhere ? (here.samePolicySinceMs ?? now.bootMs) : undefined;
         return;
       case "members":
-        gathering.onMembers(event.hosts);
-        life.collection.onMembers(event.hosts);
+        startupBarrier.onMembers(event.hosts);
+        agentRun.collection.onMembers(event.hosts);
         guests.touchAll();
         return;
       case "remains":
-        life.collection.onRemains(event.guests);
+        agentRun.collection.onRemains(event.guests);
         return;
       case "capacity":
-        this.#onCapacity(life, event);
+        this.#onCapacity(agentRun, event);
         return;
       case "dead-man-alive":
-        noteSurrendered(guests.parts, event.surrendered ?? []);
+        noteSurrendered(guests.context, event.surrendered ?? []);
         guests.onDeadManAlive(event.frozen ?? []);
         here.deadManSeenMs = now.bootMs;
         here.deadManStoppedMs = event.stoppedMs;
         return;
       case "peer-connected":
         gossip.onConnected(event.host, now);
-        life.holder.onConnected(event.host, now);
+        agentRun.holder.onConnected(event.host, now);
         return;
       case "peers-heard":
-        gossip.onHeard(event.peers, now);
+        gossip.onReachablePeers(event.peers, now);
         return;
       case "operator":
-        this.#onOperator(life, event.command, now);
+        this.#onOperator(agentRun, event.command, now);
         return;
     }
   }
@@ -171,62 +171,62 @@ export class HostMachine implements Host {
     guests.hostDirty = true;
   }
 
-  #onOperator(life: AgentRun, command: OperatorCommand, now: Now): void {
-    const { guests, here, change } = life;
+  #onOperator(agentRun: AgentRun, command: OperatorCommand, now: Now): void {
+    const { guests, here, change } = agentRun;
     switch (command.kind) {
       case "release":
       case "claim":
       case "move":
       case "stay":
       case "retry":
-        guests.wish(command, now);
+        guests.onCommand(command, now);
         return;
       case "drain-terms":
-        offerTerms(guests.parts, command.terms, now);
+        offerTerms(guests.context, command.terms, now);
         if (here.draining) guests.touchAll();
         return;
       case "drain":
       case "undrain":
-        if (command.kind === "drain") beginDrain(guests.parts, () => strandedGuests(guests.parts, now), now);
-        else endDrain(guests.parts);
+        if (command.kind === "drain") beginDrain(guests.context, () => strandedGuests(guests.context, now), now);
+        else endDrain(guests.context);
         guests.hostDirty = true;
         guests.touchAll();
         return;
       case "cordon":
       case "uncordon":
-        setCordon(guests.parts, command.kind === "cordon");
+        setCordon(guests.context, command.kind === "cordon");
         guests.hostDirty = true;
         guests.touchAll();
         return;
       case "hold": {
         const { subject, forMs: remainingMs, stamp: serial } = command;
         const owner = subject.startsWith("guest/")
-          ? guests.parts.all.get(subject.slice("guest/".length))?.known?.owner
+          ? guests.context.all.get(subject.slice("guest/".length))?.known?.owner
           : undefined;
-        life.holds.order({ subject, serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
+        agentRun.holds.order({ subject, serial, remainingMs, ...(typeof owner === "string" && { owner }) }, now);
         return;
       }
       case "stop": {
         const { guest, by, forMs, stamp: serial } = command;
-        life.holds.stops.order({ guest, by, serial, ...(forMs !== undefined && { remainingMs: forMs }) }, now);
+        agentRun.holds.stops.order({ guest, by, serial, ...(forMs !== undefined && { remainingMs: forMs }) }, now);
         return;
       }
       case "restarting":
-        life.grace.begin(command, [...guests.parts.all.values()].some(hasCopyOrClaim), now);
+        agentRun.grace.begin(command, [...guests.context.all.values()].some(hasCopyOrClaim), now);
         return;
       case "switching-off":
         here.switchingOff = true;
         guests.touchAll();
         return;
       case "confirm-dead":
-        this.#confirmDead(life, command, now);
+        this.#confirmDead(agentRun, command, now);
         return;
       case "change-voters":
       case "change-profile":
         change.begin(command, now);
         return;
       case "reset-quorum":
-        if (change.reset(command, now)) onConfigChange(life, now);
+        if (change.reset(command, now)) onConfigChange(agentRun, now);
         return;
     }
   }
@@ -238,26 +238,26 @@ export class HostMachine implements Host {
   }
 
   /** Runs all due work, repeating until no more becomes due. */
-  #finish(life: AgentRun, now: Now, aheadMs: number): void {
-    const { holder, claimant, gossip, gathering, guests, change, here } = life;
-    const clearing = this.#reincarnate(life, now);
+  #finish(agentRun: AgentRun, now: Now, aheadMs: number): void {
+    const { holder, claimant, gossip, startupBarrier, guests, change, here } = agentRun;
+    const clearing = this.#reincarnate(agentRun, now);
     here.clearing = clearing !== "none";
     holder.pause(clearing === "reboot" || !here.hypervisor);
     change.tick(now);
-    life.voter?.state.long.tick(now);
-    if (isSwitchedOff(guests.parts)) life.longLease.giveBack();
-    life.grace.tick(now);
-    if (life.longLease.tick(now)) guests.onLeaseChange();
+    agentRun.voter?.state.long.tick(now);
+    if (isSwitchedOff(guests.context)) agentRun.longLease.giveBack();
+    agentRun.grace.tick(now);
+    if (agentRun.longLease.tick(now)) guests.onLeaseChange();
     guests.applyStops();
     const leased = holder.isLeased(now);
     if (leased !== this.#wasLeased) {
       this.#wasLeased = leased;
-      if (leased) gathering.onLease(now);
+      if (leased) startupBarrier.onLease(now);
       guests.onLeaseChange();
     }
     claimant.tick(now);
     gossip.tick(now);
-    life.collection.tick(now);
+    agentRun.collection.tick(now);
     let rounds = 0;
     do {
       if (++rounds > roundsMax) throw new TypeError("guest evaluation does not converge");
@@ -272,38 +272,38 @@ export class HostMachine implements Host {
       guests.advertise(now);
       gossip.flush();
     }
-    this.#feed(life);
-    holder.orderKeeper(life.bootId);
-    this.#nextWakeMs = this.#earliestWake(life, now);
+    this.#feed(agentRun);
+    holder.updateExtender(agentRun.bootId);
+    this.#nextWakeMs = this.#earliestWake(agentRun, now);
   }
 
   /** Protocol step 9, also after a reboot: stops the old incarnation's guests, then begins the next incarnation. */
-  #reincarnate(life: AgentRun, now: Now): "none" | "fenced" | "reboot" {
-    const { holder, guests } = life;
-    if (!life.rebootPending && !holder.isFenced) return "none";
-    const reason = life.rebootPending ? "reboot" : "fenced";
+  #reincarnate(agentRun: AgentRun, now: Now): "none" | "fenced" | "reboot" {
+    const { holder, guests } = agentRun;
+    if (!agentRun.rebootPending && !holder.isFenced) return "none";
+    const reason = agentRun.rebootPending ? "reboot" : "fenced";
     if (!guests.clearOldIncarnation(now)) return reason;
     const inc = holder.identity.inc + 1;
-    holder.reincarnate({ nonce: `${life.nonce}.${inc}`, bootId: life.bootId });
-    life.rebootPending = false;
+    holder.reincarnate({ nonce: `${agentRun.nonce}.${inc}`, bootId: agentRun.bootId });
+    agentRun.rebootPending = false;
     guests.hostDirty = true;
     guests.touchAll();
     return "none";
   }
 
-  #feed(life: AgentRun): void {
-    const until = life.holder.validUntil?.bootMs ?? 0;
-    if (!life.guests.feedDirty && until === this.#fedUntilMs) return;
-    life.guests.feedDirty = false;
+  #feed(agentRun: AgentRun): void {
+    const until = agentRun.holder.validUntil?.bootMs ?? 0;
+    if (!agentRun.guests.feedDirty && until === this.#fedUntilMs) return;
+    agentRun.guests.feedDirty = false;
     this.#fedUntilMs = until;
-    const feed = buildFeed(life.guests.parts, life.bootId, life.earlierFeed);
+    const feed = buildFeed(agentRun.guests.context, agentRun.bootId, agentRun.earlierFeed);
     if (feed !== undefined) this.#outbox.feed(feed);
   }
 
-  #earliestWake(life: AgentRun, now: Now): number {
-    const { holder, claimant, gossip, guests, change } = life;
+  #earliestWake(agentRun: AgentRun, now: Now): number {
+    const { holder, claimant, gossip, guests, change } = agentRun;
     const lease = holder.isLeased(now) ? (holder.validUntil?.bootMs ?? 0) : Number.POSITIVE_INFINITY;
-    const clearing = life.rebootPending || holder.isFenced ? now.bootMs + 500 : Number.POSITIVE_INFINITY;
+    const clearing = agentRun.rebootPending || holder.isFenced ? now.bootMs + 500 : Number.POSITIVE_INFINITY;
     return Math.max(
       now.bootMs,
       Math.min(
@@ -313,11 +313,11 @@ export class HostMachine implements Host {
         guests.nextMs,
         change.nextWakeMs,
         lease,
-        life.longLease.nextMs,
-        life.holds.nextMs,
-        life.holds.stops.nextMs,
-        life.collection.nextMs,
-        life.grace.nextMs,
+        agentRun.longLease.nextMs,
+        agentRun.holds.nextMs,
+        agentRun.holds.stops.nextMs,
+        agentRun.collection.nextMs,
+        agentRun.grace.nextMs,
         clearing,
       ),
     );

@@ -44,7 +44,7 @@ export interface Host {
   /** Returns a snapshot for `berth status` and the planner. Cheap and free of side effects. */
   view(now: Now): HostView;
   /** Returns the view without its guests, which is cheap enough to call many times a second with a thousand guests. */
-  standing(now: Now): HostSummary;
+  summary(now: Now): HostSummary;
   /** Returns the view of one guest, or undefined if this host does not track the guest. */
   guest(guest: GuestId): GuestView | undefined;
   /** Returns the current input of the placement plan. Has no side effects. */

@@ -15,10 +15,10 @@ export class Membership {
   readonly #sealedBy = new Map<HostId, Configuration>();
 
   constructor(
-    components: { readonly outbox: Outbox },
+    deps: { readonly outbox: Outbox },
     init: { readonly fleet: string; readonly config: Configuration },
   ) {
-    this.#outbox = components.outbox;
+    this.#outbox = deps.outbox;
     this.fleet = init.fleet;
     this.#config = init.config;
   }
@@ -48,7 +48,7 @@ export class Membership {
   }
 
   /** The target of a voter change that has begun and is not known to be complete. */
-  get begun(): Configuration | undefined {
+  get pendingChange(): Configuration | undefined {
     return this.#sealedBy.values().next().value;
   }
 
@@ -58,7 +58,7 @@ export class Membership {
     this.#config = config;
     this.#sealedBy.clear();
     this.#outbox.persist({ kind: "config", value: config });
-    this.#outbox.note({
+    this.#outbox.log({
       level: config.reset === undefined ? "info" : "alarm",
       code: config.reset === undefined ? "CONFIG_ADOPTED" : "CONFIG_RESET",
       text: `voter configuration ${config.number} with ${config.voters.length} ${config.voters.length === 1 ? "voter" : "voters"} is in force`,

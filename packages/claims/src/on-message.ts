@@ -19,42 +19,42 @@ export interface MessageDependencies {
  * Handles a message whose sender the transport has authenticated. Drops messages of other fleets and replies to earlier
  * agent runs.
  */
-export function onMessage(deps: MessageDependencies, life: AgentRun, from: HostId, message: Message, now: Now): void {
-  if (message.fleet !== life.membership.fleet) return;
+export function onMessage(deps: MessageDependencies, agentRun: AgentRun, from: HostId, message: Message, now: Now): void {
+  if (message.fleet !== agentRun.membership.fleet) return;
   // Merge the stop orders first, so that a new voter has them on disk when it becomes active.
-  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind)) life.holds.stops.merge(message.stops ?? [], now);
+  if ("stops" in message && deps.rules.learnsStopsFrom(message.kind)) agentRun.holds.stops.merge(message.stops ?? [], now);
   if (message.kind === "config-notice") {
-    onNotice(life, from, message.config, message.sealed, now);
+    onNotice(agentRun, from, message.config, message.sealed, now);
     return;
   }
   if (isGossip(message)) {
-    onGossip(deps.outbox, life, from, message, now);
+    onGossip(deps.outbox, agentRun, from, message, now);
     return;
   }
   if (message.kind === "collect") {
-    life.collection.onRequest(from, message, now);
+    agentRun.collection.onRequest(from, message, now);
     return;
   }
   if (isRequest(message)) {
     if (message.kind === "fence" && message.confirmedBy !== undefined)
-      life.guests.onConfirmedOff(message.host, message.inc);
+      agentRun.guests.onConfirmedOff(message.host, message.inc);
     // A migrated guest stays paused while it is claimed. Knowing the ballot of its release saves that claim a round
     // trip.
-    if (message.kind === "accept" && message.values.some(({ guest }) => life.guests.parts.all.get(guest)?.arrival))
-      life.claimant.sawBallot(message.ballot);
-    const before = life.membership.config.number;
-    life.voter?.handle(from, message, now);
-    if (life.membership.config.number !== before) onConfigChange(life, now);
+    if (message.kind === "accept" && message.values.some(({ guest }) => agentRun.guests.context.all.get(guest)?.arrival))
+      agentRun.claimant.sawBallot(message.ballot);
+    const before = agentRun.membership.config.number;
+    agentRun.voter?.handle(from, message, now);
+    if (agentRun.membership.config.number !== before) onConfigChange(agentRun, now);
     return;
   }
-  if (!deps.rules.acceptsReply(message.life, life.holder.identity.life)) return;
-  if (message.kind === "collect-reply") life.collection.onReply(from, message, now);
-  else onReply(life, from, message, now);
+  if (!deps.rules.acceptsReply(message.life, agentRun.holder.identity.life)) return;
+  if (message.kind === "collect-reply") agentRun.collection.onReply(from, message, now);
+  else onReply(agentRun, from, message, now);
 }
 
 /** Applies the lease extender's extensions like this machine's own renewals and grants. */
-export function onLeasesExtended(life: AgentRun, reports: readonly ExtenderReport[], now: Now): void {
-  const { holder, voter, guests, membership } = life;
+export function onLeasesExtended(agentRun: AgentRun, reports: readonly ExtenderReport[], now: Now): void {
+  const { holder, voter, guests, membership } = agentRun;
   const wasShort = holder.remainingMs(now) < claimLeaseMs(membership.config.profile);
   for (const report of reports) {
     if (report.kind === "own") holder.onExtended(report);
@@ -64,18 +64,18 @@ export function onLeasesExtended(life: AgentRun, reports: readonly ExtenderRepor
 }
 
 /** Restarts under the new voter set whatever was in progress under the old one. */
-export function onConfigChange(life: AgentRun, now: Now): void {
-  life.holder.onConfigChange();
-  life.change.watch(now);
-  life.claimant.onConfigChange(now);
-  for (const host of life.membership.config.reset?.deadHosts ?? []) life.guests.onConfirmedOff(host);
-  life.guests.onConfigChange(now);
+export function onConfigChange(agentRun: AgentRun, now: Now): void {
+  agentRun.holder.onConfigChange();
+  agentRun.change.watch(now);
+  agentRun.claimant.onConfigChange(now);
+  for (const host of agentRun.membership.config.reset?.deadHosts ?? []) agentRun.guests.onConfirmedOff(host);
+  agentRun.guests.onConfigChange(now);
 }
 
-function onReply(life: AgentRun, from: HostId, reply: VoterReply, now: Now): void {
-  const { membership, holder, claimant, guests, change } = life;
+function onReply(agentRun: AgentRun, from: HostId, reply: VoterReply, now: Now): void {
+  const { membership, holder, claimant, guests, change } = agentRun;
   const changeReply = change.onReply(from, reply, now);
-  if (changeReply === "completed") onConfigChange(life, now);
+  if (changeReply === "completed") onConfigChange(agentRun, now);
   if (changeReply !== "not-mine") return;
   if (reply.cfg !== membership.config.number || !membership.isVoter(reply.voter, from)) return;
   if (reply.kind === "renew-reply") {
@@ -83,7 +83,7 @@ function onReply(life: AgentRun, from: HostId, reply: VoterReply, now: Now): voi
     if (changed) guests.touchAll();
     else if (late.size > 0) guests.touchOwnedBy(late);
   } else if (reply.kind === "prepare-reply") claimant.onPrepareReply(reply, now);
-  else if (reply.kind === "hold-reply") life.longLease.onReply(reply, now);
+  else if (reply.kind === "hold-reply") agentRun.longLease.onReply(reply, now);
   else if (reply.kind === "accept-reply") claimant.onAcceptReply(reply, now);
   else if (reply.kind === "fence-reply") {
     claimant.onFenceReply(reply, now);
@@ -91,19 +91,19 @@ function onReply(life: AgentRun, from: HostId, reply: VoterReply, now: Now): voi
   }
 }
 
-function onNotice(life: AgentRun, from: HostId, config: Configuration, sealed: boolean, now: Now): void {
-  const { membership } = life;
-  if (sealed) life.change.onSealedNotice(now);
-  if (sealed ? membership.noteSealed(from, config) : membership.adopt(config)) onConfigChange(life, now);
+function onNotice(agentRun: AgentRun, from: HostId, config: Configuration, sealed: boolean, now: Now): void {
+  const { membership } = agentRun;
+  if (sealed) agentRun.change.onSealedNotice(now);
+  if (sealed ? membership.noteSealed(from, config) : membership.adopt(config)) onConfigChange(agentRun, now);
 }
 
 /** Also sends the current configuration to a member that gossips under an older one. */
-function onGossip(outbox: Outbox, life: AgentRun, from: HostId, message: GossipMessage, now: Now): void {
-  const { membership, gossip, guests } = life;
+function onGossip(outbox: Outbox, agentRun: AgentRun, from: HostId, message: GossipMessage, now: Now): void {
+  const { membership, gossip, guests } = agentRun;
   if (message.kind === "gossip-digest" && message.cfg < membership.config.number)
     outbox.send(from, membership.notice(membership.config, false));
   gossip.onMessage(from, message, now);
-  guests.onNews(gossip.takeNews(), now);
+  guests.onAdverts(gossip.takeUpdates(), now);
 }
 
 function isGossip(message: Message): message is GossipMessage {

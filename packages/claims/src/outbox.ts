@@ -9,21 +9,21 @@ import type { DurableRecord } from "./records.ts";
 import type { Rules } from "./rules.ts";
 import type { HostId } from "./types.ts";
 
-type ActRequest = Action extends infer A ? (A extends Action ? Omit<A, "id"> : never) : never;
+type ActionRequest = Action extends infer A ? (A extends Action ? Omit<A, "id"> : never) : never;
 
 /** Accumulates the next batch. */
 export class Outbox {
   readonly #rules: Rules;
   #persist: DurableRecord[] = [];
   #send: Send[] = [];
-  #act: Action[] = [];
-  #notes: LogEvent[] = [];
+  #actions: Action[] = [];
+  #logEvents: LogEvent[] = [];
   #feed: DeadManFeed | undefined;
-  #keeper: ExtenderCommand[] | undefined;
-  #nextAct = 1;
+  #extenderCommands: ExtenderCommand[] | undefined;
+  #nextActionId = 1;
 
-  constructor(components: { readonly rules: Rules }) {
-    this.#rules = components.rules;
+  constructor(deps: { readonly rules: Rules }) {
+    this.#rules = deps.rules;
   }
 
   persist(record: DurableRecord): void {
@@ -35,23 +35,23 @@ export class Outbox {
   }
 
   /** Assigns an id to the action and returns the action, so that its completion can be matched to it. */
-  act(request: ActRequest): Action {
-    const act = { ...request, id: this.#nextAct++ } as Action;
-    this.#act.push(act);
-    return act;
+  addAction(request: ActionRequest): Action {
+    const action = { ...request, id: this.#nextActionId++ } as Action;
+    this.#actions.push(action);
+    return action;
   }
 
-  note(note: LogEvent): void {
-    this.#notes.push(note);
+  log(event: LogEvent): void {
+    this.#logEvents.push(event);
   }
 
   feed(feed: DeadManFeed): void {
     this.#feed = feed;
   }
 
-  order(order: ExtenderCommand): void {
-    this.#keeper ??= [];
-    this.#keeper.push(order);
+  commandExtender(command: ExtenderCommand): void {
+    this.#extenderCommands ??= [];
+    this.#extenderCommands.push(command);
   }
 
   /** Returns the batch and empties the outbox. */
@@ -60,17 +60,17 @@ export class Outbox {
       persist: this.#persist,
       feed: this.#feed,
       send: this.#send,
-      act: this.#act,
-      keeper: this.#keeper,
-      notes: this.#notes,
+      act: this.#actions,
+      keeper: this.#extenderCommands,
+      notes: this.#logEvents,
       nextWakeMs,
     };
     this.#persist = [];
     this.#send = [];
-    this.#act = [];
-    this.#notes = [];
+    this.#actions = [];
+    this.#logEvents = [];
     this.#feed = undefined;
-    this.#keeper = undefined;
+    this.#extenderCommands = undefined;
     return ready;
   }
 }

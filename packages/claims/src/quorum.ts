@@ -11,11 +11,11 @@ export function majority(size: number): number {
   return Math.floor(size / 2) + 1;
 }
 
-export function isQuorum(voters: readonly VoterId[], answers: readonly VoterId[]): boolean {
+export function isQuorum(voters: readonly VoterId[], replies: readonly VoterId[]): boolean {
   const needed = majority(voters.length);
-  if (answers.length < needed) return false;
+  if (replies.length < needed) return false;
   let distinct = 0;
-  for (const voter of voters) if (answers.includes(voter)) distinct += 1;
+  for (const voter of voters) if (replies.includes(voter)) distinct += 1;
   return distinct >= needed;
 }
 

@@ -38,7 +38,7 @@ export interface ReplicaContext {
 }
 
 /** Evidence that this host's replica is current even if the state record does not list it as current. */
-export interface ReplicaGrounds {
+export interface ReplicaEvidence {
   /** The guest has a process here that this claim started, adopted or received. */
   readonly isRunning: boolean;
   /** The start in progress found both replicas in sync after its promotion, or is allowed to use other data. */
@@ -118,8 +118,8 @@ export class Replicas {
    * Returns what to record for an observation that was made inside the guest's queue, or undefined if the record needs
    * no change.
    */
-  observe(resource: string, observed: ObservedReplicas, grounds: ReplicaGrounds): RecordedReplicas | undefined {
-    if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
+  observe(resource: string, observed: ObservedReplicas, evidence: ReplicaEvidence): RecordedReplicas | undefined {
+    if (!this.mayRecord || !this.#hasData(resource, evidence)) return undefined;
     const { self, config } = this.#context;
     const both = { resource, config: config.number };
     if (isInSync(observed)) return both;
@@ -130,9 +130,9 @@ export class Replicas {
   }
 
   /** Returns what to record before the guest writes without the peer, or undefined if this host may not write alone. */
-  mark(resource: string, grounds: ReplicaGrounds): RecordedReplicas | undefined {
+  mark(resource: string, evidence: ReplicaEvidence): RecordedReplicas | undefined {
     const { self, config } = this.#context;
-    if (!this.mayRecord || !this.#hasData(resource, grounds)) return undefined;
+    if (!this.mayRecord || !this.#hasData(resource, evidence)) return undefined;
     return { resource, config: config.number, only: self };
   }
 
@@ -174,7 +174,7 @@ export class Replicas {
     return pair !== undefined && pair.isUnverified !== true && !excludes(pair, this.#context.self);
   }
 
-  #hasData(resource: string, { isRunning, isCleared }: ReplicaGrounds): boolean {
+  #hasData(resource: string, { isRunning, isCleared }: ReplicaEvidence): boolean {
     const pair = this.#pair(resource);
     const isElsewhere = pair?.only !== undefined && pair.isUnverified !== true && pair.only !== this.#context.self;
     return this.#rules.mayStart(this.#isCurrent(pair)) || isCleared || (isRunning && !isElsewhere);

@@ -83,7 +83,7 @@ export const productionRules = Object.freeze({
    * Each agent run gets a new number, so that no ballot or renewal attempt is reused. The increment is random:
    * otherwise two machines with copies of one disk would count in step and accept each other's replies.
    */
-  nextLife: (previous: number, drawn: number): number => previous + 1 + (drawn % 1_048_576),
+  nextLife: (previous: number, random: number): number => previous + 1 + (random % 1_048_576),
 
   // Voter: protocol, steps 2, 6 and 7.
 
@@ -129,9 +129,9 @@ export const productionRules = Object.freeze({
   /**
    * Registers are replaced, never modified, so any register that is not the baseline's object is sent after the seal.
    */
-  changedSinceBaseline: (then: Register | undefined, now: Register): boolean => then !== now,
+  changedSinceBaseline: (baseline: Register | undefined, now: Register): boolean => baseline !== now,
   /** Pages of different baselines must not be combined. */
-  isSameBaseline: (asked: string, kept: string): boolean => asked === kept,
+  isSameBaseline: (requested: string, kept: string): boolean => requested === kept,
   /** Copied registers take effect before the activation only on a voter that is not in the old set. */
   mergesBeforeActivation: (disk: VoterId, { previous }: Configuration): boolean =>
     previous?.voters.every(({ voter }) => voter !== disk) === true,
@@ -296,8 +296,8 @@ export const productionRules = Object.freeze({
   /** The host shortens its own lease before it asks the voters to shorten their grants. */
   cutsBeforeAsking: (): boolean => true,
   /** A delayed request does not shorten the lease that a later request obtained. */
-  isLaterHold: (asked: Pick<Hold, "life" | "attempt">, before: Pick<Hold, "life" | "attempt">): boolean =>
-    asked.life > before.life || (asked.life === before.life && asked.attempt >= before.attempt),
+  isLaterHold: (requested: Pick<Hold, "life" | "attempt">, before: Pick<Hold, "life" | "attempt">): boolean =>
+    requested.life > before.life || (requested.life === before.life && requested.attempt >= before.attempt),
   /** New voters wait only D_A, so an old voter is not sealed while it has a long lease outstanding. */
   maySeal: (longLeases: number): boolean => longLeases === 0,
   /** Only the host that owned a held guest can claim it. */
@@ -330,10 +330,10 @@ export const productionRules = Object.freeze({
    * Each step needs a reply from everyone who was asked: an unreachable member may have a copy, and an unreachable
    * voter an old claim.
    */
-  isUnanimous: (asked: readonly HostId[], answered: readonly HostId[]): boolean =>
-    asked.every((host) => answered.includes(host)),
+  isUnanimous: (requested: readonly HostId[], responded: readonly HostId[]): boolean =>
+    requested.every((host) => responded.includes(host)),
   /** The collector asks every member that this host knows of. */
-  asksSameMembers: (asked: number, known: number): boolean => asked === known,
+  asksSameMembers: (requested: number, known: number): boolean => requested === known,
   /** The epoch and the state version matter for as long as a host tracks the guest, or has a domain, saved memory or a state record of it. */
   hasForgotten: (isTracked: boolean, hasRemains: boolean): boolean => !isTracked && !hasRemains,
   /** A claim that was never released grants nothing once its incarnation is fenced. */

@@ -40,14 +40,14 @@ export class Schedule {
 
   #push(entry: { readonly atMs: number; readonly name: string }): void {
     const heap = this.#heap;
-    let at = heap.push(entry) - 1;
-    while (at > 0) {
-      const up = (at - 1) >> 1;
-      const parent = heap[up];
+    let index = heap.push(entry) - 1;
+    while (index > 0) {
+      const parentIndex = (index - 1) >> 1;
+      const parent = heap[parentIndex];
       if (parent === undefined || parent.atMs <= entry.atMs) break;
-      heap[at] = parent;
-      heap[up] = entry;
-      at = up;
+      heap[index] = parent;
+      heap[parentIndex] = entry;
+      index = parentIndex;
     }
   }
 
@@ -55,21 +55,21 @@ export class Schedule {
     const heap = this.#heap;
     const last = heap.pop();
     if (last === undefined || heap.length === 0) return;
-    let at = 0;
+    let index = 0;
     for (;;) {
-      let down = 2 * at + 1;
-      const left = heap[down];
-      const right = heap[down + 1];
+      let childIndex = 2 * index + 1;
+      const left = heap[childIndex];
+      const right = heap[childIndex + 1];
       if (left === undefined) break;
       let child = left;
       if (right !== undefined && right.atMs < left.atMs) {
         child = right;
-        down += 1;
+        childIndex += 1;
       }
       if (child.atMs >= last.atMs) break;
-      heap[at] = child;
-      at = down;
+      heap[index] = child;
+      index = childIndex;
     }
-    heap[at] = last;
+    heap[index] = last;
   }
 }

@@ -30,14 +30,14 @@ import { after, earlier, type Now } from "./time.ts";
 import { Voter } from "./voter/voter.ts";
 import { VoterSetChange } from "./voter-set/voter-set-change.ts";
 
-export interface LifeDependencies {
+export interface AgentRunDependencies {
   readonly rules: Rules;
   readonly outbox: Outbox;
   readonly random: Random;
 }
 
 /** Begins an agent run. Its new number is persisted before any request that carries it is sent. */
-export function startAgentRun(deps: LifeDependencies, init: HostInit, event: StartEvent, now: Now): AgentRun {
+export function startAgentRun(deps: AgentRunDependencies, init: HostInit, event: StartEvent, now: Now): AgentRun {
   const { rules, outbox, random } = deps;
   const { host, fleet, hypervisor } = init;
   const { durable, bootId, nonce } = event;
@@ -57,20 +57,20 @@ export function startAgentRun(deps: LifeDependencies, init: HostInit, event: Sta
   const holder = new Holder({ rules, outbox, membership }, { host, identity, validUntil });
   if (earlierFeed !== undefined && !holds.isEmpty) holder.hold(earlierFeed.deadline);
   const longLease = new LongLease({ self: host, hypervisor, rules, outbox, membership, holder, holds });
-  const gathering = new StartupBarrier(
+  const startupBarrier = new StartupBarrier(
     { late: holder.late, membership },
     { self: host, powerUpMs: rules.powerUpMs(init.powerUpWaitMs ?? 0) },
     now,
   );
-  const marks: ClaimantDependencies["marksOf"] = (guest, intent) => guests.marksOf(guest, intent);
+  const resourcesOf: ClaimantDependencies["resourcesOf"] = (guest, intent) => guests.resourcesOf(guest, intent);
   const claimant = new Claimant({
-    ...{ rules, outbox, membership, holder, random, gathering },
+    ...{ rules, outbox, membership, holder, random, startupBarrier },
     self: host,
-    marksOf: marks,
+    resourcesOf,
     fencesDisks: (guest) => guests.fencesDisks(guest),
   });
   const gossip = new Gossip({ outbox, membership, random }, { self: host, life: identity.life }, now);
-  const here = circumstances(init, event, earlierFeed ?? config.profile, now);
+  const here = initialLocalState(init, event, earlierFeed ?? config.profile, now);
   const guests: GuestController = new GuestController({
     self: host,
     rules,
@@ -79,7 +79,7 @@ export function startAgentRun(deps: LifeDependencies, init: HostInit, event: Sta
     holder,
     claimant,
     gossip,
-    gathering,
+    startupBarrier,
     here,
     holds,
   });
@@ -89,14 +89,14 @@ export function startAgentRun(deps: LifeDependencies, init: HostInit, event: Sta
     disk === undefined
       ? undefined
       : new Voter({ rules, outbox, membership }, { disk, self: host, life: identity.life, holds, durable }, now);
-  const members = () => [...gathering.listed, ...gossip.store.hosts.keys()];
-  const parts = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
-  const change = new VoterSetChange(parts, now);
-  const grace = new RestartGrace({ ...parts, longLease }, earlierFeed);
+  const members = () => [...startupBarrier.listed, ...gossip.store.hosts.keys()];
+  const shared = { rules, outbox, membership, holder, voter, random, self: host, hypervisor, members, holds };
+  const change = new VoterSetChange(shared, now);
+  const grace = new RestartGrace({ ...shared, longLease }, earlierFeed);
   return {
-    collection: new Collection({ ...guests.parts, voter, random }, now),
+    collection: new Collection({ ...guests.context, voter, random }, now),
     ...{ bootId, nonce, earlierFeed, rebootPending: identity.bootId !== bootId },
-    ...{ membership, holder, holds, longLease, grace, claimant, gossip, gathering, guests, voter, change, here },
+    ...{ membership, holder, holds, longLease, grace, claimant, gossip, startupBarrier, guests, voter, change, here },
   };
 }
 
@@ -107,7 +107,7 @@ export function startAgentRun(deps: LifeDependencies, init: HostInit, event: Sta
 const noBoot = "none: the disk was empty";
 
 function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootId }: StartEvent): Identity {
-  if (before === undefined) return { inc: 1, nonce, bootId, life: firstLife(nonce) };
+  if (before === undefined) return { inc: 1, nonce, bootId, life: firstRunNumber(nonce) };
   return { ...before, life: rules.nextLife(before.life, hashText(nonce)) };
 }
 
@@ -115,11 +115,11 @@ function nextIdentity(rules: Rules, before: Identity | undefined, { nonce, bootI
  * Derives the first run number of an empty store from 48 bits of the nonce, so that a host whose disk was wiped does
  * not reuse the numbers in its earlier ballots and renewals.
  */
-function firstLife(nonce: string): number {
+function firstRunNumber(nonce: string): number {
   return 1 + (hashText(nonce) % 65_536) * 4_294_967_296 + hashText(`${nonce}/life`);
 }
 
-function circumstances(init: HostInit, event: StartEvent, deadManTimes: DeadManTimes, now: Now): LocalState {
+function initialLocalState(init: HostInit, event: StartEvent, deadManTimes: DeadManTimes, now: Now): LocalState {
   const { hypervisor, balances = false, retentionMs = defaultRetentionMs } = init;
   return {
     hypervisor,
@@ -155,7 +155,7 @@ function circumstances(init: HostInit, event: StartEvent, deadManTimes: DeadManT
     prefers: [],
     policy: "",
     newlyWanted: 0,
-    policyHeardMs: 0,
+    policyReceivedMs: 0,
     plans: { tookMs: new Map(), isUrgent: false, fresh: new Set(), nextMs: Number.POSITIVE_INFINITY },
     retentionMs,
     balances,

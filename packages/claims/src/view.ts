@@ -8,7 +8,7 @@ import { lossText } from "./guests/lost-store.ts";
 import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
-import { troubleOf } from "./guests/trouble.ts";
+import { problemOf } from "./guests/trouble.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import { isRestart } from "./hold/hold-messages.ts";
 import type { GuestView, HostSummary, HostView } from "./host.ts";
@@ -48,16 +48,16 @@ export function guestView(context: ControllerContext, g: GuestState): GuestView 
   return known === undefined ? view : { ...view, claim: known };
 }
 
-export function hostView(life: AgentRun, now: Now): HostView {
-  const guests = [...life.guests.parts.all.values()].map((g) => {
-    const trouble = troubleOf(g);
-    const view = { ...guestView(life.guests.parts, g), ...(trouble !== undefined && { trouble }) };
+export function hostView(agentRun: AgentRun, now: Now): HostView {
+  const guests = [...agentRun.guests.context.all.values()].map((g) => {
+    const problem = problemOf(g);
+    const view = { ...guestView(agentRun.guests.context, g), ...(problem !== undefined && { trouble: problem }) };
     const left = secondsToDestroy(g, now);
     return left === undefined
       ? view
       : { ...view, reason: `${view.reason}; it has ${left} s left to shut down by itself` };
   });
-  return { ...hostStanding(life, now), guests };
+  return { ...hostSummary(agentRun, now), guests };
 }
 
 /** Seconds until a guest that was asked to shut down is destroyed; undefined for any other guest. */
@@ -66,8 +66,8 @@ function secondsToDestroy(g: GuestState, now: Now): number | undefined {
   return Math.ceil(Math.max(0, g.stoppingSinceMs + shutdownMsOf(g) - now.bootMs) / 1_000);
 }
 
-export function hostStanding(life: AgentRun, now: Now): HostSummary {
-  const { holder, membership, voter, holds, longLease } = life;
+export function hostSummary(agentRun: AgentRun, now: Now): HostSummary {
+  const { holder, membership, voter, holds, longLease } = agentRun;
   const { config } = membership;
   const view: HostSummary = {
     config,
@@ -77,19 +77,19 @@ export function hostStanding(life: AgentRun, now: Now): HostSummary {
     ...(!holds.isEmpty && {
       holds: {
         orders: holds.list(now).filter(({ subject, remainingMs }) => remainingMs > 0 && !isRestart({ subject })),
-        isSettled: longLease.isSettled && (!life.here.switchingOff || isSwitchedOff(life.guests.parts)),
+        isSettled: longLease.isSettled && (!agentRun.here.switchingOff || isSwitchedOff(agentRun.guests.context)),
       },
     }),
     ...(!holds.stops.isEmpty && {
       stops: holds.stops.list(now).map((order) => ({
         ...order,
-        isConfirmed: life.guests.parts.rules.isStopConfirmed(membership.voterIds, holds.stops.votersWith(order)),
+        isConfirmed: agentRun.guests.context.rules.isStopConfirmed(membership.voterIds, holds.stops.votersWith(order)),
       })),
     }),
-    ...(!life.grace.mayStop(now) && { preparesRestart: true }),
-    ...(life.here.draining && { drainTerms: life.here.drainTerms }),
-    ...(life.here.cordon !== undefined && { cordoned: true }),
-    votersHeard: holder.votersHeard(now),
+    ...(!agentRun.grace.mayStop(now) && { preparesRestart: true }),
+    ...(agentRun.here.draining && { drainTerms: agentRun.here.drainTerms }),
+    ...(agentRun.here.cordon !== undefined && { cordoned: true }),
+    votersHeard: holder.reachableVoters(now),
     votersNeeded: majority(config.voters.length),
   };
   if (voter === undefined) return view;

@@ -10,8 +10,8 @@ import { promised } from "./support/small-machine.ts";
 /** Returns a fleet whose only guest is running, and the guest's owner. */
 function settled(init: SmallFleetInit): { fleet: SmallFleet; owner: HostId } {
   const fleet = new SmallFleet(init);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
-  fleet.pass(3_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advance(3_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
@@ -19,7 +19,7 @@ function settled(init: SmallFleetInit): { fleet: SmallFleet; owner: HostId } {
 function renewAsOthers(fleet: SmallFleet, count: number): void {
   for (const { host: voter } of fleet.config.voters)
     for (let n = 0; n < count; n += 1)
-      fleet.give(voter, {
+      fleet.deliver(voter, {
         kind: "message",
         from: `gone${n}`,
         message: { kind: "renew", fleet: "f", cfg: 1, life: 1, inc: 1, nonce: `nonce-${n}`, attempt: 1 },
@@ -32,25 +32,25 @@ function halfFenced(): { fleet: SmallFleet; owner: HostId; other: HostId } {
     ...{ hosts: ["h1", "h2"], witnesses: ["w"], voters: ["h1", "h2", "w"], guests: [promised("g")] },
   });
   const other = owner === "h1" ? "h2" : "h1";
-  fleet.machine(owner).cut = true;
+  fleet.machine(owner).isPartitioned = true;
   fleet.drop = (_from, to, message: Message) => message.kind === "fence" && to === "w";
-  fleet.passUntil(() => fleet.machine(other).notes.some((n) => n.code === "HOST_FENCED"), 15_000);
-  fleet.machine(owner).cut = false;
-  fleet.pass(1_500);
+  fleet.advanceUntil(() => fleet.machine(other).notes.some((n) => n.code === "HOST_FENCED"), 15_000);
+  fleet.machine(owner).isPartitioned = false;
+  fleet.advance(1_500);
   fleet.drop = () => false;
-  fleet.passUntil(() => fleet.running("g").includes(owner), 5_000);
+  fleet.advanceUntil(() => fleet.running("g").includes(owner), 5_000);
   return { fleet, owner, other };
 }
 
 test("a host that one voter has fenced gives up its incarnation when another voter is lost", () => {
   const { fleet, owner } = halfFenced();
   fleet.powerOff("w");
-  fleet.passUntil(() => fleet.running("g").length === 0, 5_000);
-  let most = 0;
-  fleet.pass(30_000, () => {
-    most = Math.max(most, fleet.running("g").length);
+  fleet.advanceUntil(() => fleet.running("g").length === 0, 5_000);
+  let maxCopies = 0;
+  fleet.advance(30_000, () => {
+    maxCopies = Math.max(maxCopies, fleet.running("g").length);
   });
-  expect(most).toBe(1);
+  expect(maxCopies).toBe(1);
   expect(fleet.running("g")).toHaveLength(1);
   expect(fleet.view(owner)?.inc).toBe(2);
   expect(fleet.machine(owner).notes.map((n) => n.code)).toContain("INCARNATION_GIVEN_UP");
@@ -60,11 +60,11 @@ test("a host that one voter has fenced keeps its incarnation and its guest's mem
   const { fleet, owner, other } = halfFenced();
   fleet.setPolicy([promised("g", { eligible: false })], other);
   const { process } = fleet.machine(owner).domains.get("g") ?? {};
-  fleet.machine("w").cut = true;
-  fleet.pass(7_000);
+  fleet.machine("w").isPartitioned = true;
+  fleet.advance(7_000);
   expect(fleet.state(owner, "g")).toBe("paused");
-  fleet.machine("w").cut = false;
-  fleet.pass(5_000);
+  fleet.machine("w").isPartitioned = false;
+  fleet.advance(5_000);
   expect(fleet.view(owner)?.inc).toBe(1);
   expect(fleet.running("g")).toEqual([owner]);
   expect(fleet.machine(owner).domains.get("g")?.process).toEqual(process);
@@ -76,15 +76,15 @@ test("hosts that left the fleet long ago do not delay the failover from a host t
     guests: [promised("g", { eligible: false })],
   });
   renewAsOthers(fleet, 200);
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   for (const name of ["z1", "z2"]) {
     fleet.machine(name).policy = [promised("g")];
     fleet.powerOn(name);
   }
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
-  fleet.pass(3_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advance(3_000);
   fleet.powerOff(fleet.running("g")[0] ?? "");
-  expect(fleet.passUntil(() => fleet.running("g").length === 1, 6_500)).toBeLessThan(6_500);
+  expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 6_500)).toBeLessThan(6_500);
 });
 
 test("a guest fails over after its owner is silent for 30 s, even if the voters' lists of late hosts are full", () => {
@@ -92,9 +92,9 @@ test("a guest fails over after its owner is silent for 30 s, even if the voters'
     ...{ hosts: ["h1", "h2", "h3", "h4"], voters: ["h1", "h2", "h3"], guests: [promised("g")] },
   });
   fleet.powerOff(owner);
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   renewAsOthers(fleet, 200);
-  expect(fleet.passUntil(() => fleet.running("g").length === 1, 45_000)).toBeGreaterThan(20_000);
+  expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 45_000)).toBeGreaterThan(20_000);
 });
 
 test("a live owner whose gossip is lost is checked at the voters occasionally, and keeps its guest", () => {
@@ -102,7 +102,7 @@ test("a live owner whose gossip is lost is checked at the voters occasionally, a
   fleet.drop = (from, _to, message) => message.kind.startsWith("gossip-") && from === owner;
   fleet.messages = [];
   let away = 0;
-  fleet.pass(150_000, () => {
+  fleet.advance(150_000, () => {
     if (!fleet.running("g").includes(owner)) away += 1;
   });
   expect(away).toBe(0);
@@ -115,14 +115,14 @@ test("a confirm-dead whose messages were lost is resent until a majority has it,
   const { fleet, owner } = settled({
     ...{ hosts: ["h1", "h2", "h3", "h4"], guests: [promised("g")], profile: profiles.wan },
   });
-  const asks = ["h1", "h2", "h3", "h4"].find((h) => h !== owner) ?? "";
+  const operatorHost = ["h1", "h2", "h3", "h4"].find((h) => h !== owner) ?? "";
   fleet.powerOff(owner);
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   fleet.drop = (_from, _to, message) => message.kind === "fence";
-  fleet.give(asks, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "op" } });
-  fleet.pass(200);
+  fleet.deliver(operatorHost, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "op" } });
+  fleet.advance(200);
   fleet.drop = () => false;
-  expect(fleet.passUntil(() => fleet.running("g").length === 1, 10_000)).toBeLessThan(10_000);
+  expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000)).toBeLessThan(10_000);
 });
 
 test("a confirm-dead that no majority acknowledges within 30 s is abandoned with an alarm", () => {
@@ -131,45 +131,45 @@ test("a confirm-dead that no majority acknowledges within 30 s is abandoned with
     voters: ["h1", "h2", "h3"],
     guests: [promised("g")],
   });
-  const asks = ["h1", "h2", "h3", "h4"].find((h) => h !== owner) ?? "";
+  const operatorHost = ["h1", "h2", "h3", "h4"].find((h) => h !== owner) ?? "";
   fleet.drop = (_from, _to, message) => message.kind === "fence";
-  for (const name of ["h1", "h2", "h3"]) if (name !== asks) fleet.machine(name).cut = true;
-  fleet.give(asks, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "op" } });
-  fleet.pass(31_000);
+  for (const name of ["h1", "h2", "h3"]) if (name !== operatorHost) fleet.machine(name).isPartitioned = true;
+  fleet.deliver(operatorHost, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "op" } });
+  fleet.advance(31_000);
   const before = fleet.messages.length;
-  expect(fleet.machine(asks).notes.map((n) => n.code)).toContain("CONFIRM_DEAD_UNHEARD");
-  fleet.pass(5_000);
-  expect(fleet.messages.slice(before).filter((m) => m.message.kind === "fence" && m.from === asks)).toEqual([]);
+  expect(fleet.machine(operatorHost).notes.map((n) => n.code)).toContain("CONFIRM_DEAD_UNHEARD");
+  fleet.advance(5_000);
+  expect(fleet.messages.slice(before).filter((m) => m.message.kind === "fence" && m.from === operatorHost)).toEqual([]);
 });
 
 test("a guest removed from policy resumes after a partition, even if its agent restarted before the partition", () => {
   const { fleet, owner } = settled({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
   fleet.setPolicy([]);
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   fleet.stopAgent(owner);
   fleet.startAgent(owner);
-  fleet.pass(3_000);
-  for (const m of fleet.machines.values()) m.cut = true;
-  fleet.pass(6_000);
+  fleet.advance(3_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = true;
+  fleet.advance(6_000);
   expect(fleet.state(owner, "g")).toBe("paused");
-  for (const m of fleet.machines.values()) m.cut = false;
-  fleet.pass(10_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = false;
+  fleet.advance(10_000);
   expect(fleet.running("g")).toEqual([owner]);
 });
 
 test("a copy left paused in gossip mode is not resumed on newer disks after a change to quorum mode", () => {
   const { fleet, owner } = settled({ hosts: ["h1", "h2", "h3"], guests: [promised("g", { mode: "gossip" })] });
-  fleet.machine(owner).cut = true;
-  fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 40_000);
-  fleet.pass(2_000);
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 40_000);
+  fleet.advance(2_000);
   expect(fleet.state(owner, "g")).toBe("paused");
   const { process } = fleet.machine(owner).domains.get("g") ?? {};
   fleet.setPolicy([promised("g")]);
-  fleet.machine(owner).cut = false;
+  fleet.machine(owner).isPartitioned = false;
   let faults = 0;
-  fleet.pass(20_000, () => {
-    const { state, process: now } = fleet.machine(owner).domains.get("g") ?? {};
-    if (fleet.running("g").length > 1 || (state === "running" && now?.pid === process?.pid)) faults += 1;
+  fleet.advance(20_000, () => {
+    const { state, process: current } = fleet.machine(owner).domains.get("g") ?? {};
+    if (fleet.running("g").length > 1 || (state === "running" && current?.pid === process?.pid)) faults += 1;
   });
   expect(faults).toBe(0);
 });

@@ -5,40 +5,40 @@ import { isQuorum, isVoterCountAllowed, majority, reachedByMajority, recommended
 import type { Ballot } from "../src/types.ts";
 
 /** Naive reference implementation: removes each replying voter from a list, and compares the two sides. */
-function isQuorumDumb(voters: readonly string[], answers: readonly string[]): boolean {
+function isQuorumNaive(voters: readonly string[], replies: readonly string[]): boolean {
   const silent = [...voters];
-  const heard: string[] = [];
-  for (const answer of answers) {
-    const at = silent.indexOf(answer);
-    if (at >= 0) heard.push(...silent.splice(at, 1));
+  const replied: string[] = [];
+  for (const reply of replies) {
+    const at = silent.indexOf(reply);
+    if (at >= 0) replied.push(...silent.splice(at, 1));
   }
-  return heard.length > silent.length;
+  return replied.length > silent.length;
 }
 
 /** Naive reference implementation: returns the first time at which more than half of the voters are counted. */
-function reachedDumb(size: number, moments: readonly number[]): number {
-  for (const at of [...moments].sort((a, b) => a - b)) {
+function reachedNaive(size: number, times: readonly number[]): number {
+  for (const at of [...times].sort((a, b) => a - b)) {
     let there = 0;
-    for (const moment of moments) if (moment <= at) there += 1;
+    for (const time of times) if (time <= at) there += 1;
     if (there > size - there) return at;
   }
   return Number.POSITIVE_INFINITY;
 }
 
 const voterSet = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d", "e", "f", "g"), { minLength: 0, maxLength: 7 });
-const answers = fc.array(fc.constantFrom("a", "b", "c", "d", "e", "f", "g", "stranger"), { maxLength: 20 });
+const replies = fc.array(fc.constantFrom("a", "b", "c", "d", "e", "f", "g", "stranger"), { maxLength: 20 });
 
 test("unknown voters and duplicate replies never count toward a quorum", () => {
   fc.assert(
-    fc.property(voterSet, answers, (v, a) => {
-      expect(isQuorum(v, a)).toBe(isQuorumDumb(v, a));
+    fc.property(voterSet, replies, (v, a) => {
+      expect(isQuorum(v, a)).toBe(isQuorumNaive(v, a));
     }),
   );
 });
 
 test("any two quorums of one set share a voter", () => {
   fc.assert(
-    fc.property(voterSet, answers, answers, (v, a, b) => {
+    fc.property(voterSet, replies, replies, (v, a, b) => {
       fc.pre(isQuorum(v, a) && isQuorum(v, b));
       expect(v.some((voter) => a.includes(voter) && b.includes(voter))).toBe(true);
     }),
@@ -52,9 +52,9 @@ test("an empty voter set never decides", () => {
 
 test("a majority is reached at the first time at which more than half of the voters are counted", () => {
   fc.assert(
-    fc.property(voterSet, fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 7 }), (v, moments) => {
-      const few = moments.slice(0, v.length);
-      expect(reachedByMajority(v.length, few)).toBe(reachedDumb(v.length, few));
+    fc.property(voterSet, fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 7 }), (v, times) => {
+      const few = times.slice(0, v.length);
+      expect(reachedByMajority(v.length, few)).toBe(reachedNaive(v.length, few));
     }),
   );
 });

@@ -45,25 +45,25 @@ test("a release without state records does not mistake the state version for a h
 });
 
 test("the longest runId stays within the 512 characters that released agents accept", () => {
-  const most = Number.MAX_SAFE_INTEGER;
+  const max = Number.MAX_SAFE_INTEGER;
   const self = "s".repeat(128);
-  const longest = nextStateVersion(self, most, { epoch: most, serial: most - 1, host: self });
+  const longest = nextStateVersion(self, max, { epoch: max, serial: max - 1, host: self });
   const before = {
     owner: "a".repeat(128),
-    inc: most,
+    inc: max,
     epoch: 1,
-    runId: withUnfenced("", [{ host: "b".repeat(92), inc: most }]),
+    runId: withUnfenced("", [{ host: "b".repeat(92), inc: max }]),
   };
   const hosts = unfencedAfter(before, self, true) ?? [];
   expect(withUnfenced("", hosts)).toHaveLength(256);
-  expect(withStateVersion(withUnfenced(`${self}/${most}/${most}`, hosts), longest).length).toBeLessThanOrEqual(512);
+  expect(withStateVersion(withUnfenced(`${self}/${max}/${max}`, hosts), longest).length).toBeLessThanOrEqual(512);
 });
 
 /** Returns a fleet whose owner has just started its guest paused, while ACCEPT messages to other hosts are dropped. */
 function startedPaused() {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
-  const starting = () => [...fleet.machines.values()].find(({ acts }) => acts.includes("start-paused g"))?.name;
-  fleet.passUntil(() => starting() !== undefined, 10_000);
+  const starting = () => [...fleet.machines.values()].find(({ actions }) => actions.includes("start-paused g"))?.name;
+  fleet.advanceUntil(() => starting() !== undefined, 10_000);
   fleet.drop = (_from, _to, { kind }) => kind === "accept";
   const owner = starting() ?? "";
   return { fleet, owner, recorded: nextStateVersion(owner, 1), view: () => fleet.machine(owner).agent?.guest("g") };
@@ -71,18 +71,18 @@ function startedPaused() {
 
 test("a guest that was started on other data stays paused until a majority has the version, also across a restart of its agent", () => {
   const { fleet, owner, recorded, view } = startedPaused();
-  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded, blocksResume: true });
-  fleet.pass(1_000);
+  fleet.deliver(owner, { kind: "recorded", guest: "g", version: recorded, blocksResume: true });
+  fleet.advance(1_000);
   fleet.stopAgent(owner);
   fleet.startAgent(owner);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.state(owner, "g")).toBe("paused");
   expect(view()).toMatchObject({
     reason: "paused until a quorum has recorded its disks",
     record: { isPending: true },
   });
   fleet.drop = () => false;
-  fleet.passUntil(() => fleet.state(owner, "g") === "running", 5_000);
+  fleet.advanceUntil(() => fleet.state(owner, "g") === "running", 5_000);
   expect(view()?.record).toEqual({ version: recorded, isPending: false });
 });
 
@@ -90,39 +90,39 @@ test("a restarted agent is asked for a state record if its claim has none", () =
   const { fleet, owner, recorded, view } = startedPaused();
   expect(view()?.needsRecord).toBeUndefined();
   fleet.stopAgent(owner);
-  fleet.pass(500);
+  fleet.advance(500);
   fleet.startAgent(owner);
   expect(view()?.needsRecord).toBe(true);
-  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });
+  fleet.deliver(owner, { kind: "recorded", guest: "g", version: recorded });
   expect(view()?.needsRecord).toBeUndefined();
 });
 
 test("the next owner's start requires the recorded state version", () => {
   const { fleet, owner, recorded } = startedPaused();
   fleet.drop = () => false;
-  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });
-  fleet.pass(6_000);
+  fleet.deliver(owner, { kind: "recorded", guest: "g", version: recorded });
+  fleet.advance(6_000);
   fleet.powerOff(owner);
   const start = () =>
-    [...fleet.machines.keys()].map((host) => fleet.lastAct(host)).find((act) => act?.kind === "start-paused");
-  fleet.passUntil(() => start() !== undefined, 15_000);
+    [...fleet.machines.keys()].map((host) => fleet.lastAction(host)).find((action) => action?.kind === "start-paused");
+  fleet.advanceUntil(() => start() !== undefined, 15_000);
   expect(start()).toMatchObject({ requires: recorded });
 });
 
 /** Whether the owner sends its claim again within two minutes of recording a version that one voter may not have received. */
-function repeatsClaim(isOneVoterCutOff: boolean): boolean {
+function repeatsClaim(isOneVoterPartitioned: boolean): boolean {
   const { fleet, owner, recorded, view } = startedPaused();
   const other = [...fleet.machines.keys()].find((host) => host !== owner);
-  fleet.drop = (_from, to, { kind }) => isOneVoterCutOff && to === other && kind === "accept";
-  fleet.give(owner, { kind: "recorded", guest: "g", version: recorded });
-  fleet.pass(2_000);
+  fleet.drop = (_from, to, { kind }) => isOneVoterPartitioned && to === other && kind === "accept";
+  fleet.deliver(owner, { kind: "recorded", guest: "g", version: recorded });
+  fleet.advance(2_000);
   expect(view()?.record).toEqual({ version: recorded, isPending: false });
   let isRepeated = false;
   fleet.drop = (from, _to, { kind }) => {
     isRepeated ||= from === owner && kind === "accept";
     return false;
   };
-  fleet.pass(120_000);
+  fleet.advance(120_000);
   return isRepeated;
 }
 

@@ -14,8 +14,8 @@ const hosts = ["h1", "h2", "h3", "h4"];
 
 function settled(rules: Partial<Rules>): { fleet: SmallFleet; owner: string } {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], rules });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(6_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
@@ -23,14 +23,14 @@ function settled(rules: Partial<Rules>): { fleet: SmallFleet; owner: string } {
  * Runs a scenario under the production rules and under the weakened ones. `unsafe` returns whether a guarantee was
  * violated.
  */
-function twice(name: string, rules: Partial<Rules>, unsafe: (rules: Partial<Rules>) => boolean): void {
+function withAndWithoutRule(name: string, rules: Partial<Rules>, unsafe: (rules: Partial<Rules>) => boolean): void {
   describe(name, () => {
     test("is safe under the production rules", () => expect(unsafe({})).toBe(false));
     test("is unsafe when the rule is weakened", () => expect(unsafe(rules)).toBe(true));
   });
 }
 
-twice("accepting replies to an earlier agent run", { acceptsReply: () => true, nextLife: (life) => life }, (rules) => {
+withAndWithoutRule("accepting replies to an earlier agent run", { acceptsReply: () => true, nextLife: (life) => life }, (rules) => {
   const { fleet, owner } = settled(rules);
   const held: { readonly from: string; readonly message: Message }[] = [];
   fleet.stopAgent(owner);
@@ -40,23 +40,23 @@ twice("accepting replies to an earlier agent run", { acceptsReply: () => true, n
     return true;
   };
   fleet.startAgent(owner);
-  fleet.pass(100);
+  fleet.advance(100);
   fleet.stopAgent(owner);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   // Replies to attempt 1 of the earlier agent run arrive while attempt 1 of this run is in progress.
   fleet.startAgent(owner);
-  for (const { from, message } of held.splice(0)) fleet.give(owner, { kind: "message", from, message });
+  for (const { from, message } of held.splice(0)) fleet.deliver(owner, { kind: "message", from, message });
   return (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0;
 });
 
-twice("beginning a new incarnation before the old one's guests are confirmed off", { mayReincarnate: () => true }, (rules) => {
+withAndWithoutRule("beginning a new incarnation before the old one's guests are confirmed off", { mayReincarnate: () => true }, (rules) => {
   const { fleet, owner } = settled(rules);
   const m = fleet.machine(owner);
-  m.cut = true;
-  fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
+  m.isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
   m.hanging.add("destroy");
-  m.cut = false;
-  fleet.pass(4_000);
+  m.isPartitioned = false;
+  fleet.advance(4_000);
   return (fleet.view(owner)?.inc ?? 0) > 1 && fleet.state(owner, "g") !== "off";
 });
 
@@ -68,7 +68,7 @@ test("a voter clock that is 40 % fast, with D_A computed for 0.1 %, allows a fen
   expect(fenceAtMs(1.4)).toBeLessThan(deadMs);
 });
 
-twice(
+withAndWithoutRule(
   "treating a paused guest with a resume in flight as stopped",
   { isStopped: (_guest, state) => state !== "running" && state !== "unknown" },
   (rules) => {
@@ -87,10 +87,10 @@ twice(
     let killed = false;
     for (let ms = 600; ms <= 2_500; ms += 100) {
       deadMan.step({ kind: "poll", feed }, at(ms));
-      for (const act of deadMan.takeReady().act) {
-        killed ||= act.kind === "kill";
-        if (act.kind === "suspend" || act.kind === "let-go")
-          deadMan.step({ kind: "act-done", act, outcome: "done" }, at(ms));
+      for (const action of deadMan.takeReady().act) {
+        killed ||= action.kind === "kill";
+        if (action.kind === "suspend" || action.kind === "let-go")
+          deadMan.step({ kind: "act-done", act: action, outcome: "done" }, at(ms));
       }
       if (!killed) deadMan.step({ kind: "observed", guests: [{ guest: "g", state: "paused" }] }, at(ms));
     }
@@ -99,28 +99,28 @@ twice(
   },
 );
 
-twice("counting a lease from the reply", { leaseStart: (_sentAt, ackedAt) => ackedAt }, (rules) => {
+withAndWithoutRule("counting a lease from the reply", { leaseStart: (_sentAt, ackedAt) => ackedAt }, (rules) => {
   const { fleet, owner } = settled(rules);
   fleet.drop = (from, to, message) => {
     if (to !== owner || message.kind !== "renew-reply" || from === owner) return false;
-    fleet.at(3_500, () => fleet.give(owner, { kind: "message", from, message }));
+    fleet.at(3_500, () => fleet.deliver(owner, { kind: "message", from, message }));
     return true;
   };
-  fleet.pass(8_000);
+  fleet.advance(8_000);
   let unsafe = false;
   fleet.drop = (from, to, message) => {
     if (from === owner && to !== owner && message.kind === "renew") return true;
     if (to !== owner || message.kind !== "renew-reply" || from === owner) return false;
-    fleet.at(3_500, () => fleet.give(owner, { kind: "message", from, message }));
+    fleet.at(3_500, () => fleet.deliver(owner, { kind: "message", from, message }));
     return true;
   };
-  fleet.pass(15_000, () => {
+  fleet.advance(15_000, () => {
     if (fleet.running("g").length > 1) unsafe = true;
   });
   return unsafe;
 });
 
-twice("failing over without fencing the owner's incarnation", { needsFence: () => false }, (rules) => {
+withAndWithoutRule("failing over without fencing the owner's incarnation", { needsFence: () => false }, (rules) => {
   const { fleet, owner } = settled(rules);
   fleet.drop = (from, _to, message) => from === owner && message.kind === "gossip-push";
   for (const host of hosts)
@@ -130,83 +130,83 @@ twice("failing over without fencing the owner's incarnation", { needsFence: () =
     }
   let unsafe = false;
   for (const host of hosts)
-    if (host !== owner) fleet.give(host, { kind: "operator", command: { kind: "claim", guest: "g" } });
-  fleet.pass(12_000, () => {
+    if (host !== owner) fleet.deliver(host, { kind: "operator", command: { kind: "claim", guest: "g" } });
+  fleet.advance(12_000, () => {
     if (fleet.running("g").length > 1) unsafe = true;
   });
   return unsafe;
 });
 
-twice("resuming a found copy after another host has run the guest", { keepsFoundCopy: () => true }, (rules) => {
+withAndWithoutRule("resuming a found copy after another host has run the guest", { keepsFoundCopy: () => true }, (rules) => {
   const { fleet, owner } = settled(rules);
   const other = hosts.find((h) => h !== owner) ?? "";
   // A stale paused copy on a host that is partitioned for a while.
-  fleet.machine(other).cut = true;
+  fleet.machine(other).isPartitioned = true;
   fleet.place(other, "g", "paused", 1);
   const old = fleet.machine(other).domains.get("g")?.process?.pid;
-  fleet.pass(2_000);
-  fleet.give(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other } });
-  fleet.pass(1_000);
-  fleet.machine(other).cut = false;
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advance(2_000);
+  fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g", to: other } });
+  fleet.advance(1_000);
+  fleet.machine(other).isPartitioned = false;
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   const [now = ""] = fleet.running("g");
   return fleet.machine(now).domains.get("g")?.process?.pid === old;
 });
 
-twice("mistaking a pause by the dead-man for a manual pause", { isPausedByHand: () => true }, (rules) => {
+withAndWithoutRule("mistaking a pause by the dead-man for a manual pause", { isPausedByHand: () => true }, (rules) => {
   const { fleet } = settled(rules);
-  for (const m of fleet.machines.values()) m.cut = true;
-  fleet.pass(8_000);
-  for (const m of fleet.machines.values()) m.cut = false;
-  fleet.pass(30_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = true;
+  fleet.advance(8_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = false;
+  fleet.advance(30_000);
   return fleet.running("g").length === 0;
 });
 
-twice(
+withAndWithoutRule(
   "omitting a copy from gossip mode from the dead-man's list while it is being claimed",
   { protectsAdopted: () => false },
   (rules) => {
     const fleet = new SmallFleet({ hosts, guests: [promised("g", { mode: "gossip" })], rules });
-    fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-    fleet.pass(5_000);
+    fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+    fleet.advance(5_000);
     fleet.setPolicy([promised("g")]);
-    fleet.pass(500);
+    fleet.advance(500);
     fleet.stopAgent(fleet.running("g")[0] ?? "");
     let unsafe = false;
-    fleet.pass(20_000, () => {
+    fleet.advance(20_000, () => {
       if (fleet.running("g").length > 1) unsafe = true;
     });
     return unsafe;
   },
 );
 
-twice("restoring memory that was saved before another host had the guest", { restoresSaved: () => true }, (rules) => {
+withAndWithoutRule("restoring memory that was saved before another host had the guest", { restoresSaved: () => true }, (rules) => {
   const { fleet, owner } = settled(rules);
   fleet.powerOff(owner);
-  const starts = () => hosts.map((host) => fleet.lastAct(host)).filter((act) => act?.kind === "start-paused");
-  fleet.passUntil(() => starts().length > 0, 20_000);
-  return starts().some((act) => act !== undefined && "restores" in act && act.restores === true);
+  const starts = () => hosts.map((host) => fleet.lastAction(host)).filter((action) => action?.kind === "start-paused");
+  fleet.advanceUntil(() => starts().length > 0, 20_000);
+  return starts().some((action) => action !== undefined && "restores" in action && action.restores === true);
 });
 
-twice(
+withAndWithoutRule(
   "no hold-down, so that the first host to reconnect after an outage fences the others",
   { holdDownMs: () => 0 },
   (rules) => {
     const { fleet } = settled(rules);
     const cut = (hostsCut: readonly string[], value: boolean) => {
-      for (const h of hostsCut) fleet.machine(h).cut = value;
+      for (const h of hostsCut) fleet.machine(h).isPartitioned = value;
     };
     cut(hosts, true);
-    fleet.pass(30_000);
+    fleet.advance(30_000);
     // The owner reconnects 2 s after the other hosts.
     const owner = [...fleet.machines.keys()].find((h) => fleet.state(h, "g") === "paused") ?? "";
     cut(
       hosts.filter((h) => h !== owner),
       false,
     );
-    fleet.pass(2_000);
+    fleet.advance(2_000);
     cut([owner], false);
-    fleet.pass(10_000);
+    fleet.advance(10_000);
     return fleet.running("g")[0] !== owner;
   },
 );

@@ -34,7 +34,7 @@ export async function main(
     await program.parseAsync([...argv], { from: "user" });
     return session.exitCode;
   } catch (error) {
-    return await explain(error, session, program === undefined ? undefined : invokedCommand(program, argv));
+    return await reportError(error, session, program === undefined ? undefined : invokedCommand(program, argv));
   }
 }
 
@@ -51,16 +51,16 @@ function nameOf(command: Command | undefined): string {
 }
 
 /** Prints an expected error, with its remedy on a separate line, and returns the exit code. Rethrows other errors. */
-async function explain(error: unknown, session: Session, invoked: Command | undefined): Promise<ExitCode> {
+async function reportError(error: unknown, session: Session, invoked: Command | undefined): Promise<ExitCode> {
   const command = nameOf(invoked);
-  if (error instanceof CommanderError) return explainUsage(error, session, invoked);
+  if (error instanceof CommanderError) return reportUsageError(error, session, invoked);
   if (error instanceof CliError) {
-    tell(session, `${command}: ${error.message}`, error.remedy ?? (await suggestion(error.unknown)));
+    printError(session, `${command}: ${error.message}`, error.remedy ?? (await suggestion(error.unknown)));
     if (error.code === "USAGE") session.note(`  See \`${command} --help\`.`);
     return error.exitCode;
   }
   if (isExpectedFailure(error)) {
-    tell(
+    printError(
       session,
       `${command}: ${error.message} (${error.code})`,
       error.remedy ?? (isDenied(error.cause) ? deniedRemedy : undefined),
@@ -68,7 +68,7 @@ async function explain(error: unknown, session: Session, invoked: Command | unde
     return exitCodeOfFailure[error.code] ?? exitCodes.error;
   }
   if (isDenied(error)) {
-    tell(session, `${command}: permission denied for ${error.path}`, deniedRemedy);
+    printError(session, `${command}: permission denied for ${error.path}`, deniedRemedy);
     return exitCodes.error;
   }
   throw error;
@@ -100,7 +100,7 @@ function isExpectedFailure(error: unknown): error is Error & { code: string; rem
   return error instanceof Error && error.name === "AgentError" && "code" in error;
 }
 
-function explainUsage(error: CommanderError, session: Session, invoked: Command | undefined): ExitCode {
+function reportUsageError(error: CommanderError, session: Session, invoked: Command | undefined): ExitCode {
   // Commander also throws for `--help` and `--version`.
   if (error.exitCode === 0) return exitCodes.fine;
   const command = nameOf(invoked);
@@ -110,13 +110,13 @@ function explainUsage(error: CommanderError, session: Session, invoked: Command 
     return exitCodes.usage;
   }
   const [first = "", ...more] = error.message.replace(/^error: /, "").split("\n");
-  const meant = more.join(" ").replace(/^\(Did you mean (.*)\?\)$/, "Did you mean $1?");
-  tell(session, `${command}: ${first}`, meant === "" ? undefined : meant);
+  const hint = more.join(" ").replace(/^\(Did you mean (.*)\?\)$/, "Did you mean $1?");
+  printError(session, `${command}: ${first}`, hint === "" ? undefined : hint);
   session.note(`  See \`${command} --help\`.`);
   return exitCodes.usage;
 }
 
-function tell(session: Session, message: string, remedy: string | undefined): void {
+function printError(session: Session, message: string, remedy: string | undefined): void {
   session.note(message);
   if (remedy !== undefined) session.note(`  ${remedy}`);
 }

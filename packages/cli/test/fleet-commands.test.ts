@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
-import { type ShownAgent, showFleet } from "./support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "./support/shown-agent.ts";
 import { type Run, type RunInit, run } from "./support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ folder: directory, agent } = await showFleet());
+  ({ directory, agent } = await startFakeFleet());
 });
 
 /** Runs a command line against this test's agent. */
@@ -61,7 +61,7 @@ describe("a fleet with an unreachable host", () => {
 
   it("shows a guest as off only once every host is reachable and none runs it", async () => {
     const { peers, gossip } = fleetSnapshot();
-    agent.show(
+    agent.setSnapshot(
       fleetSnapshot({
         peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })),
         gossip: gossip.filter(({ what }) => what.key !== "guest/web3"),
@@ -76,18 +76,18 @@ describe("a fleet with an unreachable host", () => {
     const [old] = gossip.filter(({ what }) => what.key === "guest/web3");
     if (old?.what.body?.kind !== "guest") throw new TypeError("the fixture has no web3");
     const taken = { ...old.what, origin: "h2", body: { ...old.what.body, owner: "h2", epoch: 2 } };
-    agent.show(fleetSnapshot({ gossip: [...gossip, { ageMs: 10, what: taken }] }));
+    agent.setSnapshot(fleetSnapshot({ gossip: [...gossip, { ageMs: 10, what: taken }] }));
     const { stdout } = await berth("get guests web3 --no-headers");
     expect(stdout).toMatch(/^web3 +h2 +running +running +h2 +0s\n$/);
   });
 
   it("ignores the outdated advert of a former owner that has just restarted", async () => {
     const { gossip } = fleetSnapshot();
-    const [word] = gossip.filter(({ what }) => what.key === "guest/web2");
-    if (word?.what.body?.kind !== "guest") throw new TypeError("the fixture has no web2");
-    const { body } = word.what;
-    const back = { ...word.what, origin: "w", body: { ...body, owner: "w", epoch: 0, state: "off" as const } };
-    agent.show(fleetSnapshot({ gossip: [{ ageMs: 10, what: back }, ...gossip] }));
+    const [entry] = gossip.filter(({ what }) => what.key === "guest/web2");
+    if (entry?.what.body?.kind !== "guest") throw new TypeError("the fixture has no web2");
+    const { body } = entry.what;
+    const back = { ...entry.what, origin: "w", body: { ...body, owner: "w", epoch: 0, state: "off" as const } };
+    agent.setSnapshot(fleetSnapshot({ gossip: [{ ageMs: 10, what: back }, ...gossip] }));
     const { stdout } = await berth("get guests web2 --no-headers");
     expect(stdout).toMatch(/^web2 +h2 +running +running +h2 +0s\n$/);
   });
@@ -99,7 +99,7 @@ describe("a fleet with an unreachable host", () => {
       const { heardAgeMs: _, ...rest } = peer;
       return rest;
     });
-    agent.show(fleetSnapshot({ upMs: 5_000, peers: never, gossip: gossip.map((word) => ({ ...word, ageMs: 10 })) }));
+    agent.setSnapshot(fleetSnapshot({ upMs: 5_000, peers: never, gossip: gossip.map((entry) => ({ ...entry, ageMs: 10 })) }));
     expect((await berth("get guests web3 --no-headers")).stdout).toMatch(
       /^web3 +h3 +unknown \(h3 never reached\) +running +h3 +5s\n$/,
     );
@@ -107,7 +107,7 @@ describe("a fleet with an unreachable host", () => {
 
   it("reports a broken link, not a failed host, when other hosts can reach it", async () => {
     const { peers } = fleetSnapshot();
-    agent.show(
+    agent.setSnapshot(
       fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, heardBy: peer.state === "down" ? ["h2"] : [] })) }),
     );
     expect((await berth("status")).stdout).toContain("h3 unreachable 42s, reachable from h2");
@@ -124,7 +124,7 @@ describe("a fleet with an unreachable host", () => {
       if (what.body?.kind !== "guest" || what.body.guest !== "web2") return { ageMs, what };
       return { ageMs, what: { ...what, body: { ...what.body, mode: "gossip" as const } } };
     });
-    agent.show(fleetSnapshot({ gossip: relaxed }));
+    agent.setSnapshot(fleetSnapshot({ gossip: relaxed }));
     expect((await berth("status")).stdout).toContain("  web2: gossip mode, so h3 may run it as well\n");
     expect((await berth("explain web2 --on h2")).stdout).toMatch(/claim +yes +h2 owns it, epoch 1; gossip mode: /);
   });
@@ -132,7 +132,7 @@ describe("a fleet with an unreachable host", () => {
   it("exits with 2 under --detailed-exitcode if a finding needs attention, and otherwise with 0", async () => {
     expect((await berth("status --detailed-exitcode")).exitCode).toBe(2);
     const { peers, gossip, policy, observation } = fleetSnapshot();
-    agent.show(
+    agent.setSnapshot(
       fleetSnapshot({
         degraded: [],
         wallClockMs: Date.UTC(2026, 4, 17, 14),
@@ -142,13 +142,13 @@ describe("a fleet with an unreachable host", () => {
         ...(observation === undefined ? {} : { observation }),
       }),
     );
-    const well = await berth("status --detailed-exitcode");
-    expect(well.stdout).toMatch(/^fleet shop, as seen by h1: all is well\n/);
-    expect(well.exitCode).toBe(0);
+    const healthy = await berth("status --detailed-exitcode");
+    expect(healthy.stdout).toMatch(/^fleet shop, as seen by h1: all is well\n/);
+    expect(healthy.exitCode).toBe(0);
   });
 
   it("escapes control characters in the agent's response", async () => {
-    agent.show(fleetSnapshot({ degraded: ["bad\u001b[2Jnews"] }));
+    agent.setSnapshot(fleetSnapshot({ degraded: ["bad\u001b[2Jnews"] }));
     expect((await berth("status")).stdout).toContain("bad\\x1b[2Jnews");
   });
 });
@@ -157,7 +157,7 @@ describe("a witness", () => {
   it.each(["status", "explain web1", "explain web1 --on h1", "drain"])(
     "matches the golden output of %s and sends no command",
     async (line) => {
-      agent.show(witnessSnapshot());
+      agent.setSnapshot(witnessSnapshot());
       const file = `golden/witness-${line.replaceAll(/[^a-z0-9]+/g, "-")}.txt`;
       await expect(readable(await berth(line))).toMatchFileSnapshot(file);
       expect(agent.operated).toEqual([]);
@@ -192,10 +192,10 @@ describe("an unknown name", () => {
     ["describe host/h22", "Did you mean h2?"],
     ["explain wev1", "Did you mean web1?"],
     ["explain web1 --on h22", "Did you mean h2?"],
-  ])("makes %s exit with 4 and suggest the closest name", async (line, meant) => {
+  ])("makes %s exit with 4 and suggest the closest name", async (line, suggestion) => {
     const { exitCode, stdout, stderr } = await berth(line);
     expect({ exitCode, stdout }).toEqual({ exitCode: 4, stdout: "" });
-    expect(stderr).toContain(meant);
+    expect(stderr).toContain(suggestion);
   });
 });
 
@@ -223,11 +223,11 @@ describe("startup of berth status", () => {
 describe("a host that reaches no other host", () => {
   it("lists the possible causes and remedies, except just after startup", async () => {
     const { peers } = fleetSnapshot();
-    agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
+    agent.setSnapshot(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
     const { stdout } = await berth("status");
     expect(stdout).toContain("no other host is reachable: h1 is partitioned, the hosts have new addresses");
     expect(stdout).toContain("set `peer_addresses` on each host");
-    agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })), upMs: 3_000 }));
+    agent.setSnapshot(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })), upMs: 3_000 }));
     expect((await berth("status")).stdout).not.toContain("no other host is reachable");
   });
 });

@@ -12,7 +12,7 @@ const launcher = fileURLToPath(new URL("../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-real-"));
 const dir = join(directory, "fleet");
 /** Generous timeout for steps that take seconds on an idle machine. */
-const patience = { timeout: 40_000, interval: 250 };
+const waitOptions = { timeout: 40_000, interval: 250 };
 
 function sim(...argv: readonly string[]): void {
   const { status, stderr } = spawnSync(process.execPath, [launcher, "sim", ...argv, "--dir", dir], {
@@ -35,18 +35,18 @@ async function guestsOn(host: string): Promise<readonly GuestItem[]> {
 }
 
 /** Returns each guest's state and host, as reported by `host`. */
-async function placesOn(host: string): Promise<Record<string, string>> {
+async function locationsOn(host: string): Promise<Record<string, string>> {
   return Object.fromEntries((await guestsOn(host)).map((guest) => [guest.name, `${guest.state} ${guest.host}`]));
 }
 
 /** Waits until every guest runs and all hosts agree on where. */
 async function allAgree(): Promise<void> {
   await vi.waitFor(async () => {
-    const [first, ...others] = await Promise.all(["h1", "h2", "h3"].map(placesOn));
-    expect(Object.values(first ?? {}).every((place) => place.startsWith("running h"))).toBe(true);
+    const [first, ...others] = await Promise.all(["h1", "h2", "h3"].map(locationsOn));
+    expect(Object.values(first ?? {}).every((location) => location.startsWith("running h"))).toBe(true);
     for (const other of others) expect(other).toEqual(first);
     for (const host of ["h1", "h2", "h3"]) expect((await statusOn(host)).peers.up).toBe(2);
-  }, patience);
+  }, waitOptions);
 }
 
 beforeAll(() => sim("up", "-n", "3", "--guests", "3", "--profile", "lan", "--detach"), 60_000);
@@ -56,17 +56,17 @@ afterAll(() => {
 }, 30_000);
 
 /** Prints each agent's event log, to help diagnose a failed test. */
-async function tellEvents(): Promise<void> {
+async function printEvents(): Promise<void> {
   for (const host of ["h1", "h2", "h3"]) console.log(`${host}:\n${(await berth(host, "events")).stdout}`);
 }
 
 describe("a real fleet", () => {
-  beforeEach(() => onTestFailed(tellEvents));
+  beforeEach(() => onTestFailed(printEvents));
 
   it("is reported consistently by every host", async () => {
     await allAgree();
     await expect
-      .poll(async () => (await berth("h1", "doctor")).stdout, patience)
+      .poll(async () => (await berth("h1", "doctor")).stdout, waitOptions)
       .toMatch(/^agent +ok +fleet simulation, 2 of 2 other hosts reachable/m);
     const status = await statusOn("h2");
     expect(status).toMatchObject({
@@ -89,7 +89,7 @@ describe("a real fleet", () => {
       const { stdout } = await berth(from, `explain ${guest?.name}`);
       expect(stdout).toContain(`${guest?.name} does not run on ${from}: ${to} owns it`);
       expect(stdout).toContain(`It runs on ${to}.`);
-    }, patience);
+    }, waitOptions);
     expect((await berth(to, `explain ${guest?.name}`)).stdout).toMatch(
       new RegExp(`^${guest?.name} runs on ${to}\\.\\n`),
     );
@@ -102,10 +102,10 @@ describe("a real fleet", () => {
     expect((await berth("h2", `move ${name} --bandwidth fast`)).exitCode).toBe(64);
     expect((await berth("h2", `move ${name} --to ${from}`)).exitCode).toBe(6);
     expect((await berth("h2", `move ${name} --cancel`)).stderr).toContain("is not migrating");
-    const [act] = JSON.parse((await berth("h2", `move ${name} -o json`)).stdout).items;
-    expect(act).toMatchObject({ act: "move", outcome: "done", how: "live", from });
+    const [outcome] = JSON.parse((await berth("h2", `move ${name} -o json`)).stdout).items;
+    expect(outcome).toMatchObject({ act: "move", outcome: "done", how: "live", from });
     await expect
-      .poll(async () => (await berth(act.to, `events ${name}`)).stdout, patience)
+      .poll(async () => (await berth(outcome.to, `events ${name}`)).stdout, waitOptions)
       .toContain(`migrated live from ${from}`);
   });
 
@@ -131,8 +131,8 @@ describe("a real fleet", () => {
     expect((await guestsOn("h3")).filter(({ here }) => here?.owned === true)).toEqual([]);
     await vi.waitFor(async () => {
       expect((await berth("h1", "get hosts h3")).stdout).toContain("up (draining)");
-      expect(Object.values(await placesOn("h1")).filter((place) => !/^running h[12]$/.test(place))).toEqual([]);
-    }, patience);
+      expect(Object.values(await locationsOn("h1")).filter((location) => !/^running h[12]$/.test(location))).toEqual([]);
+    }, waitOptions);
     expect((await berth("h3", "undrain")).exitCode).toBe(0);
     expect((await statusOn("h3")).draining).toBe(false);
   });
@@ -143,13 +143,13 @@ describe("a real fleet", () => {
     const pushed = await berth("h1", `policy push ${site} --first h2 --wait --operator ann`);
     expect(pushed, pushed.stderr).toMatchObject({ exitCode: 0 });
     await expect
-      .poll(async () => (await berth("h2", "policy status")).stdout, patience)
+      .poll(async () => (await berth("h2", "policy status")).stdout, waitOptions)
       .toMatch(/^h1 +- +waits .*\nh2 +1 +followed\nh3 +- +waits /m);
     expect(await berth("h1", "policy push --rest --wait --operator ann")).toMatchObject({ exitCode: 0 });
     const { policy } = await statusOn("h3");
     expect(policy.files[0]).toMatch(/pushed-policy.*site\.cf$/);
     expect(await berth("h1", "policy rollback --wait --operator ann")).toMatchObject({ exitCode: 0 });
-    await expect.poll(async () => (await berth("h3", "policy status --detailed-exitcode")).exitCode, patience).toBe(0);
+    await expect.poll(async () => (await berth("h3", "policy status --detailed-exitcode")).exitCode, waitOptions).toBe(0);
     expect((await berth("h2", "policy push --operator ann")).exitCode).toBe(5);
   });
 
@@ -159,13 +159,13 @@ describe("a real fleet", () => {
     await vi.waitFor(async () => {
       const hosts = await berth("h1", "get hosts h2");
       expect(hosts.stdout).toMatch(/unknown \(h2 unreachable \d+s\)/);
-    }, patience);
+    }, waitOptions);
     await vi.waitFor(async () => {
-      expect(Object.values(await placesOn("h1")).filter((place) => !/^running h[13]$/.test(place))).toEqual([]);
-    }, patience);
+      expect(Object.values(await locationsOn("h1")).filter((location) => !/^running h[13]$/.test(location))).toEqual([]);
+    }, waitOptions);
     expect((await berth("h1", "peers h2 --no-headers")).stdout).toMatch(/^h2 +voter +unheard/);
     sim("start", "h2");
-    await vi.waitFor(async () => expect((await statusOn("h1")).peers.up).toBe(2), patience);
+    await vi.waitFor(async () => expect((await statusOn("h1")).peers.up).toBe(2), waitOptions);
   });
 
   it("shows a partitioned host its own guests as paused and the others as unknown", async () => {
@@ -180,9 +180,9 @@ describe("a real fleet", () => {
       expect(status.unheard.map(({ host }) => host)).toEqual(rest);
       expect(status.guests.by_state).toMatchObject({ paused: expect.any(Number) });
       expect(status.guests.by_state.running).toBeUndefined();
-    }, patience);
+    }, waitOptions);
     expect((await berth(victim, "status")).stdout).toContain("\nNo lease\n");
     sim("heal");
-    await vi.waitFor(async () => expect((await statusOn(victim)).guests.by_state).toEqual({ running: 3 }), patience);
+    await vi.waitFor(async () => expect((await statusOn(victim)).guests.by_state).toEqual({ running: 3 }), waitOptions);
   });
 });

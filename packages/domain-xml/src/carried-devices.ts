@@ -24,7 +24,7 @@ function sameValue(name: string, left: XmlElement, right: XmlElement): boolean {
  * Prepares a device for another definition: removes its address, so that libvirt picks a free one, unless policy states
  * the address.
  */
-export function deviceIn(device: XmlElement, stated: XmlElement | undefined): XmlElement {
+export function copyDevice(device: XmlElement, stated: XmlElement | undefined): XmlElement {
   const states = stated !== undefined && childNamed(stated, "address") !== undefined;
   return states ? device : withoutChildren(device, "address");
 }

@@ -4,27 +4,27 @@
  * time, so a hit costs almost nothing if the caller keeps its strings.
  */
 
-interface Remembered {
+interface CacheEntry {
   readonly texts: readonly string[];
-  readonly answer: unknown;
+  readonly result: unknown;
 }
 
 /**
  * Cached results by key. There is one entry per key, so the cache grows with the number of guests and not with time.
  */
 export class ComparisonCache {
-  readonly #entries = new Map<string, Remembered>();
+  readonly #entries = new Map<string, CacheEntry>();
 
   /**
    * Returns the cached result for `key` if it was computed from the same `texts`. Otherwise calls `compute` and caches
    * its result.
    */
-  remember<Answer>(key: string, texts: readonly string[], compute: () => Answer): Answer {
+  memoize<Result>(key: string, texts: readonly string[], compute: () => Result): Result {
     const entry = this.#entries.get(key);
-    if (entry !== undefined && sameTexts(entry.texts, texts)) return entry.answer as Answer;
-    const answer = compute();
-    this.#entries.set(key, { texts, answer });
-    return answer;
+    if (entry !== undefined && sameTexts(entry.texts, texts)) return entry.result as Result;
+    const result = compute();
+    this.#entries.set(key, { texts, result });
+    return result;
   }
 
   retain(isWanted: (key: string) => boolean): void {

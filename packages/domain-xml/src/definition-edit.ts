@@ -5,23 +5,23 @@
  * the definition to edit (`onto`). Whatever is equal in the first two is left alone in the third. Defaults that libvirt
  * filled in and additions by the operator are therefore never compared with policy.
  */
-import { deviceIn, sameShape } from "./carried-devices.ts";
+import { copyDevice, sameShape } from "./carried-devices.ts";
 import {
   type DefinitionEdit,
   type Difference,
   type EditScope,
-  type EditTexts,
-  forProcessor,
+  type EditVersions,
+  withoutStaleCpu,
   listOf,
   type PartChange,
   sameValue,
   withContainers,
 } from "./edit-texts.ts";
-import { labelOf, type Pairing, pairByWayOf, pairChildren } from "./element-identity.ts";
+import { labelOf, type Pairing, pairViaPrevious, pairChildren } from "./element-identity.ts";
 import { type ElementKind, formOf, isNumbered, kindOf, type LiveCall, sameText } from "./element-kinds.ts";
 import { isEqual } from "./element-outline.ts";
-import { shownAttribute, shownText, summaryOf } from "./element-words.ts";
-import { type Newcomer, nextOfKind, withNamespaces, withNewcomers } from "./new-elements.ts";
+import { displayAttribute, displayText, summaryOf } from "./element-words.ts";
+import { type Insertion, nextOfKind, withNamespaces, withInsertions } from "./new-elements.ts";
 import {
   attributeOf,
   childNamed,
@@ -36,51 +36,51 @@ import {
 } from "./xml-tree.ts";
 
 /** Applies the merge to `onto`, a complete definition. The scopes `stated` and `owned` ignore `from`. */
-export function editDefinition(texts: EditTexts, scope: EditScope): DefinitionEdit {
+export function editDefinition(versions: EditVersions, scope: EditScope): DefinitionEdit {
   // If the hypervisor has not normalized the policy's XML, its defaults cannot be distinguished from additions by
   // others.
-  const edit = new Edit(scope, scope === "changes" && texts.to !== texts.stated);
-  const given = scope === "running" ? withContainers(texts) : texts;
-  const definition = edit.element(texts.to.name, "", carries(scope) ? given : { ...given, from: undefined });
-  return { definition: withNamespaces(definition, texts.to), differences: edit.differences };
+  const edit = new Edit(scope, scope === "changes" && versions.to !== versions.stated);
+  const given = scope === "running" ? withContainers(versions) : versions;
+  const definition = edit.element(versions.to.name, "", isThreeWay(scope) ? given : { ...given, from: undefined });
+  return { definition: withNamespaces(definition, versions.to), differences: edit.differences };
 }
 
-const carries = (scope: EditScope) => scope === "changes" || scope === "running";
+const isThreeWay = (scope: EditScope) => scope === "changes" || scope === "running";
 
 class Edit {
   readonly differences: Difference[] = [];
   readonly #scope: EditScope;
-  readonly #tellsOthers: boolean;
+  readonly #detectsForeignDevices: boolean;
 
   /**
    * @param detectsForeignDevices - whether devices that others added can be distinguished from the hypervisor's
    * defaults
    */
-  constructor(scope: EditScope, tellsOthers = false) {
+  constructor(scope: EditScope, detectsForeignDevices = false) {
     this.#scope = scope;
-    this.#tellsOthers = tellsOthers;
+    this.#detectsForeignDevices = detectsForeignDevices;
   }
 
   /** Merges one element. `path` selects the rules for its kind, and `label` names this particular element in output. */
-  element(path: string, label: string, texts: EditTexts): XmlElement {
-    let edited = texts.onto;
-    for (const name of new Set([...texts.to.attributes.keys(), ...(texts.from?.attributes.keys() ?? []), "current"])) {
-      if (this.#takesAttribute(path, name, texts)) edited = this.#withAttribute(label, name, texts, edited);
+  element(path: string, label: string, versions: EditVersions): XmlElement {
+    let edited = versions.onto;
+    for (const name of new Set([...versions.to.attributes.keys(), ...(versions.from?.attributes.keys() ?? []), "current"])) {
+      if (this.#takesAttribute(path, name, versions)) edited = this.#withAttribute(label, name, versions, edited);
     }
-    if (this.#takesText(texts)) {
-      this.#add(label, shownText(texts.to), shownText(texts.onto, "another one"));
-      edited = withAttribute(withText(edited, textOf(texts.to)), "unit", attributeOf(texts.to, "unit"));
+    if (this.#takesText(versions)) {
+      this.#add(label, displayText(versions.to), displayText(versions.onto, "another one"));
+      edited = withAttribute(withText(edited, textOf(versions.to)), "unit", attributeOf(versions.to, "unit"));
     }
-    return this.#children(path, label, texts, edited);
+    return this.#children(path, label, versions, edited);
   }
 
-  #takesAttribute(path: string, name: string, { from, to, onto, stated, statedBefore }: EditTexts): boolean {
+  #takesAttribute(path: string, name: string, { from, to, onto, stated, statedBefore }: EditVersions): boolean {
     if (name === "unit" || name.startsWith("xmlns") || (path === "domain" && name === "id")) return false;
     if (isNumbered(path, name)) return false;
     if ((from !== undefined && sameValue(name, to, from)) || sameValue(name, to, onto)) return false;
     // If policy states a vCPU count without `current`, all vCPUs are online at boot.
     const isStated = stated?.attributes.has(name) === true || (path === "domain/vcpu" && stated !== undefined);
-    if (!carries(this.#scope)) return isStated && (to.attributes.has(name) || path === "domain/vcpu");
+    if (!isThreeWay(this.#scope)) return isStated && (to.attributes.has(name) || path === "domain/vcpu");
     return (
       this.#scope === "running" ||
       isStated ||
@@ -90,12 +90,12 @@ class Edit {
     );
   }
 
-  #withAttribute(label: string, name: string, { to, onto }: EditTexts, edited: XmlElement): XmlElement {
+  #withAttribute(label: string, name: string, { to, onto }: EditVersions, edited: XmlElement): XmlElement {
     const value = attributeOf(to, name);
     this.#add(
       `${label}@${name}`,
-      shownAttribute(name, value),
-      shownAttribute(name, attributeOf(onto, name), "another one"),
+      displayAttribute(name, value),
+      displayAttribute(name, attributeOf(onto, name), "another one"),
     );
     const changed = withAttribute(edited, name, value);
     // A size must be copied together with its unit. Netmask and prefix express the same thing, and libvirt accepts only
@@ -106,7 +106,7 @@ class Edit {
     return name === "prefix" ? withAttribute(changed, "netmask", undefined) : changed;
   }
 
-  #takesText({ from, to, onto, stated, statedBefore }: EditTexts): boolean {
+  #takesText({ from, to, onto, stated, statedBefore }: EditVersions): boolean {
     if (elementsOf(to).length > 0 || elementsOf(onto).length > 0) return false;
     if ((from !== undefined && sameText(to, from)) || sameText(to, onto)) return false;
     if (stated !== undefined && textOf(stated) !== "") return true;
@@ -114,46 +114,46 @@ class Edit {
     return (statedBefore !== undefined && textOf(statedBefore) !== "") || from === undefined || sameText(from, onto);
   }
 
-  #children(path: string, label: string, texts: EditTexts, edited: XmlElement): XmlElement {
-    const { from, to, onto, stated, statedBefore } = texts;
-    const isTold = this.#tellsOthers && path === "domain/devices" && from !== undefined;
-    const now = isTold ? pairByWayOf(path, from, to, onto) : pairChildren(path, to, onto);
-    const [before, said, saidBefore] = [from, stated, statedBefore].map((tree) => pairChildren(path, to, tree));
+  #children(path: string, label: string, versions: EditVersions, edited: XmlElement): XmlElement {
+    const { from, to, onto, stated, statedBefore } = versions;
+    const pairsViaPrevious = this.#detectsForeignDevices && path === "domain/devices" && from !== undefined;
+    const current = pairsViaPrevious ? pairViaPrevious(path, from, to, onto) : pairChildren(path, to, onto);
+    const [before, inPolicy, inPreviousPolicy] = [from, stated, statedBefore].map((tree) => pairChildren(path, to, tree));
     const replaced = new Map<XmlNode, XmlElement>();
-    const added: Newcomer[] = [];
-    for (const [index, { wanted, observed }] of now.pairs.entries()) {
-      if (isSettled(kindOf(path, wanted.name))) continue;
+    const added: Insertion[] = [];
+    for (const [index, { wanted, observed }] of current.pairs.entries()) {
+      if (isExempt(kindOf(path, wanted.name))) continue;
       const at = (pairing: Pairing | undefined) => pairing?.pairs[index]?.observed;
-      const child = { from: at(before), to: wanted, stated: at(said), statedBefore: at(saidBefore) };
+      const child = { from: at(before), to: wanted, stated: at(inPolicy), statedBefore: at(inPreviousPolicy) };
       const childLabel = join(label, labelOf(path, wanted));
       if (observed !== undefined) {
         replaced.set(observed, this.#child(path, childLabel, { ...child, onto: observed }));
       } else if (this.#adds(path, child, stated)) {
-        const element = path === "domain/devices" ? deviceIn(wanted, child.stated) : wanted;
-        added.push({ element, before: nextOfKind(now.pairs, index) });
+        const element = path === "domain/devices" ? copyDevice(wanted, child.stated) : wanted;
+        added.push({ element, before: nextOfKind(current.pairs, index) });
         this.#add(childLabel, summaryOf(wanted), undefined, this.#part(path, "attach", wanted));
       }
     }
-    const dropped = this.#dropped(path, now.extra, before?.extra ?? [], statedBefore);
+    const dropped = this.#dropped(path, current.extra, before?.extra ?? [], statedBefore);
     for (const element of dropped) {
       const change = this.#part(path, "detach", element);
       this.#add(join(label, labelOf(path, element)), undefined, summaryOf(element), change);
     }
     const isSame = added.length === 0 && dropped.size === 0 && [...replaced].every(([node, child]) => node === child);
-    if (isSame) return this.#ordered(path, label, texts, edited);
+    if (isSame) return this.#ordered(path, label, versions, edited);
     const kept = edited.children.filter((node) => typeof node === "string" || !dropped.has(node));
-    return this.#ordered(path, label, texts, { ...edited, children: withNewcomers(kept, added, replaced) });
+    return this.#ordered(path, label, versions, { ...edited, children: withInsertions(kept, added, replaced) });
   }
 
   /** Merges a child element that exists in `onto`. */
-  #child(parent: string, label: string, texts: EditTexts): XmlElement {
-    const { from, to, onto, stated } = texts;
+  #child(parent: string, label: string, versions: EditVersions): XmlElement {
+    const { from, to, onto, stated } = versions;
     const path = `${parent}/${to.name}`;
     const { unit } = kindOf(parent, to.name);
     if (isEqual(to, onto) || (from !== undefined && isEqual(to, from))) return onto;
     const call = this.#callFor(parent, to.name);
-    if (call !== undefined) return this.#running(path, label, texts, call);
-    if (parent === "domain/devices") return this.#device(path, label, texts);
+    if (call !== undefined) return this.#running(path, label, versions, call);
+    if (parent === "domain/devices") return this.#device(path, label, versions);
     // An address that libvirt chose is kept; libvirt picks a new one if the device no longer fits there.
     if (
       to.name === "address" &&
@@ -161,8 +161,8 @@ class Edit {
       parent.startsWith("domain/devices/")
     )
       return onto;
-    if (unit !== "value") return this.element(path, label, forProcessor(path, texts, this.#scope));
-    if (!carries(this.#scope) && stated === undefined) return onto;
+    if (unit !== "value") return this.element(path, label, withoutStaleCpu(path, versions, this.#scope));
+    if (!isThreeWay(this.#scope) && stated === undefined) return onto;
     this.#add(label, summaryOf(to), summaryOf(onto));
     return to;
   }
@@ -171,35 +171,35 @@ class Edit {
    * Merges an element of a running guest. A device that is new in the definition but already present has been
    * hot-plugged, and is left alone.
    */
-  #running(path: string, label: string, texts: EditTexts, call: LiveCall): XmlElement {
-    if (texts.from === undefined && call === "device") return texts.onto;
+  #running(path: string, label: string, versions: EditVersions, call: LiveCall): XmlElement {
+    if (versions.from === undefined && call === "device") return versions.onto;
     const own = new Edit("running");
     const isNote = call === "note";
-    const element = isNote ? texts.to : own.element(path, label, texts);
-    if (isNote) own.#add(label, summaryOf(texts.to), summaryOf(texts.onto));
+    const element = isNote ? versions.to : own.element(path, label, versions);
+    if (isNote) own.#add(label, summaryOf(versions.to), summaryOf(versions.onto));
     const part = { call, how: "update", element } as const;
     this.differences.push(...own.differences.map((difference) => ({ ...difference, part })));
     return element;
   }
 
-  #device(path: string, label: string, texts: EditTexts): XmlElement {
-    const { from, to, onto, stated } = texts;
-    const isPolicys = this.#scope === "changes" ? from === undefined || !sameShape(to, from) : stated !== undefined;
-    if (!isPolicys || sameShape(to, onto)) {
-      return this.element(path, label, texts);
+  #device(path: string, label: string, versions: EditVersions): XmlElement {
+    const { from, to, onto, stated } = versions;
+    const isFromPolicy = this.#scope === "changes" ? from === undefined || !sameShape(to, from) : stated !== undefined;
+    if (!isFromPolicy || sameShape(to, onto)) {
+      return this.element(path, label, versions);
     }
     // The device changes its type, model or bus, so it no longer fits at its old address.
     const before = this.differences.length;
-    this.element(path, label, texts);
+    this.element(path, label, versions);
     if (this.differences.length === before) this.#add(label, summaryOf(to), summaryOf(onto));
-    return deviceIn(to, stated);
+    return copyDevice(to, stated);
   }
 
   /** Whether to add a child that `onto` lacks. libvirt's own defaults are not added, since libvirt adds them again. */
-  #adds(path: string, child: Omit<EditTexts, "onto">, parent: XmlElement | undefined): boolean {
+  #adds(path: string, child: Omit<EditVersions, "onto">, parent: XmlElement | undefined): boolean {
     const { from, to, stated } = child;
     if (kindOf(path, to.name).filledIn === true && stated === undefined) return false;
-    if (carries(this.#scope)) return from === undefined || !isEqual(from, to);
+    if (isThreeWay(this.#scope)) return from === undefined || !isEqual(from, to);
     if (stated !== undefined) return true;
     // libvirt may expand one element of the policy into several.
     return path !== "domain/devices" && parent !== undefined && childNamed(parent, to.name) !== undefined;
@@ -212,34 +212,34 @@ class Edit {
     gone: readonly XmlElement[],
     statedBefore: XmlElement | undefined,
   ): ReadonlySet<XmlElement> {
-    const left = extra.filter(({ name }) => !isSettled(kindOf(path, name)));
-    if (!carries(this.#scope)) {
-      return new Set(left.filter(({ name }) => this.#scope === "owned" && kindOf(path, name).complete === true));
+    const candidates = extra.filter(({ name }) => !isExempt(kindOf(path, name)));
+    if (!isThreeWay(this.#scope)) {
+      return new Set(candidates.filter(({ name }) => this.#scope === "owned" && kindOf(path, name).complete === true));
     }
-    const there = pairChildren(path, listOf(gone), listOf(left)).pairs;
-    const said = pairChildren(path, listOf(gone), statedBefore).pairs;
+    const present = pairChildren(path, listOf(gone), listOf(candidates)).pairs;
+    const inPolicy = pairChildren(path, listOf(gone), statedBefore).pairs;
     return new Set(
-      there.flatMap(({ wanted, observed }, index) => {
+      present.flatMap(({ wanted, observed }, index) => {
         if (observed === undefined) return [];
-        const isLibvirts = kindOf(path, wanted.name).filledIn === true;
+        const isLibvirtDefault = kindOf(path, wanted.name).filledIn === true;
         const isSame = this.#scope === "running" || isEqual(wanted, observed);
-        const goes = said[index]?.observed !== undefined || (isSame && !isLibvirts);
-        return goes ? [observed] : [];
+        const isRemoved = inPolicy[index]?.observed !== undefined || (isSame && !isLibvirtDefault);
+        return isRemoved ? [observed] : [];
       }),
     );
   }
 
   /** Merges lists whose order is significant, each as a single value. */
-  #ordered(path: string, label: string, { from, to, onto, stated }: EditTexts, edited: XmlElement): XmlElement {
+  #ordered(path: string, label: string, { from, to, onto, stated }: EditVersions, edited: XmlElement): XmlElement {
     const names = new Set([to, onto].flatMap(elementsOf).map(({ name }) => name));
     let result = edited;
     for (const name of names) {
       if (kindOf(path, name).unit !== "list") continue;
-      const [wanted, now] = [childrenNamed(to, name), childrenNamed(onto, name)];
-      const isTaken = carries(this.#scope) || (stated !== undefined && childNamed(stated, name) !== undefined);
+      const [wanted, current] = [childrenNamed(to, name), childrenNamed(onto, name)];
+      const isTaken = isThreeWay(this.#scope) || (stated !== undefined && childNamed(stated, name) !== undefined);
       const isUnchanged = from !== undefined && isEqual(listOf(wanted), listOf(childrenNamed(from, name)));
-      if (!isTaken || isUnchanged || isEqual(listOf(wanted), listOf(now))) continue;
-      this.#add(join(label, name), wanted.map(summaryOf).join(", "), now.map(summaryOf).join(", "));
+      if (!isTaken || isUnchanged || isEqual(listOf(wanted), listOf(current))) continue;
+      this.#add(join(label, name), wanted.map(summaryOf).join(", "), current.map(summaryOf).join(", "));
       const rest = withoutChildren(result, name);
       result = { ...rest, children: [...rest.children, ...wanted] };
     }
@@ -273,7 +273,7 @@ class Edit {
 const sizes: ReadonlySet<LiveCall> = new Set(["vcpus", "memory", "iothreads"]);
 
 /** Whether elements of this kind are exempt from element-by-element merging. */
-const isSettled = ({ unit }: ElementKind) => unit === "identity" || unit === "list";
+const isExempt = ({ unit }: ElementKind) => unit === "identity" || unit === "list";
 
 function join(label: string, child: string): string {
   return label === "" ? child : `${label}/${child}`;

@@ -27,7 +27,7 @@ export interface DefinitionIdentity {
  * @param before the policy XML from which `observed` was defined; it prevents a new NIC from taking the MAC of a
  * removed one
  */
-export function withChosenParts(stated: XmlElement, observed: XmlElement, before?: XmlElement): XmlElement {
+export function withGeneratedValues(stated: XmlElement, observed: XmlElement, before?: XmlElement): XmlElement {
   const names = stated.name === "network" ? ["uuid", "mac", "bridge"] : ["uuid"];
   const filled = names.reduce((definition, name) => withPart(definition, observed, name), stated);
   const [genid, known] = [childNamed(stated, "genid"), childNamed(observed, "genid")];
@@ -45,26 +45,26 @@ function withPart(stated: XmlElement, observed: XmlElement, name: string): XmlEl
 }
 
 function withMacs(devices: XmlElement, observed: XmlElement, before: XmlElement | undefined): XmlElement {
-  const there = childNamed(observed, "devices");
+  const observedDevices = childNamed(observed, "devices");
   const earlier = before && childNamed(before, "devices");
-  const cards = new Map(
+  const nics = new Map(
     earlier === undefined
       ? []
-      : pairChildren("domain/devices", earlier, there).pairs.map((pair) => [pair.wanted, pair.observed]),
+      : pairChildren("domain/devices", earlier, observedDevices).pairs.map((pair) => [pair.wanted, pair.observed]),
   );
-  const { pairs } = pairChildren("domain/devices", devices, earlier ?? there);
+  const { pairs } = pairChildren("domain/devices", devices, earlier ?? observedDevices);
   const children = pairs.map(({ wanted, observed: match }) => {
-    const card = match !== undefined && earlier !== undefined ? cards.get(match) : match;
-    const mac = card && childNamed(card, "mac");
+    const nic = match !== undefined && earlier !== undefined ? nics.get(match) : match;
+    const mac = nic && childNamed(nic, "mac");
     const own = childNamed(wanted, "mac");
-    const isOpen = wanted.name === "interface" && (own === undefined || attributeOf(own, "address") === undefined);
-    return isOpen && mac !== undefined ? withChild(wanted, mac) : wanted;
+    const lacksMac = wanted.name === "interface" && (own === undefined || attributeOf(own, "address") === undefined);
+    return lacksMac && mac !== undefined ? withChild(wanted, mac) : wanted;
   });
   return { ...devices, children };
 }
 
 /** Returns the definition as XML with a temporary name, UUID and bridge name. */
-export function disguised(definition: XmlElement, as: DefinitionIdentity): string {
+export function withTemporaryIdentity(definition: XmlElement, as: DefinitionIdentity): string {
   let root = withChild(definition, newElement("name", {}, [as.name]));
   root = withChild(root, newElement("uuid", {}, [as.uuid]));
   const bridge = childNamed(root, "bridge");
@@ -81,7 +81,7 @@ export function disguised(definition: XmlElement, as: DefinitionIdentity): strin
 }
 
 /** Reverses {@link withTemporaryIdentity} in the hypervisor's output, including where the name is part of a path. */
-export function undisguised(xml: string, as: DefinitionIdentity, definition: XmlElement): string {
+export function withOriginalIdentity(xml: string, as: DefinitionIdentity, definition: XmlElement): string {
   const parse = parseXml(xml);
   if (!parse.ok) return xml;
   const own = (part: string) => textOf(childNamed(definition, part) ?? newElement(part));

@@ -5,14 +5,14 @@
  */
 import { attributeOf, childNamed, newElement, withAttribute, withChild, type XmlElement } from "./xml-tree.ts";
 
-const ofQemu: ReadonlySet<string> = new Set(["kvm", "qemu", "hvf"]);
+const qemuTypes: ReadonlySet<string> = new Set(["kvm", "qemu", "hvf"]);
 
 /** Sets the error policy `stop` on each network disk of a QEMU guest, unless policy states an error policy. */
 export function withStopOnError(domain: XmlElement): XmlElement {
   const devices = childNamed(domain, "devices");
-  if (devices === undefined || !ofQemu.has(attributeOf(domain, "type") ?? "")) return domain;
+  if (devices === undefined || !qemuTypes.has(attributeOf(domain, "type") ?? "")) return domain;
   const children = devices.children.map((node) => {
-    return typeof node !== "string" && isOverNetwork(node) ? patient(node) : node;
+    return typeof node !== "string" && isOverNetwork(node) ? stoppingOnError(node) : node;
   });
   return withChild(domain, { ...devices, children });
 }
@@ -22,7 +22,7 @@ function isOverNetwork(device: XmlElement): boolean {
   return device.name === "disk" && attributeOf(device, "type") === "network" && kind === "disk";
 }
 
-function patient(disk: XmlElement): XmlElement {
+function stoppingOnError(disk: XmlElement): XmlElement {
   const driver = childNamed(disk, "driver") ?? newElement("driver", { name: "qemu" });
   if (attributeOf(driver, "error_policy") !== undefined || attributeOf(driver, "rerror_policy") !== undefined)
     return disk;

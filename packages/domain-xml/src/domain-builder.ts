@@ -8,7 +8,7 @@ import type { CloudLogin, EnvironmentInterface, GuestType } from "@berth/model";
 import { seedDisk, userDataElement } from "./cloud-seed.ts";
 import type { GuestKind, HostCapabilities } from "./host-capabilities.ts";
 import { guestMac, guestUuid } from "./uuid.ts";
-import { builtMachine } from "./vmware/machine-building.ts";
+import { buildMachine } from "./vmware/machine-building.ts";
 import { newElement, type XmlElement } from "./xml-tree.ts";
 
 export interface BuildRequest {
@@ -54,7 +54,7 @@ const buildable: Partial<Record<GuestType, readonly string[]>> = {
 /** Builds a complete definition that libvirt can start. */
 export function buildDomain(request: BuildRequest): BuildResult {
   if (request.type === "esx")
-    return { ok: true, domain: builtMachine(request), warnings: buildWarnings(request, "vmware") };
+    return { ok: true, domain: buildMachine(request), warnings: buildWarnings(request, "vmware") };
   const types = buildable[request.type];
   if (types === undefined) {
     const message = `A guest of type ${request.type} cannot be built from resources alone; provide its XML with env_spec.`;
@@ -85,20 +85,20 @@ function chooseKind(capabilities: HostCapabilities, type: string): GuestKind | u
 
 function domainElement(request: BuildRequest, type: string, kind: GuestKind): XmlElement {
   const isHvm = kind.osType === "hvm";
-  const room = isQemu(type) && isX86(kind) ? roomToGrow(request) : undefined;
+  const headroom = isQemu(type) && isX86(kind) ? hotplugHeadroom(request) : undefined;
   return newElement("domain", { type }, [
     newElement("name", {}, [request.name]),
     newElement("uuid", {}, [guestUuid(request.name, request.identitySeed)]),
     metadataElement(request),
-    room?.maxMemory,
+    headroom?.maxMemory,
     newElement("memory", { unit: "KiB" }, [String(request.memoryKib ?? memoryKibDefault)]),
-    room?.vcpu ?? newElement("vcpu", {}, [String(request.cpus ?? 1)]),
+    headroom?.vcpu ?? newElement("vcpu", {}, [String(request.cpus ?? 1)]),
     isHvm ? undefined : newElement("bootloader", {}, ["pygrub"]),
     osElement(request, kind),
     isHvm ? featuresElement(kind) : undefined,
     // Unlike host-passthrough, host-model gives the guest the same CPU on every host that supports the model.
-    type === "kvm" || room !== undefined
-      ? newElement("cpu", { mode: type === "kvm" ? "host-model" : undefined }, [room?.numa])
+    type === "kvm" || headroom !== undefined
+      ? newElement("cpu", { mode: type === "kvm" ? "host-model" : undefined }, [headroom?.numa])
       : undefined,
     newElement("clock", { offset: "utc" }, isX86(kind) && isHvm && isQemu(type) ? timers() : []),
     newElement("on_poweroff", {}, ["destroy"]),
@@ -126,11 +126,11 @@ const vcpusMax = 240;
  * Returns the elements that allow hot-plug. vCPUs are added one by one; memory is added as DIMMs, which need a NUMA
  * cell.
  */
-function roomToGrow({ cpus = 1, memoryKib = memoryKibDefault }: BuildRequest) {
-  const most = Math.max(cpus, Math.min(vcpusMax, cpus * growthMax));
-  const cell = { id: "0", cpus: most === 1 ? "0" : `0-${most - 1}`, memory: String(memoryKib), unit: "KiB" };
+function hotplugHeadroom({ cpus = 1, memoryKib = memoryKibDefault }: BuildRequest) {
+  const maximum = Math.max(cpus, Math.min(vcpusMax, cpus * growthMax));
+  const cell = { id: "0", cpus: maximum === 1 ? "0" : `0-${maximum - 1}`, memory: String(memoryKib), unit: "KiB" };
   return {
-    vcpu: newElement("vcpu", { current: most === cpus ? undefined : String(cpus) }, [String(most)]),
+    vcpu: newElement("vcpu", { current: maximum === cpus ? undefined : String(cpus) }, [String(maximum)]),
     maxMemory: newElement("maxMemory", { slots: "16", unit: "KiB" }, [String(memoryKib * growthMax)]),
     numa: newElement("numa", {}, [newElement("cell", cell)]),
   };

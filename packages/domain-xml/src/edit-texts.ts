@@ -27,7 +27,7 @@ export interface DefinitionEdit {
 }
 
 /** The same element in each version that takes part in a merge. */
-export interface EditTexts {
+export interface EditVersions {
   /** The previous version; `undefined` for a new element. */
   readonly from: XmlElement | undefined;
   /** The desired version. */
@@ -53,8 +53,8 @@ export type EditScope = "changes" | "stated" | "owned" | "running";
  * Adds each container element to the versions that lack it, so that the merge compares the contents and not the
  * container.
  */
-export function withContainers(texts: EditTexts): EditTexts {
-  const all = [texts.from, texts.to, texts.onto];
+export function withContainers(versions: EditVersions): EditVersions {
+  const all = [versions.from, versions.to, versions.onto];
   const names = [...liveContainers].filter((name) => all.some((text) => text !== undefined && childNamed(text, name)));
   const fill = (text: XmlElement) => {
     const missing = names.filter((name) => childNamed(text, name) === undefined);
@@ -62,7 +62,7 @@ export function withContainers(texts: EditTexts): EditTexts {
       ? text
       : { ...text, children: [...text.children, ...missing.map((name) => newElement(name))] };
   };
-  return { ...texts, from: texts.from && fill(texts.from), to: fill(texts.to), onto: fill(texts.onto) };
+  return { ...versions, from: versions.from && fill(versions.from), to: fill(versions.to), onto: fill(versions.onto) };
 }
 
 /** Whether an attribute has an equivalent value in both elements, or is absent from both. */
@@ -72,12 +72,12 @@ export function sameValue(name: string, left: XmlElement, right: XmlElement): bo
 }
 
 /** If the CPU mode changes, removes the model and features of the previous mode from `onto`. */
-export function forProcessor(path: string, texts: EditTexts, scope: EditScope): EditTexts {
-  const isSameKind = !texts.to.attributes.has("mode") || sameValue("mode", texts.to, texts.onto);
-  if (path !== "domain/cpu" || scope === "changes" || isSameKind) return texts;
-  const parts = ["model", "vendor", "feature"].reduce(withoutChildren, texts.onto);
+export function withoutStaleCpu(path: string, versions: EditVersions, scope: EditScope): EditVersions {
+  const isSameKind = !versions.to.attributes.has("mode") || sameValue("mode", versions.to, versions.onto);
+  if (path !== "domain/cpu" || scope === "changes" || isSameKind) return versions;
+  const parts = ["model", "vendor", "feature"].reduce(withoutChildren, versions.onto);
   const onto = ["match", "check", "migratable"].reduce((cpu, name) => withAttribute(cpu, name, undefined), parts);
-  return { ...texts, onto };
+  return { ...versions, onto };
 }
 
 export const listOf = (children: readonly XmlElement[]): XmlElement => ({

@@ -25,12 +25,12 @@ export interface Pairing {
  * order.
  */
 export function pairChildren(path: string, wanted: XmlElement, observed: XmlElement | undefined): Pairing {
-  const left = new Set(observed === undefined ? [] : elementsOf(observed));
+  const unmatched = new Set(observed === undefined ? [] : elementsOf(observed));
   const children = elementsOf(wanted);
-  if (left.size === 0) return { pairs: children.map((child) => ({ wanted: child, observed: undefined })), extra: [] };
+  if (unmatched.size === 0) return { pairs: children.map((child) => ({ wanted: child, observed: undefined })), extra: [] };
   const byIdentity = new Map<XmlElement, XmlElement>();
   const outlines = new Map<string, XmlElement[]>();
-  for (const candidate of left) {
+  for (const candidate of unmatched) {
     const same = outlines.get(outlineOf(candidate));
     if (same === undefined) outlines.set(outlineOf(candidate), [candidate]);
     else same.push(candidate);
@@ -39,35 +39,35 @@ export function pairChildren(path: string, wanted: XmlElement, observed: XmlElem
     const same = outlines.get(outlineOf(child))?.shift();
     if (same === undefined) continue;
     byIdentity.set(child, same);
-    left.delete(same);
+    unmatched.delete(same);
   }
   for (const child of children) {
     if (byIdentity.has(child)) continue;
     const identity = identityOf(path, child);
     if (identity === undefined) continue;
-    for (const candidate of left) {
+    for (const candidate of unmatched) {
       if (candidate.name !== child.name || identityOf(path, candidate) !== identity) continue;
       byIdentity.set(child, candidate);
-      left.delete(candidate);
+      unmatched.delete(candidate);
       break;
     }
   }
   const pairs = children.map((child) => {
-    const found = byIdentity.get(child) ?? (hasStrictIdentity(path, child) ? undefined : firstOf(path, left, child));
-    if (found !== undefined) left.delete(found);
+    const found = byIdentity.get(child) ?? (hasStrictIdentity(path, child) ? undefined : firstOf(path, unmatched, child));
+    if (found !== undefined) unmatched.delete(found);
     return { wanted: child, observed: found };
   });
-  return { pairs, extra: [...left] };
+  return { pairs, extra: [...unmatched] };
 }
 
 /**
  * Like {@link pairChildren}, but matches through the previous version, so that a keyless device that is new in policy
  * is not confused with one that others attached.
  */
-export function pairByWayOf(path: string, before: XmlElement, wanted: XmlElement, observed: XmlElement): Pairing {
+export function pairViaPrevious(path: string, before: XmlElement, wanted: XmlElement, observed: XmlElement): Pairing {
   const earlier = pairChildren(path, wanted, before).pairs;
   const { pairs, extra: others } = pairChildren(path, before, observed);
-  const there = new Map(pairs.map((pair) => [pair.wanted, pair.observed]));
+  const observedByPrevious = new Map(pairs.map((pair) => [pair.wanted, pair.observed]));
   const fresh = earlier.flatMap((pair) => (pair.observed === undefined ? [pair.wanted] : []));
   const found = pairChildren(path, { ...wanted, children: fresh }, { ...observed, children: others }).pairs;
   const known = new Map(
@@ -75,7 +75,7 @@ export function pairByWayOf(path: string, before: XmlElement, wanted: XmlElement
   );
   const all = earlier.map((pair) => ({
     wanted: pair.wanted,
-    observed: pair.observed === undefined ? known.get(pair.wanted) : there.get(pair.observed),
+    observed: pair.observed === undefined ? known.get(pair.wanted) : observedByPrevious.get(pair.observed),
   }));
   const taken = new Set(all.map((pair) => pair.observed));
   return { pairs: all, extra: elementsOf(observed).filter((element) => !taken.has(element)) };
@@ -87,9 +87,9 @@ function isTheSame(path: string, { wanted, observed }: ElementPair): boolean {
 }
 
 /** Returns the next unmatched element of the same kind, and with the same `sort` attribute if the kind has one. */
-function firstOf(path: string, left: ReadonlySet<XmlElement>, wanted: XmlElement): XmlElement | undefined {
+function firstOf(path: string, unmatched: ReadonlySet<XmlElement>, wanted: XmlElement): XmlElement | undefined {
   const { sort } = kindOf(path, wanted.name);
-  for (const candidate of left) {
+  for (const candidate of unmatched) {
     if (candidate.name !== wanted.name) continue;
     if (sort === undefined || attributeOf(wanted, sort) === undefined) return candidate;
     if (attributeOf(wanted, sort) === attributeOf(candidate, sort)) return candidate;

@@ -5,12 +5,12 @@ import { isSecretAttribute, isSecretElement } from "./secrets.ts";
 import { attributeOf, childNamed, elementsOf, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** Returns the value, or `hidden` in place of a secret. */
-export function shownAttribute(name: string, value: string | undefined, hidden = hiddenSecret): string | undefined {
+export function displayAttribute(name: string, value: string | undefined, hidden = hiddenSecret): string | undefined {
   return value !== undefined && isSecretAttribute(name) ? hidden : value;
 }
 
 /** Returns the element's text, with its unit if it has one. */
-export function shownText(element: XmlElement, hidden = hiddenSecret): string {
+export function displayText(element: XmlElement, hidden = hiddenSecret): string {
   if (isSecretElement(element.name)) return hidden;
   const unit = attributeOf(element, "unit") ?? (formOf(element.name) === "size" ? "KiB" : undefined);
   return unit === undefined || textOf(element) === "" ? textOf(element) : `${textOf(element)} ${unit}`;
@@ -22,7 +22,7 @@ export function summaryOf(element: XmlElement): string {
   if (text !== "") return text;
   const source = childNamed(element, "source");
   const shown = [...((source?.attributes.size ?? 0) > 0 ? (source ?? element) : element).attributes];
-  if (shown.length > 0) return shown.map(([name, value]) => `${name}=${shownAttribute(name, value)}`).join(" ");
+  if (shown.length > 0) return shown.map(([name, value]) => `${name}=${displayAttribute(name, value)}`).join(" ");
   const children = elementsOf(element).map((child) => child.name);
   return children.length > 0 ? `<${children.join(">, <")}>` : "stated";
 }

@@ -21,7 +21,7 @@ export interface WrittenDisk {
 }
 
 /** A file of UEFI variables, or the file or directory of an emulated TPM. */
-export interface FirmwarePlace {
+export interface FirmwareLocation {
   readonly kind: "nvram" | "tpm";
   readonly path: string;
   readonly isDirectory: boolean;
@@ -67,7 +67,7 @@ export function withOverlay(domain: XmlElement, target: string, path: string): X
  * Returns the locations of the UEFI variables and TPM state. libvirt's defaults (formatdomain, "BIOS bootloader" and
  * "TPM device") apply if the definition names none.
  */
-export function firmwarePlaces(domain: XmlElement): readonly FirmwarePlace[] {
+export function firmwareLocations(domain: XmlElement): readonly FirmwareLocation[] {
   const text = (name: string) => textOf(childNamed(domain, name) ?? newElement(name));
   const nvram = descend(domain, "os", "nvram");
   const source = nvram && childNamed(nvram, "source");
@@ -75,7 +75,7 @@ export function firmwarePlaces(domain: XmlElement): readonly FirmwarePlace[] {
     source === undefined
       ? nvram && (textOf(nvram) || `/var/lib/libvirt/qemu/nvram/${text("name")}_VARS.fd`)
       : attributeOf(source, "file");
-  const tpms = devicesOf(domain, "tpm").flatMap((tpm): FirmwarePlace[] => {
+  const tpms = devicesOf(domain, "tpm").flatMap((tpm): FirmwareLocation[] => {
     const backend = childNamed(tpm, "backend");
     if (backend === undefined || attributeOf(backend, "type") !== "emulator") return [];
     const stated = childNamed(backend, "source")?.attributes;

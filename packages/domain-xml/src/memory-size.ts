@@ -11,11 +11,11 @@ const powers = ["k", "m", "g", "t", "p", "e"];
 
 /** Returns the number of bytes in one `unit`, or `undefined` for an unknown unit. */
 export function bytesPerUnit(unit: string): bigint | undefined {
-  const word = unit.toLowerCase();
-  if (word === "b" || word === "byte" || word === "bytes") return 1n;
-  const power = powers.indexOf(word.charAt(0)) + 1;
+  const lowerCase = unit.toLowerCase();
+  if (lowerCase === "b" || lowerCase === "byte" || lowerCase === "bytes") return 1n;
+  const power = powers.indexOf(lowerCase.charAt(0)) + 1;
   if (power === 0) return undefined;
-  const rest = word.slice(1);
+  const rest = lowerCase.slice(1);
   if (rest === "" || rest === "ib") return 1024n ** BigInt(power);
   return rest === "b" ? 1000n ** BigInt(power) : undefined;
 }

@@ -2,7 +2,7 @@
 import type { ElementPair } from "./element-identity.ts";
 import type { XmlElement, XmlNode } from "./xml-tree.ts";
 
-export interface Newcomer {
+export interface Insertion {
   readonly element: XmlElement;
   /** The existing child before which the element is inserted; `undefined` appends it. */
   readonly before: XmlElement | undefined;
@@ -18,9 +18,9 @@ export function nextOfKind(pairs: readonly ElementPair[], index: number): XmlEle
   return later.find(({ wanted, observed }) => wanted.name === name && observed !== undefined)?.observed;
 }
 
-export function withNewcomers(
+export function withInsertions(
   children: readonly XmlNode[],
-  added: readonly Newcomer[],
+  added: readonly Insertion[],
   replaced: ReadonlyMap<XmlNode, XmlElement>,
 ): readonly XmlNode[] {
   const comingBefore = (node: XmlNode | undefined) =>

@@ -12,13 +12,13 @@ import {
   isDoctorDomain,
 } from "@berth/model";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
-import { mistakeAt as error, type SpecError } from "./spec-error.ts";
-import { placeInSpec, type SourceLookup } from "./spec-place.ts";
+import { errorAt as error, type SpecError } from "./spec-error.ts";
+import { positionInSpec, type SourceLookup } from "./spec-place.ts";
 import { unsupportedFeatures } from "./unsupported-features.ts";
 import { normalUuid, uuidElement } from "./uuid.ts";
 import { readMachine } from "./vmware/machine-reading.ts";
 import { readSwitch } from "./vmware/virtual-switch.ts";
-import { parseXml, parseXmlWithPlaces } from "./xml-reader.ts";
+import { parseXml, parseXmlWithOffsets } from "./xml-reader.ts";
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** The valid `<domain type=...>` values for each `environment_type` that is defined by XML. */
@@ -45,22 +45,22 @@ export function checkSpec(
   source?: SourceLookup,
   parse = promise.resources.spec === undefined ? undefined : parseXml(promise.resources.spec.xml),
 ): readonly Diagnostic[] {
-  const names = promiserMistakes(promise);
+  const names = promiserErrors(promise);
   const spec = promise.resources.spec;
   if (spec === undefined || parse === undefined) return names;
   if (!parse.ok) {
     const { code, message, offset } = parse.problem;
-    return [...names, finding(spec, { severity: "error", code, message, offset }, source)];
+    return [...names, toDiagnostic(spec, { severity: "error", code, message, offset }, source)];
   }
-  if (rootMistakes(promise, parse.root).length === 0) return names;
+  if (rootErrors(promise, parse.root).length === 0) return names;
   // Positions are needed only for errors, so the XML is parsed again with offsets only here.
-  const placed = parseXmlWithPlaces(spec.xml);
-  const mistakes = placed.ok ? rootMistakes(promise, placed.root) : [];
-  return [...names, ...mistakes.map((mistake) => finding(spec, mistake, source))];
+  const withOffsets = parseXmlWithOffsets(spec.xml);
+  const errors = withOffsets.ok ? rootErrors(promise, withOffsets.root) : [];
+  return [...names, ...errors.map((specError) => toDiagnostic(spec, specError, source))];
 }
 
 /** Validates the promiser. libvirt builds file names from it, and `..` would escape libvirt's directories. */
-function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnostic[] {
+function promiserErrors({ name, type, position }: EnvironmentPromise): Diagnostic[] {
   if (type === "xen" && name === "Domain-0") {
     const message = '"Domain-0" is the host itself, not a guest.';
     return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
@@ -74,34 +74,34 @@ function promiserMistakes({ name, type, position }: EnvironmentPromise): Diagnos
   return [{ severity: "error", code: "PROMISER_NAME_UNUSABLE", message, position }];
 }
 
-function finding(spec: EnvironmentSpec, mistake: SpecError, source: SourceLookup | undefined): Diagnostic {
-  const { severity, code, message, offset, hint, length } = mistake;
+function toDiagnostic(spec: EnvironmentSpec, specError: SpecError, source: SourceLookup | undefined): Diagnostic {
+  const { severity, code, message, offset, hint, length } = specError;
   return {
     severity,
     code,
     message,
-    position: placeInSpec(spec, offset, source),
+    position: positionInSpec(spec, offset, source),
     ...(hint === undefined ? {} : { hint }),
     ...(length === undefined ? {} : { length }),
   };
 }
 
-function rootMistakes(promise: EnvironmentPromise, root: XmlElement): readonly SpecError[] {
+function rootErrors(promise: EnvironmentPromise, root: XmlElement): readonly SpecError[] {
   const wanted = promise.kind === "guest" ? "domain" : "network";
   if (root.name !== wanted) {
     const message = `A promise of type ${promise.type} needs <${wanted}>, but the XML's root is <${root.name}>.`;
     return [error("SPEC_WRONG_ROOT", message, root, `<${wanted}>`)];
   }
-  const common = [...nameMistakes(promise.name, root), ...uuidMistakes(root)];
+  const common = [...nameErrors(promise.name, root), ...uuidErrors(root)];
   if (promise.kind === "network")
-    return promise.type === "esx_net" ? [...common, ...readSwitch(root).mistakes] : common;
-  const general = [...common, ...typeMistakes(promise.type, root), ...memoryMistakes(root), ...vcpuMistakes(root)];
+    return promise.type === "esx_net" ? [...common, ...readSwitch(root).errors] : common;
+  const general = [...common, ...typeErrors(promise.type, root), ...memoryErrors(root), ...vcpuErrors(root)];
   return promise.type === "esx" && general.length === 0
-    ? readMachine(root).mistakes
+    ? readMachine(root).errors
     : [...general, ...unsupportedFeatures(promise.type, root)];
 }
 
-function nameMistakes(promiser: string, root: XmlElement): SpecError[] {
+function nameErrors(promiser: string, root: XmlElement): SpecError[] {
   const element = childNamed(root, "name");
   if (element === undefined) {
     const message = `The XML has no <name>; the promise is about "${promiser}".`;
@@ -116,13 +116,13 @@ function nameMistakes(promiser: string, root: XmlElement): SpecError[] {
   return [error("SPEC_NAME_DIFFERS", message, element, `<name>${promiser}</name>`)];
 }
 
-function uuidMistakes(root: XmlElement): SpecError[] {
+function uuidErrors(root: XmlElement): SpecError[] {
   const element = uuidElement(root);
   if (element === undefined || normalUuid(textOf(element)) !== undefined) return [];
   return [error("SPEC_UUID_INVALID", `"${textOf(element)}" is not a UUID.`, element)];
 }
 
-function typeMistakes(type: GuestType, root: XmlElement): SpecError[] {
+function typeErrors(type: GuestType, root: XmlElement): SpecError[] {
   if (isCloudType(type)) return [];
   const stated = attributeOf(root, "type");
   const accepted = domainTypesOf[type];
@@ -133,23 +133,23 @@ function typeMistakes(type: GuestType, root: XmlElement): SpecError[] {
   return [error("SPEC_TYPE_DIFFERS", message, root, hint)];
 }
 
-function memoryMistakes(root: XmlElement): SpecError[] {
+function memoryErrors(root: XmlElement): SpecError[] {
   const memory = childNamed(root, "memory");
   if (memory === undefined && !hasMemoryInCells(root)) {
     return [error("SPEC_MEMORY_MISSING", "The XML has no <memory>.", root, "<memory unit='MiB'>512</memory>")];
   }
   const sizes = ["memory", "currentMemory", "maxMemory"].flatMap((name) => childrenNamed(root, name));
-  return sizes.flatMap(sizeMistakes);
+  return sizes.flatMap(sizeErrors);
 }
 
 /** Whether the guest's NUMA cells state their memory, which libvirt then adds up. */
 function hasMemoryInCells(root: XmlElement): boolean {
-  const processor = childNamed(root, "cpu");
-  const numa = processor === undefined ? undefined : childNamed(processor, "numa");
+  const cpu = childNamed(root, "cpu");
+  const numa = cpu === undefined ? undefined : childNamed(cpu, "numa");
   return numa !== undefined && childrenNamed(numa, "cell").some((cell) => attributeOf(cell, "memory") !== undefined);
 }
 
-function sizeMistakes(element: XmlElement): SpecError[] {
+function sizeErrors(element: XmlElement): SpecError[] {
   const unit = attributeOf(element, "unit");
   if (unit !== undefined && bytesPerUnit(unit) === undefined) {
     const message = `"${unit}" is not a unit of memory.`;
@@ -166,13 +166,13 @@ function sizeMistakes(element: XmlElement): SpecError[] {
   return [{ ...error("SPEC_MEMORY_LOW", message, element), severity: "warning" }];
 }
 
-function vcpuMistakes(root: XmlElement): SpecError[] {
+function vcpuErrors(root: XmlElement): SpecError[] {
   const element = childNamed(root, "vcpu");
   if (element === undefined) return [];
   const maximum = textOf(element);
   const current = attributeOf(element, "current") ?? maximum;
-  const fine = [maximum, current].every((count) => /^[1-9][0-9]{0,5}$/.test(count));
-  if (!fine) return [error("SPEC_VCPU_COUNT", "<vcpu> needs a whole number from 1 up.", element)];
+  const isValid = [maximum, current].every((count) => /^[1-9][0-9]{0,5}$/.test(count));
+  if (!isValid) return [error("SPEC_VCPU_COUNT", "<vcpu> needs a whole number from 1 up.", element)];
   if (Number(current) <= Number(maximum)) return [];
   return [error("SPEC_VCPU_COUNT", `<vcpu current='${current}'> is above its maximum ${maximum}.`, element)];
 }

@@ -11,7 +11,7 @@ export interface SpecError {
 }
 
 /** Returns an error that is reported at the element's tag. */
-export function mistakeAt(code: string, message: string, at: XmlElement, hint?: string): SpecError {
+export function errorAt(code: string, message: string, at: XmlElement, hint?: string): SpecError {
   const length = at.name.length + 1;
   return { severity: "error", code, message, offset: at.offset, length, ...(hint === undefined ? {} : { hint }) };
 }

@@ -4,7 +4,7 @@
  * correspond, and a column is exact if nothing before it on that line was expanded.
  */
 import type { EnvironmentSpec, SourcePosition } from "@berth/model";
-import { offsetOf, placeOf } from "./xml-problem.ts";
+import { offsetOf, positionOf } from "./xml-problem.ts";
 
 /** Returns the source of a policy file by name, if the caller has it. */
 export type SourceLookup = (file: string) => string | undefined;
@@ -13,24 +13,24 @@ export type SourceLookup = (file: string) => string | undefined;
  * Returns the source position of the XML's `offset`, or the attribute's position if the XML is not a literal in the
  * policy.
  */
-export function placeInSpec(spec: EnvironmentSpec, offset: number, source?: SourceLookup): SourcePosition {
-  const { line, column } = placeOf(spec.xml, offset);
+export function positionInSpec(spec: EnvironmentSpec, offset: number, source?: SourceLookup): SourcePosition {
+  const { line, column } = positionOf(spec.xml, offset);
   if (spec.path !== undefined) return { file: spec.path, line, column };
   const policy = source?.(spec.position.file);
   const start = policy === undefined ? undefined : literalStart(policy, spec.position);
   if (policy === undefined || start === undefined) return spec.position;
-  const first = placeOf(policy, start);
+  const first = positionOf(policy, start);
   const policyLine = first.line + line - 1;
   const policyColumn = line === 1 ? first.column + column - 1 : column;
   const written = policy.split("\n")[policyLine - 1];
   if (written === undefined) return spec.position;
   const expanded = spec.xml.split("\n")[line - 1] ?? "";
   const before = written.slice(line === 1 ? first.column - 1 : 0);
-  const shown = Math.min(policyColumn, written.length + 1);
+  const clampedColumn = Math.min(policyColumn, written.length + 1);
   return {
     file: spec.position.file,
     line: policyLine,
-    column: sameUntil(before, expanded, column) ? policyColumn : shown,
+    column: sameUntil(before, expanded, column) ? policyColumn : clampedColumn,
   };
 }
 

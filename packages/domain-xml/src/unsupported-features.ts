@@ -3,7 +3,7 @@
  * libvirt decides.
  */
 import type { GuestType } from "@berth/model";
-import { mistakeAt, type SpecError } from "./spec-error.ts";
+import { errorAt, type SpecError } from "./spec-error.ts";
 import { attributeOf, childNamed, childrenNamed, textOf, type XmlElement } from "./xml-tree.ts";
 
 /** Valid values of `<os><type>` for each guest type. */
@@ -19,7 +19,7 @@ export function unsupportedFeatures(type: GuestType, domain: XmlElement): SpecEr
   if (known === undefined) return [];
   const found: SpecError[] = [];
   const lacks = (what: string, at: XmlElement, hint: string) =>
-    found.push({ ...mistakeAt("SPEC_TYPE_LACKS", `Type ${type} has no ${what}.`, at, hint), severity: "warning" });
+    found.push({ ...errorAt("SPEC_TYPE_LACKS", `Type ${type} has no ${what}.`, at, hint), severity: "warning" });
   for (const system of below(domain, "os", "type")) {
     const [name, machine] = [textOf(system), attributeOf(system, "machine")];
     if (!known.includes(name)) lacks(`guests of the kind "${name}"`, system, known.join(" or "));

@@ -30,7 +30,7 @@ type Same = (left: string, right: string) => boolean;
 const sameTexts: Readonly<Record<Exclude<ValueForm, "size" | "prefix">, Same>> = {
   word: sameWord,
   exact: () => false,
-  processors: sameProcessors,
+  processors: sameCpuList,
   machine: sameMachine,
   // QEMU takes only powers of two here, and libvirt rounds up.
   "video-memory": (left, right) => number.test(left) && number.test(right) && roundedUp(left) === roundedUp(right),
@@ -102,24 +102,24 @@ function prefixOf(element: XmlElement): number | undefined {
 }
 
 /** Compares CPU lists as sets, so that `0-3,^1` equals `0,2,3`. */
-function sameProcessors(left: string, right: string): boolean {
-  const members = readProcessors(left);
-  const others = readProcessors(right);
+function sameCpuList(left: string, right: string): boolean {
+  const members = parseCpuList(left);
+  const others = parseCpuList(right);
   if (members === undefined || others === undefined || members.size !== others.size) return false;
-  return [...members].every((processor) => others.has(processor));
+  return [...members].every((cpu) => others.has(cpu));
 }
 
 /** Parses a CPU list such as `0-3,^1`. Returns `undefined` if the string is not one. */
-export function readProcessors(text: string): ReadonlySet<number> | undefined {
+export function parseCpuList(text: string): ReadonlySet<number> | undefined {
   const members = new Set<number>();
   for (const part of text.split(",")) {
     const match = /^\s*(\^)?([0-9]{1,5})(?:-([0-9]{1,5}))?\s*$/.exec(part);
     if (match === null) return undefined;
     const first = Number(match[2]);
     const last = match[3] === undefined ? first : Number(match[3]);
-    for (let processor = first; processor <= last; processor += 1) {
-      if (match[1] === undefined) members.add(processor);
-      else members.delete(processor);
+    for (let cpu = first; cpu <= last; cpu += 1) {
+      if (match[1] === undefined) members.add(cpu);
+      else members.delete(cpu);
     }
   }
   return members;

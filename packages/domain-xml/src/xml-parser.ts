@@ -14,7 +14,7 @@ import { type XmlElement, type XmlNode, xmlDepthMax } from "./xml-tree.ts";
 type RawNode = Readonly<Record<string, unknown>>;
 
 /** Receives all text that is not part of the tree: comments and processing instructions. */
-export type AsideVisitor = (text: string) => void;
+export type IgnoredTextVisitor = (text: string) => void;
 
 const attributesKey = ":@";
 const textKey = "#text";
@@ -46,10 +46,10 @@ const parser = new XMLParser({
  * Parses a document with exactly one root element.
  * @throws XmlError at the first error
  */
-export function parseDocument(text: string, onAside: AsideVisitor = () => {}): XmlElement {
+export function parseDocument(text: string, onIgnored: IgnoredTextVisitor = () => {}): XmlElement {
   guard(text);
   const verdict = XMLValidator.validate(text);
-  if (verdict !== true) throw asMistake(text, verdict.err);
+  if (verdict !== true) throw toXmlError(text, verdict.err);
   const nodes = parseNodes(text);
   const roots = nodes.filter((node) => kindOf(node) === "element");
   const [root, second] = roots;
@@ -58,9 +58,9 @@ export function parseDocument(text: string, onAside: AsideVisitor = () => {}): X
     const message = `A second element follows <${nameOf(root)}>; a document has only one root element.`;
     throw new XmlError("XML_SECOND_ROOT", message, startOf(second));
   }
-  for (const node of nodes) if (node !== root) visitAside(node, onAside);
-  checkBehind(text, root);
-  return new TreeWalk(text, onAside).element(root);
+  for (const node of nodes) if (node !== root) visitIgnored(node, onIgnored);
+  checkTrailing(text, root);
+  return new TreeWalk(text, onIgnored).element(root);
 }
 
 function guard(text: string): void {
@@ -92,7 +92,7 @@ function parseNodes(text: string): readonly RawNode[] {
 }
 
 /** Converts the validator's error, adding the position of an unclosed element, which the validator does not report. */
-function asMistake(text: string, error: { msg: string; line: number; col?: number }): XmlError {
+function toXmlError(text: string, error: { msg: string; line: number; col?: number }): XmlError {
   const open = error.msg.includes("found") ? lastOpen(parseNodes(text)) : undefined;
   if (open !== undefined) return new XmlError("XML_MALFORMED", `<${nameOf(open)}> is never closed.`, startOf(open));
   if (error.msg === "Start tag expected.") return new XmlError("XML_EMPTY", "No XML element was found.", 0);
@@ -103,7 +103,7 @@ function asMistake(text: string, error: { msg: string; line: number; col?: numbe
 
 /** Returns the innermost unclosed element. */
 function lastOpen(nodes: readonly RawNode[]): RawNode | undefined {
-  const open = nodes.findLast((node) => kindOf(node) === "element" && placeIn(node).endIndex === undefined);
+  const open = nodes.findLast((node) => kindOf(node) === "element" && spanOf(node).endIndex === undefined);
   return open === undefined ? undefined : (lastOpen(childrenOf(open)) ?? open);
 }
 
@@ -111,32 +111,32 @@ function lastOpen(nodes: readonly RawNode[]): RawNode | undefined {
  * Only whitespace, comments and processing instructions may follow the root. The library would silently drop anything
  * else.
  */
-function checkBehind(text: string, root: RawNode): void {
-  const end = placeIn(root).endIndex ?? text.length;
-  const rest = text.slice(end).replace(/<!--[\s\S]*?-->|<\?[\s\S]*?\?>/g, (aside) => " ".repeat(aside.length));
+function checkTrailing(text: string, root: RawNode): void {
+  const end = spanOf(root).endIndex ?? text.length;
+  const rest = text.slice(end).replace(/<!--[\s\S]*?-->|<\?[\s\S]*?\?>/g, (ignored) => " ".repeat(ignored.length));
   const at = rest.search(/\S/);
   if (at >= 0) throw new XmlError("XML_MALFORMED", `Unexpected text after </${nameOf(root)}>.`, end + at);
 }
 
 /** Opening delimiters of attribute values and of text. The closing delimiter is the same character, or `<` for `>`. */
-const valueMarks = ["'", '"'];
-const textMarks = [">"];
+const valueDelimiters = ["'", '"'];
+const textDelimiters = [">"];
 
 /** Converts the library's nodes to elements. It keeps the source to compute error offsets. */
 class TreeWalk {
   readonly #text: string;
-  readonly #onAside: AsideVisitor;
+  readonly #onIgnored: IgnoredTextVisitor;
 
-  constructor(text: string, onAside: AsideVisitor) {
+  constructor(text: string, onIgnored: IgnoredTextVisitor) {
     this.#text = text;
-    this.#onAside = onAside;
+    this.#onIgnored = onIgnored;
   }
 
   element(node: RawNode): XmlElement {
     const offset = startOf(node);
     const attributes = new Map<string, string>();
     for (const [name, value] of Object.entries(node[attributesKey] ?? {})) {
-      attributes.set(name, this.#decoded(String(value), offset, decodeAttribute, valueMarks));
+      attributes.set(name, this.#decoded(String(value), offset, decodeAttribute, valueDelimiters));
     }
     const children = childrenOf(node).flatMap((child) => this.#child(child, offset));
     return { name: nameOf(node), attributes, children: withoutLayout(children), offset };
@@ -147,11 +147,11 @@ class TreeWalk {
       case "element":
         return [this.element(node)];
       case "text":
-        return [this.#decoded(String(node[textKey]), parentOffset, decodeText, textMarks)];
+        return [this.#decoded(String(node[textKey]), parentOffset, decodeText, textDelimiters)];
       case "cdata":
         return childrenOf(node).map((text) => String(text[textKey]));
       case "aside":
-        visitAside(node, this.#onAside);
+        visitIgnored(node, this.#onIgnored);
         return [];
     }
   }
@@ -160,14 +160,14 @@ class TreeWalk {
    * Decodes a value. The library gives no offset for values, so for an error the value is searched from the start of
    * its element.
    */
-  #decoded(raw: string, from: number, decode: (raw: string) => string, marks: readonly string[]): string {
+  #decoded(raw: string, from: number, decode: (raw: string) => string, delimiters: readonly string[]): string {
     try {
       return decode(raw);
-    } catch (mistake) {
-      if (!(mistake instanceof XmlError)) throw mistake;
-      const starts = marks.map((mark) => this.#text.indexOf(mark + raw + mark.replace(">", "<"), from) + 1);
+    } catch (error) {
+      if (!(error instanceof XmlError)) throw error;
+      const starts = delimiters.map((delimiter) => this.#text.indexOf(delimiter + raw + delimiter.replace(">", "<"), from) + 1);
       const start = starts.find((at) => at > 0) ?? from;
-      throw new XmlError(mistake.code, mistake.message, start + mistake.offset);
+      throw new XmlError(error.code, error.message, start + error.offset);
     }
   }
 }
@@ -184,9 +184,9 @@ function withoutLayout(children: readonly XmlNode[]): readonly XmlNode[] {
   });
 }
 
-function visitAside(node: RawNode, onAside: AsideVisitor): void {
-  for (const value of Object.values(node[attributesKey] ?? {})) onAside(String(value));
-  for (const text of kindOf(node) === "text" ? [node] : childrenOf(node)) onAside(String(text[textKey] ?? ""));
+function visitIgnored(node: RawNode, onIgnored: IgnoredTextVisitor): void {
+  for (const value of Object.values(node[attributesKey] ?? {})) onIgnored(String(value));
+  for (const text of kindOf(node) === "text" ? [node] : childrenOf(node)) onIgnored(String(text[textKey] ?? ""));
 }
 
 function nameOf(node: RawNode): string {
@@ -205,10 +205,10 @@ function childrenOf(node: RawNode): readonly RawNode[] {
   return Array.isArray(children) ? children : [];
 }
 
-function placeIn(node: RawNode): { readonly startIndex?: number; readonly endIndex?: number } {
+function spanOf(node: RawNode): { readonly startIndex?: number; readonly endIndex?: number } {
   return (node as { readonly [key: symbol]: object | undefined })[metadata] ?? {};
 }
 
 function startOf(node: RawNode): number {
-  return placeIn(node).startIndex ?? 0;
+  return spanOf(node).startIndex ?? 0;
 }

@@ -11,7 +11,7 @@
  */
 import { forbiddenCharacterAt } from "./xml-entities.ts";
 import { parseDocument } from "./xml-parser.ts";
-import { placeOf, XmlError, type XmlProblem } from "./xml-problem.ts";
+import { positionOf, XmlError, type XmlProblem } from "./xml-problem.ts";
 import { type XmlElement, type XmlNode, xmlLengthMax } from "./xml-tree.ts";
 
 export type XmlParse =
@@ -24,21 +24,21 @@ export function parseXml(text: string): XmlParse {
     const root = readByShape(text);
     if (root !== undefined) return { ok: true, root };
   }
-  return parseXmlWithPlaces(text);
+  return parseXmlWithOffsets(text);
 }
 
 /** Like {@link parseXml}, but without the shape cache: slower, and each element has its offset. Never throws. */
-export function parseXmlWithPlaces(text: string): XmlParse {
+export function parseXmlWithOffsets(text: string): XmlParse {
   try {
     if (text.length > xmlLengthMax) {
       const message = `The XML has ${text.length} characters; the limit is ${xmlLengthMax}.`;
       throw new XmlError("XML_TOO_LARGE", message, 0);
     }
     return { ok: true, root: parseDocument(text) };
-  } catch (mistake) {
-    if (!(mistake instanceof XmlError)) throw mistake;
-    const { code, message, offset } = mistake;
-    return { ok: false, problem: { code, message, offset, ...placeOf(text, offset) } };
+  } catch (error) {
+    if (!(error instanceof XmlError)) throw error;
+    const { code, message, offset } = error;
+    return { ok: false, problem: { code, message, offset, ...positionOf(text, offset) } };
   }
 }
 
@@ -75,8 +75,8 @@ function readByShape(text: string): XmlElement | undefined {
     return run === undefined ? `='${placeholder}'` : `>${placeholder}`;
   });
   if (values.length > placeholdersMax) return undefined;
-  const known = shapes.get(shapeText);
-  if (known !== undefined) return filled(known, values);
+  const cached = shapes.get(shapeText);
+  if (cached !== undefined) return filled(cached, values);
   if (shapes.has(shapeText)) return undefined;
   const shape = parseShape(shapeText, values.length);
   if (shapes.size >= shapesMax) shapes.clear();
@@ -85,37 +85,37 @@ function readByShape(text: string): XmlElement | undefined {
 }
 
 function parseShape(shapeText: string, count: number): Shape {
-  const back = new Array<number>(count).fill(0);
+  const occurrences = new Array<number>(count).fill(0);
   try {
-    const root = parseDocument(shapeText, (aside) => {
-      for (const character of aside) countBack(back, character);
+    const root = parseDocument(shapeText, (ignored) => {
+      for (const character of ignored) countOccurrence(occurrences, character);
     });
-    const shape = shapeOf(root, back);
-    return back.every((times) => times === 1) ? shape : undefined;
-  } catch (mistake) {
-    if (!(mistake instanceof XmlError)) throw mistake;
+    const shape = shapeOf(root, occurrences);
+    return occurrences.every((times) => times === 1) ? shape : undefined;
+  } catch (error) {
+    if (!(error instanceof XmlError)) throw error;
     return undefined;
   }
 }
 
-function countBack(back: number[], character: string): void {
+function countOccurrence(occurrences: number[], character: string): void {
   const index = character.charCodeAt(0) - placeholderFirst;
-  if (index >= 0 && index < back.length) back[index] = (back[index] ?? 0) + 1;
+  if (index >= 0 && index < occurrences.length) occurrences[index] = (occurrences[index] ?? 0) + 1;
 }
 
-function shapeOf(element: XmlElement, back: number[]): ShapeElement {
+function shapeOf(element: XmlElement, occurrences: number[]): ShapeElement {
   return {
     name: element.name,
     attributeNames: [...element.attributes.keys()],
-    attributeSlots: [...element.attributes.values()].map((value) => slotOf(value, back)),
-    children: element.children.map((node) => (typeof node === "string" ? slotOf(node, back) : shapeOf(node, back))),
+    attributeSlots: [...element.attributes.values()].map((value) => slotOf(value, occurrences)),
+    children: element.children.map((node) => (typeof node === "string" ? slotOf(node, occurrences) : shapeOf(node, occurrences))),
   };
 }
 
-function slotOf(value: string, back: number[]): Slot {
+function slotOf(value: string, occurrences: number[]): Slot {
   const index = value.charCodeAt(0) - placeholderFirst;
-  if (value.length !== 1 || index < 0 || index >= back.length) return value;
-  countBack(back, value);
+  if (value.length !== 1 || index < 0 || index >= occurrences.length) return value;
+  countOccurrence(occurrences, value);
   return index;
 }
 

@@ -1,4 +1,4 @@
-import { type EditScope, type EditTexts, editDefinition, writeXml } from "@berth/domain-xml";
+import { type EditScope, type EditVersions, editDefinition, writeXml } from "@berth/domain-xml";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { definitionPairs, root } from "./support/definition-pairs.ts";
@@ -10,7 +10,7 @@ const flat = (xml: string) => xml.replaceAll(/>\s+</g, "><").trim();
 function changed(from: string, to: string, onto: string, scope: EditScope = "changes") {
   const [before, after, now] = [from, to, onto].map(domain);
   if (before === undefined || after === undefined || now === undefined) throw new Error("no texts");
-  const texts: EditTexts = { from: before, to: after, onto: now, stated: after, statedBefore: before };
+  const texts: EditVersions = { from: before, to: after, onto: now, stated: after, statedBefore: before };
   const { definition, differences } = editDefinition(texts, scope);
   return { xml: flat(writeXml(definition)), paths: differences.map(({ path }) => path), differences };
 }
@@ -50,20 +50,20 @@ describe("merging a policy change", () => {
   });
 
   test("lets libvirt pick the address of a new device, and keeps the addresses of the others", () => {
-    const card = (mac: string, slot = "") => {
+    const nic = (mac: string, slot = "") => {
       const address = slot === "" ? "" : `<address type='pci' slot='${slot}'/>`;
       return `<interface type='user'><mac address='52:54:00:00:00:0${mac}'/>${address}</interface>`;
     };
     const { definition } = editDefinition(
       {
-        from: domain(devices(card("1", "0x03"))),
-        to: domain(devices(card("2", "0x03"), card("1", "0x04"))),
-        onto: domain(devices(card("1", "0x03"))),
-        stated: domain(devices(card("2"), card("1"))),
+        from: domain(devices(nic("1", "0x03"))),
+        to: domain(devices(nic("2", "0x03"), nic("1", "0x04"))),
+        onto: domain(devices(nic("1", "0x03"))),
+        stated: domain(devices(nic("2"), nic("1"))),
       },
       "changes",
     );
-    expect(flat(writeXml(definition))).toContain(devices(card("2"), card("1", "0x03")));
+    expect(flat(writeXml(definition))).toContain(devices(nic("2"), nic("1", "0x03")));
   });
 
   test("inserts serial ports in policy order, because the first one is the console", () => {

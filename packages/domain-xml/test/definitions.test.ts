@@ -56,28 +56,28 @@ describe("a guest's derived identity", () => {
 });
 
 describe("a network disk", () => {
-  const served = (driver: string, more = "type='network'") =>
+  const networkDisk = (driver: string, more = "type='network'") =>
     `<disk ${more}>${driver}<source protocol='rbd' name='pool/g'/><target dev='vda' bus='virtio'/></disk>`;
-  const patient = (disk: string, of = "kvm") =>
+  const withErrorPolicy = (disk: string, of = "kvm") =>
     writeXml(withStopOnError(root(`<domain type='${of}'><devices>${disk}</devices></domain>`)));
 
   test("gets the error policy stop, which pauses the guest on an I/O error", () => {
     const policy = "error_policy='stop' rerror_policy='stop'";
-    expect(patient(served("<driver name='qemu' type='raw'/>"))).toContain(`<driver name='qemu' type='raw' ${policy}/>`);
-    expect(patient(served(""))).toContain(`<driver name='qemu' ${policy}/>`);
+    expect(withErrorPolicy(networkDisk("<driver name='qemu' type='raw'/>"))).toContain(`<driver name='qemu' type='raw' ${policy}/>`);
+    expect(withErrorPolicy(networkDisk(""))).toContain(`<driver name='qemu' ${policy}/>`);
   });
 
   test.each([
-    ["policy states an error policy", served("<driver name='qemu' error_policy='report'/>"), "kvm"],
-    ["its type is block instead", served("<driver name='qemu'/>", "type='block'"), "kvm"],
+    ["policy states an error policy", networkDisk("<driver name='qemu' error_policy='report'/>"), "kvm"],
+    ["its type is block instead", networkDisk("<driver name='qemu'/>", "type='block'"), "kvm"],
     [
       "it is a passed-through LUN",
-      served("<driver name='qemu'/>", "type='network' device='lun'"),
+      networkDisk("<driver name='qemu'/>", "type='network' device='lun'"),
       "kvm",
     ],
-    ["the hypervisor is not QEMU", served("<driver name='qemu'/>"), "xen"],
+    ["the hypervisor is not QEMU", networkDisk("<driver name='qemu'/>"), "xen"],
   ])("is left unchanged if %s", (_title, disk, of) => {
-    expect(patient(disk, of)).not.toContain("'stop'");
+    expect(withErrorPolicy(disk, of)).not.toContain("'stop'");
   });
 });
 
@@ -139,8 +139,8 @@ test("reads a domain's vCPUs and memory with libvirt's defaults", () => {
 test("the comparison cache reuses a result for the same inputs, and recomputes for others", () => {
   const cache = new ComparisonCache();
   let computed = 0;
-  const ask = (...texts: string[]) => cache.remember("domain g", texts, () => ++computed);
-  expect([ask("a", "b"), ask("a", "b"), ask("a", "c"), ask("a", "b"), ask("a")]).toEqual([1, 1, 2, 3, 4]);
+  const lookUp = (...texts: string[]) => cache.memoize("domain g", texts, () => ++computed);
+  expect([lookUp("a", "b"), lookUp("a", "b"), lookUp("a", "c"), lookUp("a", "b"), lookUp("a")]).toEqual([1, 1, 2, 3, 4]);
   cache.retain((key) => key !== "domain g");
   expect(cache.size).toBe(0);
 });

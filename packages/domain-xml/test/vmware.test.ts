@@ -1,6 +1,6 @@
 import {
   machineElement,
-  parseXmlWithPlaces,
+  parseXmlWithOffsets,
   readMachine,
   readSwitch,
   switchElement,
@@ -9,7 +9,7 @@ import {
 import { describe, expect, test } from "vitest";
 
 function rootOf(xml: string) {
-  const parse = parseXmlWithPlaces(xml);
+  const parse = parseXmlWithOffsets(xml);
   if (!parse.ok) throw new Error(parse.problem.message);
   return parse.root;
 }
@@ -23,10 +23,10 @@ describe("a vSphere guest", () => {
   test("round-trips through XML, with memory rounded up to 4 MiB", () => {
     const devices = `${disk("sdh", "scsi")}${disk("sdp", "scsi")}${disk("hdc", "ide")}${disk("sata31", "sata")}
       <interface type='bridge'><source bridge='VM Network'/></interface>`;
-    const { machine, mistakes } = readMachine(
+    const { machine, errors } = readMachine(
       rootOf(guest("<vcpu>2</vcpu><os firmware='efi'><type>hvm</type></os>", devices)),
     );
-    expect(mistakes).toEqual([]);
+    expect(errors).toEqual([]);
     expect(machine).toMatchObject({ memoryMib: 64, vcpus: 2, firmware: "efi", cards: [{ model: "vmxnet3" }] });
     // Unit 7 of a SCSI bus is its controller.
     expect(machine.drives.map(({ controller, unit }) => [controller, unit])).toEqual([
@@ -52,9 +52,9 @@ describe("a vSphere guest", () => {
     ["", "<interface type='bridge'><source bridge='a'/><model type='virtio'/></interface>"],
   ])("cannot have %s%s", (parts, devices) => {
     const xml = guest(parts, devices);
-    const { mistakes } = readMachine(rootOf(xml));
-    expect(mistakes).toMatchObject([{ severity: "error", code: "SPEC_NOT_IN_VSPHERE" }]);
-    expect(xml.charAt(mistakes[0]?.offset ?? -1)).toBe("<");
+    const { errors } = readMachine(rootOf(xml));
+    expect(errors).toMatchObject([{ severity: "error", code: "SPEC_NOT_IN_VSPHERE" }]);
+    expect(xml.charAt(errors[0]?.offset ?? -1)).toBe("<");
   });
 });
 
@@ -62,8 +62,8 @@ describe("a vSphere switch", () => {
   test("round-trips through XML", () => {
     const xml = `<network><name>n</name><forward mode='bridge'><interface dev='vmnic1'/></forward>
       <portgroup name='a'/><portgroup name='b'><vlan><tag id='7'/></vlan></portgroup></network>`;
-    const { virtualSwitch, mistakes } = readSwitch(rootOf(xml));
-    expect(mistakes).toEqual([]);
+    const { virtualSwitch, errors } = readSwitch(rootOf(xml));
+    expect(errors).toEqual([]);
     expect(virtualSwitch.portGroups).toEqual([
       { name: "a", vlan: 0 },
       { name: "b", vlan: 7 },
@@ -78,7 +78,7 @@ describe("a vSphere switch", () => {
     "<portgroup name='a'><bandwidth/></portgroup>",
     "<portgroup name='a'><vlan><tag id='4095'/></vlan></portgroup>",
   ])("cannot have %s", (part) => {
-    const { mistakes } = readSwitch(rootOf(`<network><name>n</name>${part}</network>`));
-    expect(mistakes.map(({ code }) => code)).toEqual(["SPEC_NOT_IN_VSPHERE"]);
+    const { errors } = readSwitch(rootOf(`<network><name>n</name>${part}</network>`));
+    expect(errors.map(({ code }) => code)).toEqual(["SPEC_NOT_IN_VSPHERE"]);
   });
 });

@@ -1,4 +1,4 @@
-import { parseXml, parseXmlWithPlaces, writeXml, type XmlElement, xmlDepthMax, xmlLengthMax } from "@berth/domain-xml";
+import { parseXml, parseXmlWithOffsets, writeXml, type XmlElement, xmlDepthMax, xmlLengthMax } from "@berth/domain-xml";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { definitionPairs, root } from "./support/definition-pairs.ts";
@@ -145,7 +145,7 @@ describe("the shape cache", () => {
     fc.assert(
       fc.property(fc.array(pieces, { maxLength: 14 }), (list) => {
         for (const text of [list.join(""), `<a>${list.join("")}</a>`]) {
-          const direct = outcome(parseXmlWithPlaces(text));
+          const direct = outcome(parseXmlWithOffsets(text));
           expect(outcome(parseXml(text))).toEqual(direct);
           expect(outcome(parseXml(text))).toEqual(direct);
         }
@@ -158,7 +158,7 @@ describe("the shape cache", () => {
     fc.assert(
       fc.property(tree(4), (element) => {
         const text = writeXml(element);
-        expect(outcome(parseXml(text))).toEqual(outcome(parseXmlWithPlaces(text)));
+        expect(outcome(parseXml(text))).toEqual(outcome(parseXmlWithOffsets(text)));
       }),
       { numRuns: 400 },
     );
@@ -192,16 +192,16 @@ describe("the shape cache", () => {
     };
     // A single run may include compilation or a garbage collection.
     const best = (read: (text: string) => unknown) => Math.min(time(read), time(read), time(read));
-    expect(best(parseXmlWithPlaces) / best(parseXml)).toBeGreaterThan(3);
+    expect(best(parseXmlWithOffsets) / best(parseXml)).toBeGreaterThan(3);
   });
 });
 
 test.each((["qemu", "test", "network"] as const).flatMap(definitionPairs))(
   "libvirt's own XML round-trips: $driver $name",
   ({ inactive }) => {
-    const words = (text: string) => text.replaceAll('"', "'").replace(/>\s+</g, "><").trim();
-    expect(words(writeXml(root(inactive)))).toBe(
-      words(inactive).replace(/<([^\s/>]+)([^>]*[^/>])?><\/\1>/g, "<$1$2/>"),
+    const normalize = (text: string) => text.replaceAll('"', "'").replace(/>\s+</g, "><").trim();
+    expect(normalize(writeXml(root(inactive)))).toBe(
+      normalize(inactive).replace(/<([^\s/>]+)([^>]*[^/>])?><\/\1>/g, "<$1$2/>"),
     );
   },
 );

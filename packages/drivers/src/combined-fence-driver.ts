@@ -6,9 +6,9 @@ export class CombinedFenceDriver implements FenceDriver {
   readonly #first: FenceDriver;
   readonly #others: readonly FenceDriver[];
 
-  constructor(components: { readonly first: FenceDriver; readonly others: readonly FenceDriver[] }) {
-    this.#first = components.first;
-    this.#others = components.others;
+  constructor(deps: { readonly first: FenceDriver; readonly others: readonly FenceDriver[] }) {
+    this.#first = deps.first;
+    this.#others = deps.others;
   }
 
   get up(): boolean {
@@ -28,8 +28,8 @@ export class CombinedFenceDriver implements FenceDriver {
     const polls = [...this.#byDriver(guests)].map(([driver, own]) => driver.poll(own));
     // A driver that cannot list its guests might be running any guest, so "off" is not certain.
     const isComplete = this.#others.every(({ up }) => up);
-    const seen = (await Promise.all(polls)).flat();
-    return isComplete ? seen : seen.map((one) => (one.state === "off" ? { ...one, state: "unknown" } : one));
+    const observations = (await Promise.all(polls)).flat();
+    return isComplete ? observations : observations.map((observation) => (observation.state === "off" ? { ...observation, state: "unknown" } : observation));
   }
 
   suspend(guest: NamedGuest): Promise<CallOutcome> {

@@ -16,7 +16,7 @@ import type { Hypervisor } from "./hypervisor.ts";
 import type { ProcessPaths } from "./libvirt/guest-process.ts";
 import type { MigrationDriver } from "./migration-driver.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
-import { isControlDomain, isOwnXen } from "./xen/control-domain.ts";
+import { isControlDomain, isLocalXen } from "./xen/control-domain.ts";
 
 /**
  * Opens a connection to the hypervisor at a URI.
@@ -99,13 +99,13 @@ export const drivers = {
   xen: {
     ...libvirt,
     open: async (uri) => {
-      if (!isOwnXen(uri)) return libvirt.open(uri);
+      if (!isLocalXen(uri)) return libvirt.open(uri);
       const { XenHypervisor } = await import("./xen/xen-hypervisor.ts");
       return new XenHypervisor({ libvirt: await libvirt.open(uri) });
     },
     fence: async (_init, rest) =>
       isControlDomain() ? new (await import("./xen/xen-fence-driver.ts")).XenFenceDriver({ rest }) : rest,
-    fences: isOwnXen,
+    fences: isLocalXen,
   },
   esx: {
     open: async (uri, { stateDir }) => (await import("./esx/vsphere-hypervisor.ts")).openVsphere(uri, { stateDir }),

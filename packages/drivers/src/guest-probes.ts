@@ -24,7 +24,7 @@ export interface GuestProbes {
    * Returns the addresses that the guest agent reports, with the same timeout as `ping`. Like `ping`, it taints the
    * domain.
    */
-  addressesInTime(name: string, macs: readonly string[]): Promise<readonly string[]>;
+  agentAddressesWithTimeout(name: string, macs: readonly string[]): Promise<readonly string[]>;
   /**
    * Pings the guest agent; never rejects. libvirt waits five seconds for the guest agent, and marks the domain as
    * tainted.

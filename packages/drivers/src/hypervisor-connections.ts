@@ -10,9 +10,9 @@ export class HypervisorConnections {
   readonly #open: HypervisorOpener;
   readonly #byUri = new Map<string, Promise<Hypervisor>>();
 
-  constructor(components: { readonly config: BerthConfig; readonly open?: HypervisorOpener }) {
-    this.#config = components.config;
-    this.#open = components.open ?? openHypervisor;
+  constructor(deps: { readonly config: BerthConfig; readonly open?: HypervisorOpener }) {
+    this.#config = deps.config;
+    this.#open = deps.open ?? openHypervisor;
   }
 
   /**

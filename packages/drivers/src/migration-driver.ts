@@ -111,9 +111,9 @@ export interface MigrationDriver {
   /** Returns the socket paths, and creates their directory. */
   sockets(): Promise<MigrationSockets>;
   /** Creates an empty disk with the size and format of `disk`. Fails if the path exists. */
-  makeDisk(disk: RunningDisk): Promise<void>;
-  begin(terms: MigrationOptions): Promise<OutgoingMigration>;
-  prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration>;
+  createDisk(disk: RunningDisk): Promise<void>;
+  begin(options: MigrationOptions): Promise<OutgoingMigration>;
+  prepare(options: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration>;
   /** Returns the progress of the guest's outgoing migration, whoever started it, or undefined if there is none. */
   progress(): Promise<MigrationProgress | undefined>;
   /** Whether the guest's process on this host has exited because the guest migrated. */

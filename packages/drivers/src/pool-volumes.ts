@@ -9,7 +9,7 @@ import type { DiskSource, VolumeResolver } from "@berth/storage";
 export type PoolLayout = { readonly parent: DiskSource } | { readonly volumes: Readonly<Record<string, DiskSource>> };
 
 /** Timeout of a refresh. A local libvirtd responds in milliseconds. */
-const waitMs = 2_000;
+const refreshTimeoutMs = 2_000;
 
 /** A cache of the host's storage pools, for callers that cannot wait for libvirt, such as the libvirt hook. */
 export class PoolVolumes {
@@ -35,7 +35,7 @@ export class PoolVolumes {
    * @returns whether the pools have changed since the previous call returned
    */
   async refresh(): Promise<boolean> {
-    this.#refreshing ??= settledWithin(waitMs, this.#update());
+    this.#refreshing ??= settledWithin(refreshTimeoutMs, this.#update());
     await this.#refreshing;
     const changed = this.#resolver !== this.#reported;
     this.#reported = this.#resolver;

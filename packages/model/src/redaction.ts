@@ -32,21 +32,21 @@ const rules = [
 const thoroughRules = [...rules, rule(String.raw`(${name}: *["']?)[^\s"'\\,]+`)];
 
 /** Prefilter for the rules. Most text does not match, and so costs only one scan. */
-const suspect = new RegExp(String.raw`${name}|<cookie|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
+const mayContainSecret = new RegExp(String.raw`${name}|<cookie|PRIVATE KEY|berth1-|-key-\d|://[^/\s]*@`, "i");
 const secretKey = /^(?:pass(?:wd|word|phrase)|UserData|SecretAccessKey|SessionToken)$/i;
 
 /** Commands look guests up by the names and paths in API responses, so these must arrive unaltered. */
 const nameOrPath = /^[^\s"'<?&,;:]*$/;
 
 export function redact(text: string, { thorough = false } = {}): string {
-  if (!suspect.test(text)) return text;
+  if (!mayContainSecret.test(text)) return text;
   if (!thorough && nameOrPath.test(text)) return text.replace(joinToken, `$1${hiddenSecret}`);
   return (thorough ? thoroughRules : rules).reduce((rest, each) => rest.replace(each, `$1${hiddenSecret}`), text);
 }
 
 /** Redacts each string of a JSON text on its own, so that the result is valid JSON. */
 export function redactJson(json: string, { thorough = false, indent = 0 } = {}): string {
-  if (!suspect.test(json)) return json;
+  if (!mayContainSecret.test(json)) return json;
   const replacer = (key: string, value: unknown) => {
     if (typeof value !== "string") return value;
     return secretKey.test(key) ? hiddenSecret : redact(value, { thorough });

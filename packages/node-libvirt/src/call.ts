@@ -9,7 +9,7 @@ import type { CallOptions } from "./call-options.ts";
 import { decodeWhole, int32, nullable, struct, text, uuid } from "./codec.ts";
 import { clientError, errorFromLibvirt, LibvirtError } from "./errors.ts";
 import { encodeFrame, type FrameHeader, messageStatus, messageType, programVersion, setSerial } from "./frame.ts";
-import { whenGivenUp } from "./give-up.ts";
+import { onTimeoutOrAbort } from "./give-up.ts";
 import type { AnyProcedure, Procedure } from "./procedure.ts";
 import type { XdrReader } from "./xdr.ts";
 
@@ -77,7 +77,7 @@ export class CallQueue {
     const { signal, deadlineMs = this.#deadlineMs } = options;
     return new Promise((resolve, reject) => {
       const frame = encodeCall(procedure, args);
-      if (this.#failure !== undefined) throw toldOf(this.#failure, procedure.name, false);
+      if (this.#failure !== undefined) throw errorForProcedure(this.#failure, procedure.name, false);
       const call: PendingCall = {
         procedure,
         frame,
@@ -91,8 +91,8 @@ export class CallQueue {
           resolve(outcome.value as Result);
         },
       };
-      if (signal?.aborted) throw givenUp("ABORTED", call, signal);
-      const disarm = whenGivenUp({ signal, deadlineMs }, (code) => call.settle({ error: givenUp(code, call, signal) }));
+      if (signal?.aborted) throw cancellationError("ABORTED", call, signal);
+      const disarm = onTimeoutOrAbort({ signal, deadlineMs }, (code) => call.settle({ error: cancellationError(code, call, signal) }));
       this.#waiting.add(call);
       this.#sendNext();
     });
@@ -120,7 +120,7 @@ export class CallQueue {
     this.#failure ??= error;
     const calls = [...this.#inFlight.values(), ...this.#waiting];
     this.#inFlight.clear();
-    for (const call of calls) call.settle({ error: toldOf(error, call.procedure.name, call.sent) });
+    for (const call of calls) call.settle({ error: errorForProcedure(error, call.procedure.name, call.sent) });
   }
 
   #sendNext(): void {
@@ -157,16 +157,16 @@ function decodeReply(procedure: AnyProcedure, header: FrameHeader, reader: XdrRe
     return { error: errorFromLibvirt({ code, domain, level }, message ?? "libvirt gave no reason", procedure.name) };
   } catch (cause) {
     if (!(cause instanceof LibvirtError)) throw cause;
-    return { error: toldOf(cause, procedure.name, true) };
+    return { error: errorForProcedure(cause, procedure.name, true) };
   }
 }
 
 /** Copies an error and attributes it to one procedure. */
-function toldOf(error: LibvirtError, procedure: string, sent: boolean): LibvirtError {
+function errorForProcedure(error: LibvirtError, procedure: string, sent: boolean): LibvirtError {
   return new LibvirtError(error.code, `${procedure}: ${error.message}`, { cause: error, procedure, sent });
 }
 
-function givenUp(code: "ABORTED" | "DEADLINE", call: PendingCall, signal?: AbortSignal): LibvirtError {
+function cancellationError(code: "ABORTED" | "DEADLINE", call: PendingCall, signal?: AbortSignal): LibvirtError {
   const { procedure, sent } = call;
   const where = sent ? "libvirt had not answered yet" : "the call was still queued";
   const who = code === "DEADLINE" ? "the deadline passed" : "the caller aborted";

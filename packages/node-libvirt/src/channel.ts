@@ -18,7 +18,7 @@ import {
   qemuProgram,
   remoteProgram,
 } from "./frame.ts";
-import { type Patience, whenGivenUp } from "./give-up.ts";
+import { type Patience, onTimeoutOrAbort } from "./give-up.ts";
 import { KeepAlive, type KeepAliveInit } from "./keepalive.ts";
 import type { Caller, Procedure } from "./procedure.ts";
 import { CallStream } from "./stream.ts";
@@ -112,7 +112,7 @@ export class Channel implements Caller {
   }
 
   #receive(chunk: Buffer): void {
-    this.#keepAlive.heard();
+    this.#keepAlive.recordInput();
     // Batch the queued calls that these replies release into one write.
     this.#socket.cork();
     try {
@@ -164,14 +164,14 @@ export class Channel implements Caller {
 }
 
 /** Opens a socket. @throws LibvirtError `CONNECT_FAILED`, `ABORTED`, `DEADLINE` */
-export function dial(socketPath: string, patience: Patience): Promise<Socket> {
-  const { signal } = patience;
-  const givenUp = (code: "ABORTED" | "DEADLINE") =>
+export function dial(socketPath: string, waitOptions: Patience): Promise<Socket> {
+  const { signal } = waitOptions;
+  const cancellationError = (code: "ABORTED" | "DEADLINE") =>
     clientError(code, `the connection attempt to ${socketPath} was aborted`, { cause: signal?.reason });
   return new Promise((resolve, reject) => {
-    if (signal?.aborted) throw givenUp("ABORTED");
+    if (signal?.aborted) throw cancellationError("ABORTED");
     const socket = connect(socketPath);
-    const disarm = whenGivenUp(patience, (code) => fail(givenUp(code)));
+    const disarm = onTimeoutOrAbort(waitOptions, (code) => fail(cancellationError(code)));
     const connected = () => {
       disarm();
       socket.off("error", failed);

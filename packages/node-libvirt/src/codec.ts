@@ -34,7 +34,7 @@ export const uint64: Codec<number> = {
 };
 
 /** A Boolean that libvirt sends as an `int`, where any nonzero value is true. */
-export const truth: Codec<boolean> = {
+export const intBoolean: Codec<boolean> = {
   bytesMinimum: 4,
   encode: (writer, value) => writer.int32(value ? 1 : 0),
   decode: (reader) => reader.int32() !== 0,
@@ -75,12 +75,12 @@ export function opaque(bytesMaximum: number): Codec<Uint8Array> {
 }
 
 /** A set of host CPUs, encoded as a bitmap. */
-export const processorMap: Codec<readonly number[]> = {
+export const cpuMap: Codec<readonly number[]> = {
   bytesMinimum: 4,
-  encode: (writer, processors) => {
+  encode: (writer, cpus) => {
     // Round up to whole 32-bit words, so that no padding is needed.
-    const bytes = Buffer.alloc(4 * Math.ceil((Math.max(0, ...processors) + 1) / 32));
-    for (const processor of processors) bytes[processor >> 3] = (bytes[processor >> 3] ?? 0) | (1 << (processor & 7));
+    const bytes = Buffer.alloc(4 * Math.ceil((Math.max(0, ...cpus) + 1) / 32));
+    for (const cpu of cpus) bytes[cpu >> 3] = (bytes[cpu >> 3] ?? 0) | (1 << (cpu & 7));
     writer.uint32(bytes.length);
     writer.fixedHex(bytes.toString("hex"), bytes.length);
   },

@@ -38,7 +38,7 @@ export interface ConnectOptions {
 
 const deadlineDefaultMs = 30_000;
 /** Timeout for `CONNECT_CLOSE`. The call is optional, since the daemon sees the socket close anyway. */
-const goodbyeMs = 1_000;
+const closeTimeoutMs = 1_000;
 
 /** A method for each procedure in {@link domainProcedures}, and domain events. */
 export interface Domains extends Methods<typeof domainProcedures> {
@@ -93,7 +93,7 @@ export interface Connection {
 export async function connect(uri: string, options: ConnectOptions = {}): Promise<Connection> {
   const target = targetOf(uri, options);
   const socketPath = target.socketPaths.find((path) => existsSync(path)) ?? target.socketPaths[0];
-  const open = (patience?: CallOptions) => openChannel(socketPath, target, options, patience?.signal);
+  const open = (waitOptions?: CallOptions) => openChannel(socketPath, target, options, waitOptions?.signal);
   return openConnection(await open(options), open, uri, socketPath);
 }
 
@@ -104,13 +104,13 @@ async function openChannel(
   signal: AbortSignal | undefined,
 ): Promise<Channel> {
   const until = performance.now() + deadlineMs;
-  const patience = () => ({ signal, deadlineMs: until - performance.now() });
-  const channel = new Channel(await dial(socketPath, patience()), deadlineMs);
+  const waitOptions = () => ({ signal, deadlineMs: until - performance.now() });
+  const channel = new Channel(await dial(socketPath, waitOptions()), deadlineMs);
   try {
-    await authenticate(channel, socketPath, patience());
-    const pinged = await channel.call(connectionProcedures.supportsFeature, [featureKeepAlive], patience());
-    await channel.call(connectionProcedures.open, [target.name, { readOnly }], patience());
-    if (pinged && keepAlive !== false) channel.startKeepAlive(keepAlive);
+    await authenticate(channel, socketPath, waitOptions());
+    const supportsKeepAlive = await channel.call(connectionProcedures.supportsFeature, [featureKeepAlive], waitOptions());
+    await channel.call(connectionProcedures.open, [target.name, { readOnly }], waitOptions());
+    if (supportsKeepAlive && keepAlive !== false) channel.startKeepAlive(keepAlive);
   } catch (error) {
     channel.close();
     throw error;
@@ -156,7 +156,7 @@ function openConnection(
   const close = async () => {
     if (channel.free) {
       // The daemon closes the socket after this call. A failure only means that it is already gone.
-      await channel.call(connectionProcedures.close, [], { deadlineMs: goodbyeMs }).catch(() => {});
+      await channel.call(connectionProcedures.close, [], { deadlineMs: closeTimeoutMs }).catch(() => {});
     }
     channel.close();
     await channel.closed;

@@ -8,10 +8,10 @@ import {
   mapped,
   nothing,
   nullable,
-  processorMap,
+  cpuMap,
   struct,
   text,
-  truth,
+  intBoolean,
   uint32,
   uint64,
   uuid,
@@ -223,16 +223,16 @@ export const domainProcedures = {
     [domain, flags({ bypassCache: bit(0), running: bit(1), paused: bit(2), resetNvram: bit(3) })],
     nothing,
   ),
-  hasManagedSave: procedure("DOMAIN_HAS_MANAGED_SAVE_IMAGE", 183, [withoutFlags(domain)], truth),
+  hasManagedSave: procedure("DOMAIN_HAS_MANAGED_SAVE_IMAGE", 183, [withoutFlags(domain)], intBoolean),
   removeManagedSave: procedure("DOMAIN_MANAGED_SAVE_REMOVE", 184, [withoutFlags(domain)], nothing),
   /** Sets the number of vCPUs. `maximum` requires `config`. */
   setVcpus: procedure("DOMAIN_SET_VCPUS_FLAGS", 199, [domain, uint32, vcpuFlags], nothing),
   vcpus: procedure("DOMAIN_GET_VCPUS_FLAGS", 200, [domain, vcpuFlags], int32),
   /** Pins a vCPU to a set of host CPUs. */
-  pinVcpu: procedure("DOMAIN_PIN_VCPU_FLAGS", 225, [domain, uint32, processorMap, impact], nothing),
+  pinVcpu: procedure("DOMAIN_PIN_VCPU_FLAGS", 225, [domain, uint32, cpuMap, impact], nothing),
   /** Pins the emulator threads, which are all except vCPU and I/O threads, to a set of host CPUs. */
-  pinEmulator: procedure("DOMAIN_PIN_EMULATOR", 279, [domain, processorMap, impact], nothing),
-  pinIoThread: procedure("DOMAIN_PIN_IOTHREAD", 352, [domain, uint32, processorMap, impact], nothing),
+  pinEmulator: procedure("DOMAIN_PIN_EMULATOR", 279, [domain, cpuMap, impact], nothing),
+  pinIoThread: procedure("DOMAIN_PIN_IOTHREAD", 352, [domain, uint32, cpuMap, impact], nothing),
   /** Adds an I/O thread with an unused ID. */
   addIoThread: procedure("DOMAIN_ADD_IOTHREAD", 355, [domain, uint32, impact], nothing),
   /** @throws LibvirtError if a disk uses the I/O thread */
@@ -254,10 +254,10 @@ export const domainProcedures = {
    * Takes the metadata type and, for `element`, the namespace URI. @throws LibvirtError `VIR_ERR_NO_DOMAIN_METADATA`
    */
   metadata: procedure("DOMAIN_GET_METADATA", 265, [domain, metadataKind, nullable(text), impact], text),
-  autostart: procedure("DOMAIN_GET_AUTOSTART", 15, [domain], truth),
-  setAutostart: procedure("DOMAIN_SET_AUTOSTART", 29, [domain, truth], nothing),
-  isActive: procedure("DOMAIN_IS_ACTIVE", 150, [domain], truth),
-  isPersistent: procedure("DOMAIN_IS_PERSISTENT", 151, [domain], truth),
+  autostart: procedure("DOMAIN_GET_AUTOSTART", 15, [domain], intBoolean),
+  setAutostart: procedure("DOMAIN_SET_AUTOSTART", 29, [domain, intBoolean], nothing),
+  isActive: procedure("DOMAIN_IS_ACTIVE", 150, [domain], intBoolean),
+  isPersistent: procedure("DOMAIN_IS_PERSISTENT", 151, [domain], intBoolean),
   rename: procedure("DOMAIN_RENAME", 358, [domain, withoutFlags(nullable(text))], int32),
   /** Attaches a device: immediately with `live`, and for the next start with `config`. */
   attachDevice: procedure("DOMAIN_ATTACH_DEVICE_FLAGS", 160, [domain, text, impact], nothing),

@@ -13,8 +13,8 @@ const timerMaximumMs = 2 ** 31 - 1;
  * since that fires no event.
  * @returns a function that cancels both the timer and the abort listener
  */
-export function whenGivenUp(patience: Patience, giveUp: (code: "ABORTED" | "DEADLINE") => void): () => void {
-  const { signal, deadlineMs = Number.POSITIVE_INFINITY } = patience;
+export function onTimeoutOrAbort(waitOptions: Patience, giveUp: (code: "ABORTED" | "DEADLINE") => void): () => void {
+  const { signal, deadlineMs = Number.POSITIVE_INFINITY } = waitOptions;
   const timer =
     deadlineMs <= timerMaximumMs ? setTimeout(() => giveUp("DEADLINE"), Math.max(0, deadlineMs)) : undefined;
   const abort = () => giveUp("ABORTED");

@@ -10,7 +10,7 @@ import {
   nullable,
   struct,
   text,
-  truth,
+  intBoolean,
   uint64,
 } from "./codec.ts";
 import { withoutFlags } from "./handle.ts";
@@ -21,7 +21,7 @@ const authTypesMaximum = 20;
 
 export const connectionProcedures = {
   authList: procedure("AUTH_LIST", 66, [], array(int32, authTypesMaximum)),
-  supportsFeature: procedure("CONNECT_SUPPORTS_FEATURE", 60, [int32], truth),
+  supportsFeature: procedure("CONNECT_SUPPORTS_FEATURE", 60, [int32], intBoolean),
   open: procedure("CONNECT_OPEN", 1, [nullable(text), flags({ readOnly: 1 })], nothing),
   close: procedure("CONNECT_CLOSE", 2, [], nothing),
 } as const;

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Connection, type ConnectOptions, connect, targetOf } from "./connection.ts";
 import { clientError, LibvirtError } from "./errors.ts";
-import { type Patience, whenGivenUp } from "./give-up.ts";
+import { type Patience, onTimeoutOrAbort } from "./give-up.ts";
 
 export interface KeepConnectedOptions extends Omit<ConnectOptions, "signal"> {
   /** Called for each new connection before waiting callers receive it. Use it to resubscribe to events. */
@@ -34,7 +34,7 @@ export interface ConnectionKeeper {
   /**
    * Returns the open connection, or waits for the next. @throws LibvirtError `ABORTED`, `DEADLINE`, `CONNECTION_CLOSED`
    */
-  connection(patience?: Patience): Promise<Connection>;
+  connection(waitOptions?: Patience): Promise<Connection>;
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -49,9 +49,9 @@ const doublingsMaximum = 32;
  */
 export function keepConnected(uri: string, options: KeepConnectedOptions = {}): ConnectionKeeper {
   targetOf(uri, options);
-  const keeper = new Keeper(uri, options);
-  keeper.start();
-  return keeper;
+  const reconnector = new Reconnector(uri, options);
+  reconnector.start();
+  return reconnector;
 }
 
 interface Waiter {
@@ -59,7 +59,7 @@ interface Waiter {
   reject(error: LibvirtError): void;
 }
 
-class Keeper implements ConnectionKeeper {
+class Reconnector implements ConnectionKeeper {
   readonly #uri: string;
   readonly #options: KeepConnectedOptions;
   readonly #stopping = new AbortController();
@@ -80,15 +80,15 @@ class Keeper implements ConnectionKeeper {
     this.#running = this.#run();
   }
 
-  connection(patience: Patience = {}): Promise<Connection> {
-    const { signal } = patience;
+  connection(waitOptions: Patience = {}): Promise<Connection> {
+    const { signal } = waitOptions;
     return new Promise((resolve, reject) => {
       if (this.#current !== undefined) return resolve(this.#current);
       if (this.#stopping.signal.aborted) throw closedError();
-      const givenUp = (code: "ABORTED" | "DEADLINE") =>
+      const cancellationError = (code: "ABORTED" | "DEADLINE") =>
         clientError(code, `there is no connection to ${this.#uri} yet`, { cause: signal?.reason });
-      if (signal?.aborted) throw givenUp("ABORTED");
-      const disarm = whenGivenUp(patience, (code) => waiter.reject(givenUp(code)));
+      if (signal?.aborted) throw cancellationError("ABORTED");
+      const disarm = onTimeoutOrAbort(waitOptions, (code) => waiter.reject(cancellationError(code)));
       const finish = () => {
         disarm();
         this.#waiters.delete(waiter);
@@ -157,8 +157,8 @@ class Keeper implements ConnectionKeeper {
       delayMaximumMs = delayMaximumDefaultMs,
       random = Math.random,
     } = this.#options;
-    const whole = Math.min(delayMaximumMs, delayMinimumMs * 2 ** Math.min(failures - 1, doublingsMaximum));
-    return Math.round(whole * (0.5 + random() / 2));
+    const backoffMs = Math.min(delayMaximumMs, delayMinimumMs * 2 ** Math.min(failures - 1, doublingsMaximum));
+    return Math.round(backoffMs * (0.5 + random() / 2));
   }
 }
 

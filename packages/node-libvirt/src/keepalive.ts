@@ -33,7 +33,7 @@ export class KeepAlive {
   readonly #write: (frame: Buffer) => void;
   readonly #lost: (error: LibvirtError) => void;
   #timer: NodeJS.Timeout | undefined;
-  #heard = false;
+  #receivedInput = false;
   #unanswered = 0;
 
   constructor(write: (frame: Buffer) => void, lost: (error: LibvirtError) => void) {
@@ -52,8 +52,8 @@ export class KeepAlive {
   }
 
   /** Records input from the daemon, any of which proves that it is alive. */
-  heard(): void {
-    this.#heard = true;
+  recordInput(): void {
+    this.#receivedInput = true;
     this.#unanswered = 0;
   }
 
@@ -66,8 +66,8 @@ export class KeepAlive {
   }
 
   #tick({ intervalMs, count }: KeepAliveInit): void {
-    if (this.#heard) {
-      this.#heard = false;
+    if (this.#receivedInput) {
+      this.#receivedInput = false;
       return;
     }
     if (this.#unanswered >= count) {

@@ -3,7 +3,7 @@
  * destination. Each phase returns a cookie for the next. The caller carries the cookies, so the two daemons need no
  * connection to each other. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`.
  */
-import { bit, type Codec, flags, mapped, nothing, nullable, struct, text, truth, uint64, type Value } from "./codec.ts";
+import { bit, type Codec, flags, mapped, nothing, nullable, struct, text, intBoolean, uint64, type Value } from "./codec.ts";
 import { repeatedParameters, type TypedValue } from "./domain-stats.ts";
 import { domainHandle as domain, withoutFlags } from "./handle.ts";
 import { procedure } from "./procedure.ts";
@@ -94,14 +94,14 @@ export const migrationProcedures = {
   finish: procedure(
     "DOMAIN_MIGRATE_FINISH3_PARAMS",
     306,
-    [repeatedParameters, cookie, migrationFlags, truth],
+    [repeatedParameters, cookie, migrationFlags, intBoolean],
     struct({ domain, cookie }),
   ),
   /** Terminates the source's process. A true last argument cancels the migration and resumes the source instead. */
   confirm: procedure(
     "DOMAIN_MIGRATE_CONFIRM3_PARAMS",
     307,
-    [domain, repeatedParameters, cookie, migrationFlags, truth],
+    [domain, repeatedParameters, cookie, migrationFlags, intBoolean],
     nothing,
   ),
   /** Sets how long the domain may be paused while its last memory pages are transferred. */

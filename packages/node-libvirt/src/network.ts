@@ -1,5 +1,5 @@
 /** Virtual network procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
-import { bit, enumeration, flags, int32, nothing, struct, text, truth, uuid, type Value } from "./codec.ts";
+import { bit, enumeration, flags, int32, nothing, struct, text, intBoolean, uuid, type Value } from "./codec.ts";
 import { deregistration } from "./events.ts";
 import { listed, listFilter, type Network, networkHandle as network, nullableNetwork } from "./handle.ts";
 import { procedure } from "./procedure.ts";
@@ -59,10 +59,10 @@ export const networkProcedures = {
    */
   update: procedure("NETWORK_UPDATE", 291, [network, updateCommand, updateSection, int32, text, impact], nothing),
   undefine: procedure("NETWORK_UNDEFINE", 49, [network], nothing),
-  autostart: procedure("NETWORK_GET_AUTOSTART", 44, [network], truth),
-  setAutostart: procedure("NETWORK_SET_AUTOSTART", 48, [network, truth], nothing),
-  isActive: procedure("NETWORK_IS_ACTIVE", 152, [network], truth),
-  isPersistent: procedure("NETWORK_IS_PERSISTENT", 153, [network], truth),
+  autostart: procedure("NETWORK_GET_AUTOSTART", 44, [network], intBoolean),
+  setAutostart: procedure("NETWORK_SET_AUTOSTART", 48, [network, intBoolean], nothing),
+  isActive: procedure("NETWORK_IS_ACTIVE", 152, [network], intBoolean),
+  isPersistent: procedure("NETWORK_IS_PERSISTENT", 153, [network], intBoolean),
   bridgeName: procedure("NETWORK_GET_BRIDGE_NAME", 45, [network], text),
 } as const;
 

@@ -52,14 +52,14 @@ export function qemuMonitor(caller: Caller): QemuMonitor {
   };
 }
 
-function resultOf(command: string, answer: string): unknown {
-  const about = { procedure: monitorProcedure.name, sent: true };
+function resultOf(command: string, response: string): unknown {
+  const errorContext = { procedure: monitorProcedure.name, sent: true };
   let reply: { readonly return?: unknown; readonly error?: { readonly desc?: unknown } } | null;
   try {
-    reply = JSON.parse(answer);
+    reply = JSON.parse(response);
   } catch (cause) {
-    throw clientError("DECODE", `${command}: QEMU's response is not JSON`, { ...about, cause });
+    throw clientError("DECODE", `${command}: QEMU's response is not JSON`, { ...errorContext, cause });
   }
-  if (reply?.error !== undefined) throw clientError("QEMU_REFUSED", `${command}: ${String(reply.error.desc)}`, about);
+  if (reply?.error !== undefined) throw clientError("QEMU_REFUSED", `${command}: ${String(reply.error.desc)}`, errorContext);
   return reply?.return;
 }

@@ -27,7 +27,7 @@ const hostedDrivers: ReadonlySet<string> = new Set(["esx", "gsx", "vpx", "hyperv
 const uriPattern =
   /^(?<driver>[a-z][a-z0-9-]*)(?:\+(?<transport>[a-z0-9]+))?:\/\/(?<authority>[^/?#]*)(?<path>[^?#]*)(?:\?(?<query>[^#]*))?$/i;
 /** Client-side URI parameters, which are not sent to the daemon. */
-const ownParameters: ReadonlySet<string> = new Set(["socket", "mode", "name"]);
+const clientParameters: ReadonlySet<string> = new Set(["socket", "mode", "name"]);
 
 /**
  * Parses a connection URI, such as `qemu:///system`, `test+unix:///default?socket=/tmp/sock` or `esx://host/`. An empty
@@ -47,8 +47,8 @@ export function parseUri(uri: string, readOnly: boolean, deps: SocketDependencie
     throw invalid(uri, `it names the host ${authority}, and only local Unix sockets are supported`);
   }
   const parameters = query.split("&").filter((pair) => pair !== "");
-  const own = ownValues(uri, parameters);
-  const kept = parameters.filter((pair) => !ownParameters.has(parameterName(pair)));
+  const own = clientParameterValues(uri, parameters);
+  const kept = parameters.filter((pair) => !clientParameters.has(parameterName(pair)));
   const rest = `${driver}://${authority}${path}${kept.length > 0 ? `?${kept.join("&")}` : ""}`;
   const name = own.get("name") ?? (driver === "remote" ? "" : rest);
   const socket = own.get("socket");
@@ -59,11 +59,11 @@ export function parseUri(uri: string, readOnly: boolean, deps: SocketDependencie
   };
 }
 
-function ownValues(uri: string, parameters: readonly string[]): ReadonlyMap<string, string> {
+function clientParameterValues(uri: string, parameters: readonly string[]): ReadonlyMap<string, string> {
   const own = new Map<string, string>();
   for (const pair of parameters) {
     const name = parameterName(pair);
-    if (!ownParameters.has(name)) continue;
+    if (!clientParameters.has(name)) continue;
     try {
       own.set(name, decodeURIComponent(pair.slice(name.length + 1)));
     } catch {
@@ -92,9 +92,9 @@ function candidates(
   deps: SocketDependencies,
 ): readonly [string, ...string[]] {
   const session = deps.uid !== 0 && (path === "/session" || (driver === "test" && transport !== undefined));
-  const place = (prefix: string) => (session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps));
-  const direct = place(`virt${driver.toLowerCase()}d`);
-  const legacy = place("libvirt");
+  const socketFor = (prefix: string) => (session ? sessionSocket(uri, prefix, deps) : systemSocket(prefix, readOnly, deps));
+  const direct = socketFor(`virt${driver.toLowerCase()}d`);
+  const legacy = socketFor("libvirt");
   switch (mode) {
     case "auto":
       return driver === "remote" ? [legacy] : [direct, legacy];

@@ -1,5 +1,5 @@
 /** Storage pool and volume procedures. Procedure numbers are from libvirt's `src/remote/remote_protocol.x`. */
-import { bit, enumeration, flags, int32, mapped, nothing, struct, text, truth, uint64, uuid } from "./codec.ts";
+import { bit, enumeration, flags, int32, mapped, nothing, struct, text, intBoolean, uint64, uuid } from "./codec.ts";
 import {
   listed,
   listFilter,
@@ -75,10 +75,10 @@ export const poolProcedures = {
     [pool],
     struct({ state: poolState, capacityBytes: uint64, allocationBytes: uint64, availableBytes: uint64 }),
   ),
-  autostart: procedure("STORAGE_POOL_GET_AUTOSTART", 89, [pool], truth),
-  setAutostart: procedure("STORAGE_POOL_SET_AUTOSTART", 90, [pool, truth], nothing),
-  isActive: procedure("STORAGE_POOL_IS_ACTIVE", 154, [pool], truth),
-  isPersistent: procedure("STORAGE_POOL_IS_PERSISTENT", 155, [pool], truth),
+  autostart: procedure("STORAGE_POOL_GET_AUTOSTART", 89, [pool], intBoolean),
+  setAutostart: procedure("STORAGE_POOL_SET_AUTOSTART", 90, [pool, intBoolean], nothing),
+  isActive: procedure("STORAGE_POOL_IS_ACTIVE", 154, [pool], intBoolean),
+  isPersistent: procedure("STORAGE_POOL_IS_PERSISTENT", 155, [pool], intBoolean),
 } as const;
 
 /** Arguments for listing volumes: the pool, `need_results`, and a reserved flags word. */

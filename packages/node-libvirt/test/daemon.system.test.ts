@@ -15,7 +15,7 @@ const print = (uri: string) =>
    console.log(connection.socketPath, await connection.host.hostname());`;
 
 /** Connects far enough for the daemon to start pinging, ignores the pings, and resolves when the daemon disconnects. */
-async function untilCutOff(socketPath: string): Promise<void> {
+async function untilDisconnected(socketPath: string): Promise<void> {
   const socket = createConnection(socketPath);
   const { authList, supportsFeature } = connectionProcedures;
   const call = { program: remoteProgram, version: programVersion, type: messageType.call, status: messageStatus.ok };
@@ -61,7 +61,7 @@ describe("a real libvirtd", () => {
       daemonSettings: ["keepalive_interval = 1", "keepalive_count = 1"],
     });
     await using connection = await connect(host.testUri(), { keepAlive: false });
-    await untilCutOff(host.socketPath);
+    await untilDisconnected(host.socketPath);
     expect(await connection.host.hostname()).toBe(host.hostname);
   });
 

@@ -17,8 +17,8 @@ const uuid = "6695eb01-f6a4-8304-79aa-97f2502e193f";
 const domain = { name: "web1", uuid, id: 7 };
 
 /** Returns the outcome of a `hostname` call to a server that runs `script`. */
-async function outcomeOf(answer: Script): Promise<{ value: string } | { code: string; message: string }> {
-  await using server = await ScriptedServer.start(answer);
+async function outcomeOf(script: Script): Promise<{ value: string } | { code: string; message: string }> {
+  await using server = await ScriptedServer.start(script);
   await using connection = await connect(server.uri, { deadlineMs: 2_000 });
   // Without `await`, the connection would be disposed before the reply arrives.
   return await connection.host.hostname().then(
@@ -32,7 +32,7 @@ async function outcomeOf(answer: Script): Promise<{ value: string } | { code: st
 }
 
 /** Returns the valid reply with one 32-bit word replaced. */
-function spoilt(call: ReceivedCall, offset: number, word: number): Buffer {
+function corrupted(call: ReceivedCall, offset: number, word: number): Buffer {
   const frame = good(call);
   frame.writeUInt32BE(word, offset);
   return frame;
@@ -47,43 +47,43 @@ describe("an invalid reply", () => {
   ][] = [
     [
       "a frame shorter than a header",
-      (call, peer) => peer.socket.write(spoilt(call, 0, 27)),
+      (call, peer) => peer.socket.write(corrupted(call, 0, 27)),
       "PROTOCOL",
       /claims 27 bytes/,
     ],
     [
       "a frame longer than 32 MiB",
-      (call, peer) => peer.socket.write(spoilt(call, 0, 0x7fff_ffff)),
+      (call, peer) => peer.socket.write(corrupted(call, 0, 0x7fff_ffff)),
       "PROTOCOL",
       /2147483647/,
     ],
-    ["an unknown program", (call, peer) => peer.socket.write(spoilt(call, 4, 0x20008099)), "PROTOCOL", /0x20008099/],
+    ["an unknown program", (call, peer) => peer.socket.write(corrupted(call, 4, 0x20008099)), "PROTOCOL", /0x20008099/],
     [
       "the same procedure number in another program",
-      (call, peer) => peer.socket.write(spoilt(call, 4, 0x20008087)),
+      (call, peer) => peer.socket.write(corrupted(call, 4, 0x20008087)),
       "PROTOCOL",
       /another procedure/,
     ],
-    ["an unknown protocol version", (call, peer) => peer.socket.write(spoilt(call, 8, 2)), "PROTOCOL", /version 2/],
-    ["another procedure", (call, peer) => peer.socket.write(spoilt(call, 12, 7)), "PROTOCOL", /another procedure, 7/],
-    ["a stream that was not opened", (call, peer) => peer.socket.write(spoilt(call, 16, 3)), "PROTOCOL", /type 3/],
+    ["an unknown protocol version", (call, peer) => peer.socket.write(corrupted(call, 8, 2)), "PROTOCOL", /version 2/],
+    ["another procedure", (call, peer) => peer.socket.write(corrupted(call, 12, 7)), "PROTOCOL", /another procedure, 7/],
+    ["a stream that was not opened", (call, peer) => peer.socket.write(corrupted(call, 16, 3)), "PROTOCOL", /type 3/],
     [
       "an unexpected serial",
-      (call, peer) => peer.socket.write(spoilt(call, 20, 4711)),
+      (call, peer) => peer.socket.write(corrupted(call, 20, 4711)),
       "PROTOCOL",
       /call 4711/,
     ],
-    ["an unknown status", (call, peer) => peer.socket.write(spoilt(call, 24, 9)), "PROTOCOL", /status 9/],
+    ["an unknown status", (call, peer) => peer.socket.write(corrupted(call, 24, 9)), "PROTOCOL", /status 9/],
     ["an unknown keepalive message", (_, peer) => peer.keepAlive(3), "PROTOCOL", /keepalive message 3/],
     [
       "a string longer than the frame",
-      (call, peer) => peer.socket.write(spoilt(call, 28, 100)),
+      (call, peer) => peer.socket.write(corrupted(call, 28, 100)),
       "DECODE",
       /100 bytes are needed/,
     ],
     [
       "a string longer than 4 MiB",
-      (call, peer) => peer.socket.write(spoilt(call, 28, 0xffff_ffff)),
+      (call, peer) => peer.socket.write(corrupted(call, 28, 0xffff_ffff)),
       "DECODE",
       /more than/,
     ],
@@ -102,13 +102,13 @@ describe("an invalid reply", () => {
     ["only an end of stream", (_, peer) => peer.socket.end(), "CONNECTION_LOST", /closed the connection$/],
     [
       "a malformed error",
-      (call, peer) => peer.socket.write(spoilt(call, 24, 1)),
+      (call, peer) => peer.socket.write(corrupted(call, 24, 1)),
       "DECODE",
       /cannot be read/,
     ],
   ];
-  it.each(cases)("fails the call for %s", async (_title, answer, code, message) => {
-    const outcome = await outcomeOf(answer);
+  it.each(cases)("fails the call for %s", async (_title, script, code, message) => {
+    const outcome = await outcomeOf(script);
     expect(outcome).toMatchObject({ code, message: expect.stringMatching(message) });
     expect(outcome).toMatchObject({ message: expect.stringContaining("CONNECT_GET_HOSTNAME") });
   });
@@ -130,10 +130,10 @@ describe("an invalid reply", () => {
   });
 
   it("leaves the connection usable if only the payload is malformed", async () => {
-    let spoil = true;
+    let corrupt = true;
     await using server = await ScriptedServer.start((call, peer) => {
-      peer.socket.write(spoil ? spoilt(call, 28, 100) : good(call));
-      spoil = false;
+      peer.socket.write(corrupt ? corrupted(call, 28, 100) : good(call));
+      corrupt = false;
     });
     await using connection = await connect(server.uri);
     await expect(connection.host.hostname()).rejects.toMatchObject({ code: "DECODE", sent: true });

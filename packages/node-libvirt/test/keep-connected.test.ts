@@ -3,12 +3,12 @@ import { hostProcedures } from "../src/host.ts";
 import { type Connection, keepConnected, type LibvirtError } from "../src/index.ts";
 import { type Script, ScriptedServer } from "./scripted-server.ts";
 
-const answer: Script = (call, peer) => peer.reply(call, hostProcedures.hostname.result, "h1");
+const script: Script = (call, peer) => peer.reply(call, hostProcedures.hostname.result, "h1");
 const quick = { delayMinimumMs: 1, delayMaximumMs: 4, random: () => 1 };
 
 describe("keepConnected", () => {
   it("connects once the daemon is up, and reconnects after a restart", async () => {
-    await using server = await ScriptedServer.start(answer);
+    await using server = await ScriptedServer.start(script);
     await server.close();
     const connected: Connection[] = [];
     await using keeper = keepConnected(server.uri, {
@@ -44,7 +44,7 @@ describe("keepConnected", () => {
   });
 
   it("doubles the delay after each failure up to the maximum, with jitter", async () => {
-    await using server = await ScriptedServer.start(answer);
+    await using server = await ScriptedServer.start(script);
     await server.close();
     const waits = async (random: () => number) => {
       const seen: number[] = [];
@@ -69,7 +69,7 @@ describe("keepConnected", () => {
 
   it("also backs off if each connection succeeds but ends immediately", async () => {
     const seen: number[] = [];
-    await using server = await ScriptedServer.start(answer);
+    await using server = await ScriptedServer.start(script);
     await using _keeper = keepConnected(server.uri, {
       ...quick,
       delayMaximumMs: 1_000,
@@ -81,7 +81,7 @@ describe("keepConnected", () => {
   });
 
   it("reconnects if the user closes the current connection", async () => {
-    await using server = await ScriptedServer.start(answer);
+    await using server = await ScriptedServer.start(script);
     await using keeper = keepConnected(server.uri, quick);
     const first = await keeper.connection();
     await first.close();
@@ -90,7 +90,7 @@ describe("keepConnected", () => {
   });
 
   it("rejects waiting callers on close, timeout or abort", async () => {
-    await using server = await ScriptedServer.start(answer);
+    await using server = await ScriptedServer.start(script);
     await server.close();
     const keeper = keepConnected(server.uri, quick);
     const waiting = expect(keeper.connection()).rejects.toMatchObject({ code: "CONNECTION_CLOSED" });
@@ -102,7 +102,7 @@ describe("keepConnected", () => {
   });
 
   it("closes the open connection on close", async () => {
-    await using server = await ScriptedServer.start(answer);
+    await using server = await ScriptedServer.start(script);
     const keeper = keepConnected(server.uri, quick);
     const connection = await keeper.connection();
     await keeper.close();

@@ -32,8 +32,8 @@ const damages = fc.array(
 );
 
 function damaged(good: Buffer, { at, kind, bytes }: Damage): Buffer {
-  const place = at % good.length;
-  const [before, after] = [good.subarray(0, place), good.subarray(place)];
+  const offset = at % good.length;
+  const [before, after] = [good.subarray(0, offset), good.subarray(offset)];
   switch (kind) {
     case "flip":
       return Buffer.concat([
@@ -51,7 +51,7 @@ function damaged(good: Buffer, { at, kind, bytes }: Damage): Buffer {
 }
 
 /** Makes three calls to a server that corrupts their replies and a preceding event. */
-async function converse(list: readonly Damage[], hangUp: boolean): Promise<void> {
+async function runSession(list: readonly Damage[], hangUp: boolean): Promise<void> {
   await using server = await ScriptedServer.start((_call, peer) => {
     if (peer.calls.length < 3) return;
     const replies = peer.calls.map(({ header }) => replyFrame(header, domainProcedures.allStats.result, stats));
@@ -70,10 +70,10 @@ async function converse(list: readonly Damage[], hangUp: boolean): Promise<void>
 describe("corrupted server output", () => {
   it("settles each call with a result or a LibvirtError, and never crashes the process", async () => {
     // The sessions run concurrently, because many end only at their deadline.
-    const conversations = fc.array(fc.tuple(damages, fc.boolean()), { minLength: 40, maxLength: 40 });
+    const sessions = fc.array(fc.tuple(damages, fc.boolean()), { minLength: 40, maxLength: 40 });
     await fc.assert(
-      fc.asyncProperty(conversations, async (all) => {
-        await Promise.all(all.map(([list, hangUp]) => converse(list, hangUp)));
+      fc.asyncProperty(sessions, async (all) => {
+        await Promise.all(all.map(([list, hangUp]) => runSession(list, hangUp)));
       }),
       { numRuns: 4, endOnFailure: true },
     );

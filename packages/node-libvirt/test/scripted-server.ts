@@ -97,7 +97,7 @@ export function eventFrame<T>(procedure: number, codec: Codec<T>, value: T): Buf
 export type Script = (call: ReceivedCall, peer: Peer) => void;
 
 /** Controls how the server responds to the handshake and to pings. */
-export interface Opening {
+export interface HandshakeOptions {
   /** @default [0], no authentication */
   readonly authTypes?: readonly number[];
   /** @default true */
@@ -114,18 +114,18 @@ export class ScriptedServer {
   readonly #server: Server;
   readonly #directory: string;
   readonly #script: Script;
-  readonly #opening: Opening;
+  readonly #handshake: HandshakeOptions;
 
-  constructor(directory: string, script: Script, opening: Opening) {
+  constructor(directory: string, script: Script, handshake: HandshakeOptions) {
     this.#directory = directory;
     this.#script = script;
-    this.#opening = opening;
+    this.#handshake = handshake;
     this.#server = createServer((socket) => this.#accept(socket));
   }
 
-  static async start(script: Script, opening: Opening = {}): Promise<ScriptedServer> {
+  static async start(script: Script, handshake: HandshakeOptions = {}): Promise<ScriptedServer> {
     const directory = await mkdtemp(join(tmpdir(), "scripted-"));
-    const server = new ScriptedServer(directory, script, opening);
+    const server = new ScriptedServer(directory, script, handshake);
     await server.listen();
     return server;
   }
@@ -174,12 +174,12 @@ export class ScriptedServer {
     const header = decodeHeader(frame);
     if (header.program === keepAliveProgram) {
       peer.keepAlives.push(header);
-      if (this.#opening.answerPings === true && header.procedure === 1) peer.keepAlive(2);
+      if (this.#handshake.answerPings === true && header.procedure === 1) peer.keepAlive(2);
       return;
     }
-    if (this.#opening.silent === true) return;
+    if (this.#handshake.silent === true) return;
     const call = { header, payload: new XdrReader(frame, headerBytes) };
-    const { authTypes = [0], keepAlive = true } = this.#opening;
+    const { authTypes = [0], keepAlive = true } = this.#handshake;
     const { authList, supportsFeature, open, close } = connectionProcedures;
     switch (header.procedure) {
       case authList.number:

@@ -13,7 +13,7 @@ import {
   nullable,
   struct,
   text,
-  truth,
+  intBoolean,
   uint32,
   uint64,
   uuid,
@@ -55,7 +55,7 @@ describe("XDR encoding", () => {
     ["a negative int", encoded(int32, -1), "ffffffff"],
     ["a large unsigned int", encoded(uint32, 0xffff_fffe), "fffffffe"],
     ["a hyper, high word first", encoded(uint64, 0x1_0000_0002), "0000000100000002"],
-    ["a Boolean", encoded(truth, true), "00000001"],
+    ["a Boolean", encoded(intBoolean, true), "00000001"],
     ["a string, padded to four bytes", encoded(text, "hällo"), "0000000668c3a46c6c6f0000"],
     ["an empty string", encoded(text, ""), "00000000"],
     ["a null string", encoded(nullable(text), null), "00000000"],
@@ -64,7 +64,7 @@ describe("XDR encoding", () => {
     ["a list", encoded(array(int32, 3), [1, 2]), "000000020000000100000002"],
     [
       "a struct, in the order of its fields",
-      encoded(struct({ b: int32, a: truth }), { a: true, b: 7 }),
+      encoded(struct({ b: int32, a: intBoolean }), { a: true, b: 7 }),
       "0000000700000001",
     ],
     ["flags, each a bit", encoded(flags({ one: bit(0), high: bit(31) }), { one: true, high: true }), "80000001"],
@@ -105,7 +105,7 @@ describe("XDR encoding", () => {
             int: int32,
             hyper: uint64,
             maybe: nullable(text),
-            list: array(truth, 9),
+            list: array(intBoolean, 9),
           });
           const value = { name, id, int, hyper, maybe: yes ? name : null, list: [yes, !yes] };
           expect(roundTrip(codec, value)).toEqual(value);

@@ -10,20 +10,20 @@ import type { AwakeClock } from "./failure-detection/awake-clock.ts";
 import { CloneGuard } from "./failure-detection/clone-guard.ts";
 import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { PeerRecord } from "./failure-detection/peer-record.ts";
-import { cut } from "./failure-detection/silent-links.ts";
+import { abortConnections } from "./failure-detection/silent-links.ts";
 import { Suspicions } from "./failure-detection/suspicions.ts";
 import { GapPulls } from "./gossip/gap-pulls.ts";
-import { GossipTopic, lacksOwnStream } from "./gossip/gossip-topic.ts";
+import { GossipTopic, missingOutboundStream } from "./gossip/gossip-topic.ts";
 import type { MemberList } from "./identity/member-list.ts";
 import { reopenStream } from "./patches/gossipsub.ts";
 import { PeerPaths } from "./paths/peer-paths.ts";
 import type { PeerInternals } from "./peer-internals.ts";
-import { crowding, dialMs, greetingTimeoutMs, negotiationMs } from "./peer-limits.ts";
+import { timeoutScale, dialMs, helloTimeoutMs, negotiationMs } from "./peer-limits.ts";
 import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import type { PeerTiming } from "./peer-timing.ts";
 import type { Hello } from "./schemas/frame-schema.ts";
-import { Dialler } from "./transport/dialler.ts";
+import { Dialer } from "./transport/dialler.ts";
 import type { PeerNode } from "./transport/libp2p-node.ts";
 import type { PeerLink } from "./transport/peer-link.ts";
 import { PeerLinks } from "./transport/peer-links.ts";
@@ -34,7 +34,7 @@ import { guardMs, StreamGuard } from "./transport/stream-guard.ts";
  * After this many consecutive gaps that only pulls filled, gossip with a peer counts as broken even if its streams are
  * open.
  */
-const deafPulls = 3;
+const pullsWithoutGossipMax = 3;
 
 export interface PeerEngineDependencies {
   readonly node: PeerNode;
@@ -69,10 +69,10 @@ export class PeerEngine {
   readonly #pathsByRecord = new WeakMap<PeerRecord, PeerPaths>();
   readonly #peerIds = new Map<string, PeerId>();
   readonly #pulls: GapPulls;
-  readonly #dialler: Dialler;
+  readonly #dialer: Dialer;
   readonly #guard: StreamGuard;
   readonly #suspicions: Suspicions;
-  readonly #silence: FailureDetector;
+  readonly #detector: FailureDetector;
   readonly #clones: CloneGuard;
   readonly #names: NameLookup;
   #guardedMs = 0;
@@ -91,7 +91,7 @@ export class PeerEngine {
       connections: (member) => this.#allConnections(member),
     });
     this.#suspicions = new Suspicions({ ...deps, links: this.links, record: (host) => this.#records.get(host) });
-    this.#silence = new FailureDetector({
+    this.#detector = new FailureDetector({
       ...{ clock, timing: deps.timing, links: this.links, suspicions: this.#suspicions, onDown: events.onDown },
       records: () => this.#records.values(),
       connections: (member) => this.#connections(member),
@@ -102,7 +102,7 @@ export class PeerEngine {
       { ...deps, guards, commonMajor: () => Math.min(...names.majors.slice(0, 1), ...this.#linkedMajors()) },
       {
         isAllowed: (member, bytes) => {
-          const { sequence, allowance } = this.#record(member);
+          const { sequence, gossipBucket: allowance } = this.#record(member);
           sequence.arrived();
           return allowance.take(bytes, performance.now());
         },
@@ -115,10 +115,10 @@ export class PeerEngine {
     this.#pulls = new GapPulls({ node, names, members, history, tally, onBatch });
     const diagnose = (member: Member) => this.#diagnose(member);
     const found = (member: Member) => [...(deps.lan?.addressesOf(member) ?? []), ...this.#names.addressesOf(member)];
-    const isDialled = (member: Member) => members().isDialledBySelf(member, found(member).length > 0);
+    const isDialed = (member: Member) => members().isDialedBySelf(member, found(member).length > 0);
     const addressesOf = (member: Member) => [...member.addresses, ...found(member)];
-    this.#dialler = new Dialler({
-      ...{ node, links: this.links, tally, clock, timing: deps.timing, isDialled, addressesOf, diagnose },
+    this.#dialer = new Dialer({
+      ...{ node, links: this.links, tally, clock, timing: deps.timing, isDialed, addressesOf, diagnose },
       connections: (member) => this.#connections(member),
       standby: (member) => this.#paths(member).standby(),
     });
@@ -126,8 +126,8 @@ export class PeerEngine {
       tally,
       negotiationMs: guards.negotiationMs,
       connections: (member) => this.#connections(member),
-      lackOf: (member) => this.#lackOf(member),
-      reopen: (member, lack) => this.#reopen(member, lack),
+      missingPart: (member) => this.#missingPart(member),
+      reopen: (member, missing) => this.#reopen(member, missing),
       diagnose,
     });
     this.membersChanged();
@@ -148,8 +148,8 @@ export class PeerEngine {
   }
 
   async stop(): Promise<void> {
-    this.#silence.stop();
-    this.#dialler.stop();
+    this.#detector.stop();
+    this.#dialer.stop();
     for (const { member } of this.#records.values()) this.#paths(member).stop();
     for (const link of this.links.all()) link.end();
     this.topic.stop();
@@ -183,9 +183,9 @@ export class PeerEngine {
       this.#pathsByRecord.get(record)?.stop();
       this.#records.delete(host);
       this.#peerIds.delete(record.member.peerId);
-      this.#silence.tellDown(record, "removed");
+      this.#detector.reportDown(record, "removed");
       this.links.get(host)?.end(new AgentError("ABORTED", "no longer a member"));
-      cut(this.#allConnections(record.member), "no longer a member");
+      abortConnections(this.#allConnections(record.member), "no longer a member");
     }
   }
 
@@ -194,17 +194,17 @@ export class PeerEngine {
     const { others } = this.#deps.members();
     const { guards } = this.#deps.internals;
     this.links.tick(now);
-    this.#silence.look(now);
+    this.#detector.check(now);
     this.#tickPaths(now);
-    if (guards.pullGaps) for (const record of this.#records.values()) this.#lookAtHoles(record, now);
-    const silent = others.filter(({ hostId }) => this.#records.get(hostId)?.state !== "up");
-    this.#deps.lan?.look(now, { heard: others.length - silent.length, all: others.length });
-    this.#names.look(now, silent);
-    this.#dialler.tick(others);
-    if (now - this.#guardedMs < guardMs * crowding(others.length)) return;
+    if (guards.pullGaps) for (const record of this.#records.values()) this.#pullGaps(record, now);
+    const unreachable = others.filter(({ hostId }) => this.#records.get(hostId)?.state !== "up");
+    this.#deps.lan?.tick(now, { heard: others.length - unreachable.length, all: others.length });
+    this.#names.tick(now, unreachable);
+    this.#dialer.tick(others);
+    if (now - this.#guardedMs < guardMs * timeoutScale(others.length)) return;
     this.#guardedMs = now;
-    this.topic.mesh.look([...this.#records.values()].some((record) => this.#isLinkBroken(record, now)));
-    if (guards.cutSilent) this.#guard.look(others, now);
+    this.topic.mesh.update([...this.#records.values()].some((record) => this.#isLinkBroken(record, now)));
+    if (guards.cutSilent) this.#guard.check(others, now);
   }
 
   #tickPaths(now: number): void {
@@ -221,24 +221,24 @@ export class PeerEngine {
     return new PeerLinks(
       {
         ...this.#deps,
-        greetMs: Math.max(greetingTimeoutMs, dialMs * crowding(this.#deps.members().others.length)),
+        helloTimeoutMs: Math.max(helloTimeoutMs, dialMs * timeoutScale(this.#deps.members().others.length)),
         beatPeersMax: this.#deps.internals.beatPeersMax,
         hello: (member) => this.#hello(member),
       },
       {
         onOpened: (link) => this.#onOpened(link),
-        onGreeted: (link, hello) => this.#onGreeted(link, hello),
-        onHeard: (link) => this.#onHeard(link),
+        onHello: (link, hello) => this.#onHello(link, hello),
+        onActivity: (link) => this.#onFrame(link),
         onMessage: ({ member }, message) => this.#events.onMessage(member, message),
         onNotice: ({ member }, notice) => this.#events.onNotice(member, notice),
-        onProbe: (link, probe) => this.#suspicions.answer(link, probe, this.#deps.clock.nowMs),
-        onProbed: ({ member }, reply) => this.#suspicions.take(member.hostId, reply, this.#deps.clock.nowMs),
+        onProbe: (link, probe) => this.#suspicions.onProbe(link, probe, this.#deps.clock.nowMs),
+        onProbed: ({ member }, reply) => this.#suspicions.onProbeReply(member.hostId, reply, this.#deps.clock.nowMs),
         onPaths: (link, report) => this.#paths(link.member).onReport(link, report),
-        isAllowed: ({ member }, bytes) => this.#record(member).direct.take(bytes, performance.now()),
+        isAllowed: ({ member }, bytes) => this.#record(member).linkBucket.take(bytes, performance.now()),
         onPosition: ({ member }, position) => this.#record(member).sequence.announce(position),
         onEnd: ({ member, hello }) => {
           this.#record(member).lostMs = this.#deps.clock.nowMs;
-          if (hello !== undefined) this.#dialler.lost(member);
+          if (hello !== undefined) this.#dialer.lost(member);
         },
       },
     );
@@ -267,10 +267,10 @@ export class PeerEngine {
   #record(member: Member): PeerRecord {
     const known = this.#records.get(member.hostId);
     if (known !== undefined) return known;
-    const made = new PeerRecord(member, this.#deps.clock.nowMs);
+    const created = new PeerRecord(member, this.#deps.clock.nowMs);
     // A message from a removed member may still be in flight, and must not recreate the member's record.
-    if (this.#deps.members().host(member.hostId) !== undefined) this.#records.set(member.hostId, made);
-    return made;
+    if (this.#deps.members().host(member.hostId) !== undefined) this.#records.set(member.hostId, created);
+    return created;
   }
 
   #linkedMajors(): readonly number[] {
@@ -299,37 +299,37 @@ export class PeerEngine {
     return read;
   }
 
-  #onHeard({ member, hello }: PeerLink): void {
+  #onFrame({ member, hello }: PeerLink): void {
     const record = this.#record(member);
     const now = this.#deps.clock.nowMs;
-    record.heard(now);
+    record.recordActivity(now);
     // A peer that timed out is up again as soon as a frame arrives on its link.
     const event = record.state === "down" && hello ? record.up(now, hello.features, true) : undefined;
     if (event !== undefined) this.#events.onUp(event);
   }
 
-  #onGreeted(link: PeerLink, hello: Hello): void {
+  #onHello(link: PeerLink, hello: Hello): void {
     const { member } = link;
     const record = this.#record(member);
-    this.#clones.greeted(link, hello, record);
-    record.sequence.greet(hello);
-    this.#paths(member).greeted(link, hello);
+    this.#clones.onHello(link, hello, record);
+    record.sequence.onHello(hello);
+    this.#paths(member).onHello(link, hello);
     // Frames may have been lost with the previous link, however short the gap. Both sides report the peer down and up
     // again, so that both retransmit.
-    if (this.#sharesPaths(hello.features)) this.#silence.tellDown(record, "closed");
+    if (this.#sharesPaths(hello.features)) this.#detector.reportDown(record, "closed");
     const event = record.up(this.#deps.clock.nowMs, hello.features, false);
-    this.#dialler.succeeded(member);
+    this.#dialer.succeeded(member);
     if (event !== undefined) this.#events.onUp(event);
   }
 
   #onOpened(link: PeerLink): void {
     const { member, connection } = link;
-    const former = this.#connections(member).filter((other) => other !== connection);
-    const wasStandby = this.#paths(member).opened(link, former);
+    const previous = this.#connections(member).filter((other) => other !== connection);
+    const wasStandby = this.#paths(member).opened(link, previous);
     // In the remaining case, this host dialed a second connection to detect a clone, and the hello decides which
     // connection stays.
     const replaces = wasStandby || connection.direction === "inbound";
-    if (replaces && this.#deps.internals.guards.endOlder) cut(former, "replaced by a newer connection");
+    if (replaces && this.#deps.internals.guards.endOlder) abortConnections(previous, "replaced by a newer connection");
     // The identify exchange starts gossip on this connection. If it fails, the stream guard repairs the connection.
     this.node.services.identify.identify(connection).catch(() => {});
   }
@@ -350,7 +350,7 @@ export class PeerEngine {
     const member = this.#deps.members().peer(connection.remotePeer.toString());
     if (member !== undefined && this.#sharesPaths(this.#record(member).features)) return;
     const older = this.node.getConnections(connection.remotePeer).filter(({ id }) => id !== connection.id);
-    cut(older, "replaced by a newer connection");
+    abortConnections(older, "replaced by a newer connection");
   }
 
   #onPulled(member: Member, bytes: Uint8Array): void {
@@ -359,12 +359,12 @@ export class PeerEngine {
     this.#events.onMessage(member, batch.m);
   }
 
-  #lookAtHoles(record: PeerRecord, now: number): void {
+  #pullGaps(record: PeerRecord, now: number): void {
     const { member, sequence } = record;
     const link = this.links.get(member.hostId);
-    if (link?.hello?.features.includes("gap-pull") !== true || !this.#pulls.hasRoomFor(member.hostId)) return;
-    const hole = sequence.takeHole(now, crowding(this.#records.size));
-    if (hole !== undefined) void this.#pulls.pull(member, link.connection, link.major, hole);
+    if (link?.hello?.features.includes("gap-pull") !== true || !this.#pulls.canPull(member.hostId)) return;
+    const gap = sequence.takeGap(now, timeoutScale(this.#records.size));
+    if (gap !== undefined) void this.#pulls.pull(member, link.connection, link.major, gap);
     const lost = sequence.takeLost();
     if (lost > 0) this.#deps.tally.count("gap-lost", lost);
   }
@@ -374,16 +374,16 @@ export class PeerEngine {
     return record.state !== "up" && record.reachableFromSince(this.#suspicions.sinceMs(record, now)).length > 0;
   }
 
-  #lackOf(member: Member): string | undefined {
+  #missingPart(member: Member): string | undefined {
     const link = this.links.get(member.hostId);
-    if (link?.isWhole !== true) return "a stream for messages and heartbeats";
-    if (this.#record(member).sequence.pullsWithoutGossip >= deafPulls) return "working gossip delivery";
-    return this.topic.lackOf(this.#peerId(member), this.#connections(member), link.major);
+    if (link?.isEstablished !== true) return "a stream for messages and heartbeats";
+    if (this.#record(member).sequence.pullsWithoutGossip >= pullsWithoutGossipMax) return "working gossip delivery";
+    return this.topic.missingPart(this.#peerId(member), this.#connections(member), link.major);
   }
 
-  #reopen(member: Member, lack: string): boolean {
+  #reopen(member: Member, missing: string): boolean {
     const connection = this.links.get(member.hostId)?.connection;
-    if (lack !== lacksOwnStream || connection === undefined) return false;
+    if (missing !== missingOutboundStream || connection === undefined) return false;
     reopenStream(this.node.services.gossip, this.#peerId(member), connection);
     return true;
   }

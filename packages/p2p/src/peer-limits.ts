@@ -18,7 +18,7 @@ export const upgradeMs = 8_000;
 /**
  * Timeout for a peer to negotiate the protocol of a stream that it opened and to send its hello. Waiting costs nothing.
  */
-export const greetingTimeoutMs = 8_000;
+export const helloTimeoutMs = 8_000;
 /**
  * Timeout for negotiating a stream's protocol. libp2p allows 10 s and opens gossip streams sequentially, so one frozen
  * peer would delay all others.
@@ -31,7 +31,7 @@ export const pingMs = 30_000;
  */
 export const pendingConnectionsMax = 32;
 /** Additional handshake slots reserved for each member address: one for a connection and one for its replacement. */
-export const ownPlaces = 2;
+export const reservedSlots = 2;
 /** Limit on streams per connection and direction: messages, heartbeats, gossip, identify, pulls and ping. */
 export const streamsMax = 32;
 /** Limit on unread bytes per stream. */
@@ -72,7 +72,7 @@ export function connectionsPerSecond(members: number): number {
 }
 
 /** Interval between libp2p's own pings on one connection. It is long because each ping opens a stream. */
-export function pingEveryMs(members: number): number {
+export function pingIntervalMs(members: number): number {
   return Math.max(60_000, 10_000 * members);
 }
 
@@ -80,6 +80,6 @@ export function pingEveryMs(members: number): number {
  * Factor by which the timeouts for dials, handshakes, streams and pulls grow with the size of the fleet. A booting host
  * connects to all peers at once, and every attempt that times out adds to its load.
  */
-export function crowding(members: number): number {
+export function timeoutScale(members: number): number {
   return Math.min(16, Math.max(1, (members - 4) / 4));
 }

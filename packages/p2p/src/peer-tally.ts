@@ -34,8 +34,8 @@ const names: readonly PeerCounter[] = [
  * Minimum interval between log lines with the same cause. The table of causes is bounded too, so that a flood cannot
  * exhaust memory.
  */
-const quietMs = 1_000;
-const remembered = 1_024;
+const logIntervalMs = 1_000;
+const causesMax = 1_024;
 
 /**
  * Counts network events and logs each cause at most once a second, so that an attacker cannot fill the disk with log
@@ -59,8 +59,8 @@ export class PeerTally {
     this.count(name);
     const now = performance.now();
     const key = `${name} ${host ?? ""}`;
-    if (now - (this.#loggedMs.get(key) ?? Number.NEGATIVE_INFINITY) < quietMs) return;
-    if (this.#loggedMs.size >= remembered) this.#loggedMs.clear();
+    if (now - (this.#loggedMs.get(key) ?? Number.NEGATIVE_INFINITY) < logIntervalMs) return;
+    if (this.#loggedMs.size >= causesMax) this.#loggedMs.clear();
     this.#loggedMs.set(key, now);
     this.#log({ level: "warning", code: name, text, ...(host !== undefined && { host }) });
   }

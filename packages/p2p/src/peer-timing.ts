@@ -51,11 +51,11 @@ export function peerTiming(fenceMs: number): PeerTiming {
 export const beatPeersMax = 30;
 
 /** The heartbeat interval of each link. */
-export function beatPauseMs({ beatMs, turnMs }: PeerTiming, links: number, peersMax: number): number {
+export function heartbeatIntervalMs({ beatMs, turnMs }: PeerTiming, links: number, peersMax: number): number {
   return Math.max(beatMs, turnMs * Math.ceil(links / peersMax));
 }
 
 /** The suspicion timeout for a peer with this heartbeat interval. */
-export function suspicionMs(timing: PeerTiming, pauseMs: number): number {
-  return Math.max(timing.suspectMs, pauseMs + 2 * timing.tickMs);
+export function suspicionMs(timing: PeerTiming, intervalMs: number): number {
+  return Math.max(timing.suspectMs, intervalMs + 2 * timing.tickMs);
 }

@@ -24,10 +24,10 @@ class Bench implements AsyncDisposable {
   }
 
   /** Runs `action` and returns the milliseconds until the peer is next reported as `kind`. */
-  until(kind: "up" | "down", act: () => void): Promise<number> {
+  until(kind: "up" | "down", action: () => void): Promise<number> {
     return new Promise((resolve) => {
       this.#next = { kind, resolve, fromMs: performance.now() };
-      act();
+      action();
     });
   }
 

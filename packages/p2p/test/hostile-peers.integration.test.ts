@@ -109,7 +109,7 @@ describe("connection admission", () => {
     ["stall after the multistream header", "\x13/multistream/1.0.0\n"],
   ])(
     "survives a flood of connections that %s, and lets a member reconnect during the flood",
-    async (_title, word) => {
+    async (_title, greeting) => {
       await using fleet = new Fleet({});
       // Give the member the lower peer id, so that it dials and has to get through the flood.
       const [lower, higher] = [await createHostKey(), await createHostKey()].sort((a, b) =>
@@ -120,14 +120,14 @@ describe("connection admission", () => {
       await fleet.connected("up");
       const port = Number(/tcp\/(\d+)/.exec(victim.network.addresses[0] ?? "")?.[1]);
       const before = process.memoryUsage().rss;
-      using _flood = new ConnectionFlood(port, 100, word);
+      using _flood = new ConnectionFlood(port, 100, greeting);
       await counted(victim, "refused").toBeGreaterThan(400);
       for (const connection of victim.network.node?.getConnections() ?? []) connection.abort(new RangeError("cut"));
-      const isHeard = () => {
+      const isDelivered = () => {
         member.network.send(victim.hostId, renewal(7));
         return victim.heard.some(({ from }) => from === member.hostId);
       };
-      await expect.poll(isHeard, soon).toBe(true);
+      await expect.poll(isDelivered, soon).toBe(true);
       expect(victim.network.members()).toMatchObject([{ state: "up" }]);
       expect(process.memoryUsage().rss - before).toBeLessThan(64 * 1024 * 1024);
     },
@@ -161,12 +161,12 @@ describe("input from a member", () => {
   it("counts a replayed notice and does not deliver it again", async () => {
     await using fleet = new Fleet({});
     const { victim, attacker, frames, hello } = await startAttack(fleet);
-    const told: unknown[] = [];
-    victim.network.onNotice((_from, notice) => told.push(notice));
+    const delivered: unknown[] = [];
+    victim.network.onNotice((_from, notice) => delivered.push(notice));
     await frames.write(encodeFrame(hello));
     for (let time = 0; time < 3; time += 1) await frames.write(encodeFrame(notice));
     await counted(victim, "replayed").toBe(2);
-    expect(told).toEqual([{ kind: "members-number", number: 1 }]);
+    expect(delivered).toEqual([{ kind: "members-number", number: 1 }]);
     await attacker.stop();
   });
 
@@ -207,17 +207,17 @@ describe("input from a member", () => {
     const [a, b, c] = [fleet.host(0), fleet.host(1), fleet.host(2)];
     c.network.send("h1", push("h2", 5));
     await expect.poll(() => gossipHeard(b), soon).toEqual([5]);
-    const told = b.heard[0]?.message;
-    if (told?.kind === "gossip-push") b.network.send("h0", told);
+    const delivered = b.heard[0]?.message;
+    if (delivered?.kind === "gossip-push") b.network.send("h0", delivered);
     await expect.poll(() => gossipHeard(a), soon).toEqual([5]);
     expect(a.network.counters()["bad-proof"]).toBe(0);
     // The verification cache accepts the same entry again, but not an altered one.
-    if (told?.kind !== "gossip-push") throw new RangeError("no gossip");
-    b.network.send("h0", told);
+    if (delivered?.kind !== "gossip-push") throw new RangeError("no gossip");
+    b.network.send("h0", delivered);
     await expect.poll(() => gossipHeard(a), soon).toEqual([5, 5]);
-    b.network.send("h0", { ...told, entries: told.entries.map((entry) => ({ ...entry, seq: 6 })) });
+    b.network.send("h0", { ...delivered, entries: delivered.entries.map((entry) => ({ ...entry, seq: 6 })) });
     await counted(a, "bad-proof").toBe(1);
-    b.network.send("h0", told);
+    b.network.send("h0", delivered);
     await expect.poll(() => gossipHeard(a), soon).toEqual([5, 5, 5]);
   });
 
@@ -236,11 +236,11 @@ describe("input from a member", () => {
   it("rate-limits a member's gossip", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
-    const met = () => b.network.counters().received + b.network.counters().flooded;
+    const processed = () => b.network.counters().received + b.network.counters().flooded;
     for (let batch = 1; batch <= 400 && b.network.counters().flooded < 3; batch += 1) {
       a.network.broadcast(push("h0", batch, 100, "x".repeat(300)));
       // Publish several batches at a time, so that even a slow machine outpaces the token bucket's refill.
-      if (batch % 4 === 0) await expect.poll(met, soon).toBeGreaterThanOrEqual(batch);
+      if (batch % 4 === 0) await expect.poll(processed, soon).toBeGreaterThanOrEqual(batch);
     }
     expect(b.network.counters().flooded).toBeGreaterThanOrEqual(3);
     expect(b.log.some(({ code, host }) => code === "flooded" && host === "h0")).toBe(true);

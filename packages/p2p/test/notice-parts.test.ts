@@ -2,27 +2,27 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { AgentNotice } from "../src/agent-notice.ts";
 import { noticePartChars } from "../src/schemas/frame-schema.ts";
-import { cutText, isNoticeAllowed, NoticeAssembly } from "../src/transport/notice-parts.ts";
+import { splitText, isNoticeAllowed, NoticeAssembly } from "../src/transport/notice-parts.ts";
 
 const notice = (xml: string): AgentNotice => ({ kind: "definition", guest: "web1", uuid: "u", epoch: 3, xml });
 const frames = (id: number, text: string, chars?: number) =>
-  cutText(text, chars).map((piece, part, { length }) => ({
+  splitText(text, chars).map((chunk, part, { length }) => ({
     t: "notice" as const,
     id,
     part,
     parts: length,
-    text: piece,
+    text: chunk,
   }));
 
 describe("splitText", () => {
   it("returns bounded chunks that join to the original string and never split a character", () => {
     fc.assert(
       fc.property(fc.string({ unit: "binary" }), fc.integer({ min: 2, max: 9 }), (text, chars) => {
-        const pieces = cutText(text, chars);
-        expect(pieces.join("")).toBe(text);
-        for (const piece of pieces) {
-          expect(piece.length).toBeLessThanOrEqual(chars);
-          expect(new TextDecoder().decode(new TextEncoder().encode(piece))).toBe(piece);
+        const chunks = splitText(text, chars);
+        expect(chunks.join("")).toBe(text);
+        for (const chunk of chunks) {
+          expect(chunk.length).toBeLessThanOrEqual(chars);
+          expect(new TextDecoder().decode(new TextEncoder().encode(chunk))).toBe(chunk);
         }
       }),
     );
@@ -67,12 +67,12 @@ describe("NoticeAssembly", () => {
       () => frames(1, '{"kind":"members-number","number":1,"__proto__":{}}'),
       ["malformed"],
     ],
-  ])("%s", (_title, spoil, kinds) => {
+  ])("%s", (_title, corrupt, kinds) => {
     const assembly = new NoticeAssembly();
     const all = frames(1, JSON.stringify(notice("")), 50).slice(0, 2);
     const whole = frames(1, JSON.stringify(notice("")), 60);
     expect(all.length).toBe(2);
-    expect(spoil(whole.length === 2 ? whole : all).map((frame) => assembly.take(frame).kind)).toEqual(kinds);
+    expect(corrupt(whole.length === 2 ? whole : all).map((frame) => assembly.take(frame).kind)).toEqual(kinds);
   });
 
   it("buffers at most one of many unfinished notices", () => {
@@ -88,9 +88,9 @@ describe("an observer", () => {
     [notice(""), false],
     [{ kind: "definition-want", guests: ["web1"] }, false],
     [{ kind: "members-number", number: 1 }, true],
-  ])("may exchange the notice %j: %s", (said, allowed) => {
-    expect(isNoticeAllowed("observer", said)).toBe(allowed);
-    expect(isNoticeAllowed("member", said)).toBe(true);
+  ])("may exchange the notice %j: %s", (sent, allowed) => {
+    expect(isNoticeAllowed("observer", sent)).toBe(allowed);
+    expect(isNoticeAllowed("member", sent)).toBe(true);
   });
 });
 

@@ -14,9 +14,9 @@ const definition = (length: number): AgentNotice => ({
 });
 
 function noticesOf({ network }: FleetHost): { from: string; notice: AgentNotice }[] {
-  const told: { from: string; notice: AgentNotice }[] = [];
-  network.onNotice((from, notice) => told.push({ from, notice }));
-  return told;
+  const received: { from: string; notice: AgentNotice }[] = [];
+  network.onNotice((from, notice) => received.push({ from, notice }));
+  return received;
 }
 
 describe("notices", () => {
@@ -42,11 +42,11 @@ describe("notices", () => {
 
   it("are not sent to a release without the feature, but are accepted from it", async () => {
     await using fleet = await startFleet(2, { internals: (index) => (index === 1 ? { features: ["gap-pull"] } : {}) });
-    const told = noticesOf(fleet.host(1));
+    const received = noticesOf(fleet.host(1));
     expect(fleet.host(0).network.sendNotice("h1", number(1))).toEqual({ kind: "dropped", reason: "unsupported" });
     fleet.host(0).network.broadcastNotice(number(2));
     expect(fleet.host(1).network.sendNotice("h0", number(3))).toEqual({ kind: "queued" });
-    expect(told).toEqual([]);
+    expect(received).toEqual([]);
   });
 
   it("with remote commands are not sent to a release that does not support them", async () => {
@@ -60,10 +60,10 @@ describe("notices", () => {
     await using fleet = await startFleet(2, { role: (index) => (index === 1 ? "observer" : "voter") });
     const [voter, observer] = [fleet.host(0), fleet.host(1)];
     expect(voter.network.sendNotice("h1", drain)).toEqual({ kind: "dropped", reason: "not-entitled" });
-    const told = noticesOf(voter);
+    const received = noticesOf(voter);
     observer.network.sendNotice("h0", drain);
     observer.network.sendNotice("h0", number(1));
-    await expect.poll(() => told, soon).toEqual([{ from: "h1", notice: number(1) }]);
+    await expect.poll(() => received, soon).toEqual([{ from: "h1", notice: number(1) }]);
     expect(voter.network.counters()["role-refused"]).toBe(1);
   });
 
@@ -75,10 +75,10 @@ describe("notices", () => {
   ])("with a remote command that has %s are rejected as malformed, and the link stays open", async (_what, change) => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
-    const told = noticesOf(b);
+    const received = noticesOf(b);
     a.network.sendNotice("h1", { ...drain, ...change } as AgentNotice);
     a.network.sendNotice("h1", number(1));
-    await expect.poll(() => told, soon).toEqual([{ from: "h0", notice: number(1) }]);
+    await expect.poll(() => received, soon).toEqual([{ from: "h0", notice: number(1) }]);
     expect(b.network.counters().malformed).toBe(1);
   });
 
@@ -86,10 +86,10 @@ describe("notices", () => {
     await using fleet = await startFleet(2, { role: (index) => (index === 1 ? "observer" : "voter") });
     const [a, b] = [fleet.host(0), fleet.host(1)];
     expect(a.network.sendNotice("h1", definition(1))).toEqual({ kind: "dropped", reason: "not-entitled" });
-    const told = noticesOf(a);
+    const received = noticesOf(a);
     b.network.sendNotice("h0", definition(1));
     b.network.sendNotice("h0", number(1));
-    await expect.poll(() => told, soon).toEqual([{ from: "h1", notice: number(1) }]);
+    await expect.poll(() => received, soon).toEqual([{ from: "h1", notice: number(1) }]);
     expect(a.network.counters()["role-refused"]).toBe(1);
   });
 });
@@ -111,7 +111,7 @@ describe("a member that floods its link", () => {
   it("is rate-limited, and is served again when it slows down", async () => {
     await using fleet = await startFleet(2);
     const [a, b] = [fleet.host(0), fleet.host(1)];
-    const told = noticesOf(b);
+    const received = noticesOf(b);
     const frame = encodeFrame({ t: "notice", id: 1, part: 1, parts: 2, text: "x".repeat(15_000) });
     const link = () => a.network.links?.get("h1");
     await expect
@@ -128,7 +128,7 @@ describe("a member that floods its link", () => {
       .poll(
         () => {
           a.network.sendNotice("h1", number(1));
-          return told.length;
+          return received.length;
         },
         { ...soon, interval: 100 },
       )

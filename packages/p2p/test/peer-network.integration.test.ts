@@ -53,8 +53,8 @@ describe("a fleet of three hosts", () => {
       await expect.poll(() => gossipHeard(fleet.host(index)).sort((x, y) => x - y), soon).toEqual(numbers);
     }
     expect(fleet.host(0).heard).toEqual([]);
-    const told = fleet.host(1).heard[0]?.message;
-    expect(told?.kind === "gossip-push" && told.entries[0]?.proof?.length).toBe(88);
+    const received = fleet.host(1).heard[0]?.message;
+    expect(received?.kind === "gossip-push" && received.entries[0]?.proof?.length).toBe(88);
   });
 
   it("splits an oversized push and delivers all of its entries", async () => {

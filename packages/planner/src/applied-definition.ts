@@ -26,7 +26,7 @@ export interface RunningDefinition {
 }
 
 /** The hypervisor's normalized form of the policy's XML: what it would store if that XML were defined. */
-export interface DefinitionReading {
+export interface NormalizedDefinition {
   /** The normalized current policy. @default the XML as written */
   readonly now?: string;
   /** The normalized policy that was last applied. @default the XML as written */
@@ -36,8 +36,8 @@ export interface DefinitionReading {
 }
 
 /** Applied and normalized definitions of guests or networks, by name. */
-export interface DefinitionKnowledge {
+export interface DefinitionRecords {
   readonly applied: ReadonlyMap<string, AppliedDefinition>;
   /** Empty in a dry run, which must not define anything. The policy versions are then compared as written. */
-  readonly readings: ReadonlyMap<string, DefinitionReading>;
+  readonly readings: ReadonlyMap<string, NormalizedDefinition>;
 }

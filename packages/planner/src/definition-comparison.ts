@@ -24,7 +24,7 @@ import {
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
-import type { AppliedDefinition, DefinitionReading } from "./applied-definition.ts";
+import type { AppliedDefinition, NormalizedDefinition } from "./applied-definition.ts";
 import { type KeptImages, keptImages } from "./disk-drift.ts";
 import type { PolicyDrift } from "./plan-types.ts";
 
@@ -43,7 +43,7 @@ export interface ComparisonRequest {
   /** The live definition, if the guest or network is active. */
   readonly active: XmlElement | undefined;
   readonly applied: AppliedDefinition | undefined;
-  readonly reading: DefinitionReading | undefined;
+  readonly reading: NormalizedDefinition | undefined;
   /** Whether the hypervisor omitted passwords and cookies. */
   readonly redacted: boolean;
 }
@@ -77,10 +77,10 @@ function compare(request: ComparisonRequest): ComparedDefinition {
   // In most runs the current XML equals the recorded XML, which then need not be parsed again.
   const isSamePolicy = applied?.stated === request.stated && request.isRewritten !== true;
   const before = isSamePolicy ? wanted : read(applied?.stated, request);
-  const then = applied?.applied === request.inactiveXml ? inactive : read(applied?.applied, request);
-  const isRemembered = before !== undefined && then !== undefined;
-  const images = keptImages(wanted, isRemembered ? before : undefined, inactive);
-  const compared = isRemembered ? changedSince(request, before, then, images) : adopted(request, images);
+  const appliedBefore = applied?.applied === request.inactiveXml ? inactive : read(applied?.applied, request);
+  const isRecorded = before !== undefined && appliedBefore !== undefined;
+  const images = keptImages(wanted, isRecorded ? before : undefined, inactive);
+  const compared = isRecorded ? changedSince(request, before, appliedBefore, images) : adopted(request, images);
   return { ...compared, drift: images.drift };
 }
 
@@ -104,7 +104,7 @@ function changedSince(
   const [readBefore, readNow] = [read(reading?.before, request), read(reading?.now, request)];
   const now = inPolicy(wanted);
   const from = readBefore === undefined ? before : inEarlier(readBefore);
-  const carried = carriedOver(from, readNow === undefined ? now : inPolicy(readNow), restored.definition, now, before);
+  const carried = mergePolicyChange(from, readNow === undefined ? now : inPolicy(readNow), restored.definition, now, before);
   return { ...carried, differences: [...restored.differences, ...carried.differences] };
 }
 
@@ -118,7 +118,7 @@ function read(xml: string | undefined, { redacted }: ComparisonRequest): XmlElem
  * Merges a policy change into the existing definition. If the machine type changes, no device keeps its address, so the
  * operator's changes are merged into the policy's definition instead.
  */
-function carriedOver(
+function mergePolicyChange(
   from: XmlElement,
   to: XmlElement,
   onto: XmlElement,
@@ -130,25 +130,25 @@ function carriedOver(
   const uuid = childNamed(onto, "uuid");
   const other = editDefinition({ from, to: onto, onto: to, stated: undefined }, "changes").definition;
   // Keep the existing UUID: policy may state none, and XML that was not normalized has none added.
-  const turned = uuid === undefined ? other : withChild(other, uuid);
-  return isOtherMachine(to, from) ? { ...edit, definition: turned } : { ...edit, otherwise: turned };
+  const reversed = uuid === undefined ? other : withChild(other, uuid);
+  return isOtherMachine(to, from) ? { ...edit, definition: reversed } : { ...edit, otherwise: reversed };
 }
 
 /** Compares a definition that another tool created, or of which Berth has no record. */
 function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): DefinitionEdit {
   const { inactive, active, reading } = request;
   const wanted = inPolicy(request.wanted);
-  const asked = read(reading?.now, request);
-  const to = asked === undefined ? wanted : inPolicy(asked);
+  const normalized = read(reading?.now, request);
+  const to = normalized === undefined ? wanted : inPolicy(normalized);
   const edit = editDefinition({ from: undefined, to, onto: inactive, stated: wanted }, "owned");
   // Without normalization, differences that the live definition does not have are ignored: policy was probably copied
   // from it.
   const differences =
-    asked === undefined && active !== undefined ? alsoIn(active, wanted, edit.differences) : edit.differences;
+    normalized === undefined && active !== undefined ? alsoIn(active, wanted, edit.differences) : edit.differences;
   const isSame = differences.length === 0;
   if (isSame) return { definition: inactive, differences };
   if (to.name === "domain" && isOtherMachine(to, inactive))
-    return { definition: withOthersDevices(to, inactive), differences };
+    return { definition: withExtraDevices(to, inactive), differences };
   return { definition: withBalloon(edit.definition, to, wanted, inactive), differences };
 }
 
@@ -156,10 +156,10 @@ function adopted(request: ComparisonRequest, { inPolicy }: KeptImages): Definiti
  * Carries devices that policy does not name over to a new machine type, without their addresses, which libvirt
  * reassigns.
  */
-function withOthersDevices(definition: XmlElement, before: XmlElement): XmlElement {
-  const [devices, there] = [childNamed(definition, "devices"), childNamed(before, "devices")];
-  if (devices === undefined || there === undefined) return definition;
-  const others = pairChildren("domain/devices", devices, there).extra.filter(
+function withExtraDevices(definition: XmlElement, before: XmlElement): XmlElement {
+  const [devices, existing] = [childNamed(definition, "devices"), childNamed(before, "devices")];
+  if (devices === undefined || existing === undefined) return definition;
+  const others = pairChildren("domain/devices", devices, existing).extra.filter(
     ({ name }) => kindOf("domain/devices", name).filledIn !== true,
   );
   const children = [...devices.children, ...others.map((device) => withoutChildren(device, "address"))];

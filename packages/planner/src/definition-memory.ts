@@ -8,7 +8,7 @@ import type { PromisePlan } from "./plan-types.ts";
 import type { Step } from "./step.ts";
 
 /** A plan item after it was executed. */
-export interface SettledItem {
+export interface ExecutedItem {
   readonly item: PromisePlan;
   readonly done: ReadonlySet<Step["kind"]>;
   /** The previous record. */
@@ -34,18 +34,18 @@ const endsRun: ReadonlySet<Step["kind"]> = new Set([
 ]);
 
 /** Returns the new record, or `undefined` if it is unchanged or nothing was compared. */
-export function appliedAfter(settled: SettledItem): AppliedDefinition | undefined {
-  const { item, known, now } = settled;
+export function appliedAfter(executed: ExecutedItem): AppliedDefinition | undefined {
+  const { item, known, now } = executed;
   const stated = item.inForce;
   if (stated === undefined) return undefined;
-  const running = runningAfter(settled);
+  const running = runningAfter(executed);
   const isSame = known?.stated === stated && known.applied === now;
   if (isSame && JSON.stringify(known.running) === JSON.stringify(running)) return undefined;
   return { stated, applied: now, ...(running === undefined ? {} : { running }) };
 }
 
 /** Returns the definition with which the guest runs, if it differs from the persistent definition. */
-function runningAfter({ item, done, known, before, now, run, asked }: SettledItem): RunningDefinition | undefined {
+function runningAfter({ item, done, known, before, now, run, asked }: ExecutedItem): RunningDefinition | undefined {
   if (run === undefined || before === undefined || [...done].some((kind) => endsRun.has(kind))) return undefined;
   const earlier = known?.running?.run === run ? known.running : undefined;
   const isDefined = done.has("define-domain") || done.has("define-network");
@@ -53,9 +53,9 @@ function runningAfter({ item, done, known, before, now, run, asked }: SettledIte
   const others = isDefined || known === undefined ? undefined : ([known.applied, now] as const);
   // The running guest has every change in the definition.
   if (item.pending.length === 0 && Object.keys(asked).length === 0) return undefined;
-  const isHalfDone = known !== undefined && known.stated !== item.inForce && !isDefined;
-  const start = isHalfDone ? known.applied : before;
-  const definition = earlier === undefined ? start : withOthersChanges(earlier.definition, others);
+  const wasInterrupted = known !== undefined && known.stated !== item.inForce && !isDefined;
+  const start = wasInterrupted ? known.applied : before;
+  const definition = earlier === undefined ? start : withExternalChanges(earlier.definition, others);
   return { run, definition, tried: { ...earlier?.tried, ...asked } };
 }
 
@@ -63,7 +63,7 @@ function runningAfter({ item, done, known, before, now, run, asked }: SettledIte
  * Applies external changes to the recorded running definition, so that they do not count as pending. A snapshot, for
  * example, also affects the running guest.
  */
-function withOthersChanges(definition: string, change: readonly [string, string] | undefined): string {
+function withExternalChanges(definition: string, change: readonly [string, string] | undefined): string {
   if (change === undefined || change[0] === change[1]) return definition;
   const [from, to, onto] = [...change, definition].map((xml) => parseXml(xml));
   if (from?.ok !== true || to?.ok !== true || onto?.ok !== true) return definition;

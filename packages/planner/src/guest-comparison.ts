@@ -24,12 +24,12 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { EnvironmentPromise, GuestPromise, ObservedDomain } from "@berth/model";
-import type { AppliedDefinition, DefinitionReading } from "./applied-definition.ts";
+import type { AppliedDefinition, NormalizedDefinition } from "./applied-definition.ts";
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
 import { volumeDrift } from "./disk-drift.ts";
 import type { PlanFailure, PolicyDrift } from "./plan-types.ts";
 
-export interface GuestTexts {
+export interface GuestDefinitions {
   /** The persistent definition. */
   readonly inactive: string | undefined;
   /** The live definition; `undefined` for a guest that is off. */
@@ -37,7 +37,7 @@ export interface GuestTexts {
   /** Whether the hypervisor omitted passwords and cookies from the definitions. */
   readonly redacted: boolean;
   readonly applied: AppliedDefinition | undefined;
-  readonly reading: DefinitionReading | undefined;
+  readonly reading: NormalizedDefinition | undefined;
 }
 
 /** The differences between policy and the hypervisor, or the reason why they cannot be computed. */
@@ -60,11 +60,11 @@ export type GuestComparison =
 export function compareGuest(
   promise: GuestPromise,
   domain: ObservedDomain,
-  texts: GuestTexts,
+  definitions: GuestDefinitions,
   volume: string | undefined,
   cache: ComparisonCache = new ComparisonCache(),
 ): GuestComparison {
-  const { inactive, active = "", redacted, applied, reading } = texts;
+  const { inactive, active = "", redacted, applied, reading } = definitions;
   if (inactive === undefined) return vanished(promise.name);
   const stated = promise.resources.spec?.problem ?? statedText(promise);
   const isUnchanged = applied?.stated === stated && applied.applied === inactive && reading === undefined;
@@ -73,8 +73,8 @@ export function compareGuest(
     (text) => text ?? "",
   );
   const parts = [stated, inactive, active, domain.uuid, volume ?? "", redacted ? "untold" : "", ...known];
-  return cache.remember(`domain ${promise.name}`, parts, () =>
-    compare(promise, domain, { ...texts, inactive }, volume),
+  return cache.memoize(`domain ${promise.name}`, parts, () =>
+    compare(promise, domain, { ...definitions, inactive }, volume),
   );
 }
 
@@ -87,13 +87,13 @@ const noDifference: GuestComparison = { ok: true, differences: [], mergedXml: ""
 export function withSync(promise: EnvironmentPromise, uuid: string, record: AppliedDefinition): AppliedDefinition {
   const { inSync: _earlier, ...applied } = record;
   if (promise.kind !== "guest" || promise.resources.spec?.xml !== applied.stated) return applied;
-  const texts = { inactive: applied.applied, active: undefined, redacted: false, applied, reading: undefined };
-  const found = compare(promise, { uuid }, texts, undefined);
+  const definitions = { inactive: applied.applied, active: undefined, redacted: false, applied, reading: undefined };
+  const found = compare(promise, { uuid }, definitions, undefined);
   return found.ok && found.differences.length + found.drift.length === 0 ? { ...applied, inSync: true } : applied;
 }
 
 /** The failure for a guest or network that exists, but whose definition the hypervisor refused to return. */
-export function notTold(name: string, reason: string): PlanFailure {
+export function definitionUnavailable(name: string, reason: string): PlanFailure {
   return { code: "XML_NOT_FETCHED", message: `The definition of ${name} is not available: ${reason}` };
 }
 
@@ -116,7 +116,7 @@ export function statedText(promise: EnvironmentPromise): string {
 function compare(
   promise: GuestPromise,
   domain: Pick<ObservedDomain, "uuid">,
-  { inactive, active, redacted, applied, reading }: GuestTexts & { readonly inactive: string },
+  { inactive, active, redacted, applied, reading }: GuestDefinitions & { readonly inactive: string },
   volume: string | undefined,
 ): GuestComparison {
   const observed = observedRoot(inactive);
@@ -130,10 +130,10 @@ function compare(
   if ("code" in wanted) return { ok: false, failure: wanted };
   const conflict = complete ? uuidFailure(wanted, promise.name, domain.uuid) : undefined;
   if (conflict !== undefined) return { ok: false, failure: conflict };
-  if (reading?.refused !== undefined) return { ok: false, failure: notTaken(promise.name, reading.refused) };
+  if (reading?.refused !== undefined) return { ok: false, failure: definitionRejected(promise.name, reading.refused) };
   const stated = statedText(promise);
-  const texts = { inactive: observed, inactiveXml: inactive, active: now, applied, reading, redacted };
-  const edit = compareDefinition({ stated, wanted, complete, ...texts });
+  const definitions = { inactive: observed, inactiveXml: inactive, active: now, applied, reading, redacted };
+  const edit = compareDefinition({ stated, wanted, complete, ...definitions });
   const usesVolume = volume !== undefined && usesDisk(observed, volume);
   const otherwise = edit.otherwise === undefined ? {} : { otherwiseXml: writeXml(edit.otherwise) };
   const drift = volume === undefined ? (edit.drift ?? []) : volumeDrift(observed, volume);
@@ -141,7 +141,7 @@ function compare(
 }
 
 /** The failure for a policy definition that the hypervisor rejects. */
-export function notTaken(name: string, reason: string): PlanFailure {
+export function definitionRejected(name: string, reason: string): PlanFailure {
   return { code: "SPEC_INVALID", message: `The definition of ${name} was rejected: ${reason}` };
 }
 

@@ -11,7 +11,7 @@ import type { ObservedDomain } from "@berth/model";
 import { guestWord } from "@berth/model";
 import type { AppliedDefinition } from "./applied-definition.ts";
 import { describeDifference } from "./difference-text.ts";
-import { compareGuest, type GuestComparison, type GuestTexts, notTold, statedText } from "./guest-comparison.ts";
+import { compareGuest, type GuestComparison, type GuestDefinitions, definitionUnavailable, statedText } from "./guest-comparison.ts";
 import { comparesDefinition, type GuestIntent, volumePath } from "./guest-intent.ts";
 import { type RunningWork, runningWork } from "./guest-running.ts";
 import type { FetchedXml, PendingChange, PlanFailure, PlannerSettings, PolicyDrift } from "./plan-types.ts";
@@ -39,7 +39,7 @@ export interface DefinitionContext {
 
 type Compared = Extract<GuestComparison, { ok: true }>;
 
-const nothing: DefinitionWork = { steps: [], pending: [] };
+const noWork: DefinitionWork = { steps: [], pending: [] };
 
 export function definitionWork(
   intent: GuestIntent,
@@ -48,35 +48,35 @@ export function definitionWork(
   context: DefinitionContext,
 ): DefinitionWork {
   const name = intent.promise.name;
-  const texts = textsOf(name, context.xml);
+  const texts = definitionsOf(name, context.xml);
   const refused = context.xml.domains.refused?.get(name);
   const compares = comparesDefinition(intent);
-  if (refused !== undefined && (compares || start.transient)) return { ...nothing, failure: notTold(name, refused) };
-  if (!compares) return start.transient ? keepTransient(intent, texts) : nothing;
+  if (refused !== undefined && (compares || start.transient)) return { ...noWork, failure: definitionUnavailable(name, refused) };
+  if (!compares) return start.transient ? persistTransient(intent, texts) : noWork;
   const volume = volumePath(intent.promise, context.settings);
   const compared = compareGuest(intent.promise, domain, texts, volume, context.cache);
-  if (!compared.ok) return { ...nothing, failure: compared.failure };
+  if (!compared.ok) return { ...noWork, failure: compared.failure };
   const disk = compared.usesVolume ? missingVolume(intent, context) : [];
-  if ("code" in disk) return { ...nothing, failure: disk };
+  if ("code" in disk) return { ...noWork, failure: disk };
   const definition = definitionSteps(intent, start, texts, compared);
   const inForce = statedText(intent.promise);
   const size = compared.usesVolume ? diskSize(intent, context) : { steps: [], warnings: [] };
   const before = [...disk, ...size.steps, ...definition];
-  const warnings = [...size.warnings, ...(isUnasked(intent, texts, compared) ? [unaskedWarning] : [])];
-  const told = { warnings, inForce, ...(compared.drift.length > 0 && { drift: compared.drift }) };
-  if (!context.staysActive) return { steps: before, pending: savedPending(start, compared), ...told };
-  const running = whatRuns(name, inForce, domain, texts, compared, context.cache);
-  return { steps: [...before, ...running.steps], pending: running.pending, ...told };
+  const warnings = [...size.warnings, ...(isNotNormalized(intent, texts, compared) ? [notNormalizedWarning] : [])];
+  const common = { warnings, inForce, ...(compared.drift.length > 0 && { drift: compared.drift }) };
+  if (!context.staysActive) return { steps: before, pending: savedPending(start, compared), ...common };
+  const running = planLiveChanges(name, inForce, domain, texts, compared, context.cache);
+  return { steps: [...before, ...running.steps], pending: running.pending, ...common };
 }
 
-const unaskedWarning =
+const notNormalizedWarning =
   "the policy has not been applied here yet, and a dry run does not ask the hypervisor to normalize it: some of these differences may not be real";
 
 /**
  * Whether un-normalized policy XML was compared with the hypervisor's, as in a dry run. The hypervisor omits defaults
  * and unknown elements, so some differences may be spurious.
  */
-function isUnasked({ promise }: GuestIntent, { applied, reading }: GuestTexts, { mergedXml }: Compared): boolean {
+function isNotNormalized({ promise }: GuestIntent, { applied, reading }: GuestDefinitions, { mergedXml }: Compared): boolean {
   return promise.resources.spec !== undefined && applied === undefined && reading === undefined && mergedXml !== "";
 }
 
@@ -108,7 +108,7 @@ function diskSize(intent: GuestIntent, { xml, settings, staysActive }: Definitio
 
 const mebibyte = 1024 ** 2;
 
-function textsOf(name: string, { domains, definitions }: FetchedXml): GuestTexts {
+function definitionsOf(name: string, { domains, definitions }: FetchedXml): GuestDefinitions {
   return {
     inactive: domains.inactive.get(name),
     active: domains.active.get(name),
@@ -123,16 +123,16 @@ function textsOf(name: string, { domains, definitions }: FetchedXml): GuestTexts
  * convergence run was interrupted between defining the guest and its live changes.
  */
 export function lastSettled(stated: string, inactive: string, merged: string, applied?: AppliedDefinition): string {
-  const isHalfDone = applied !== undefined && applied.stated !== stated && merged === "";
-  return isHalfDone ? applied.applied : inactive;
+  const wasInterrupted = applied !== undefined && applied.stated !== stated && merged === "";
+  return wasInterrupted ? applied.applied : inactive;
 }
 
 /** Plans the live changes from the definition with which the guest was started to the desired definition. */
-function whatRuns(
+function planLiveChanges(
   name: string,
   stated: string,
   { run = -1 }: ObservedDomain,
-  { applied, inactive = "", active }: GuestTexts,
+  { applied, inactive = "", active }: GuestDefinitions,
   { mergedXml }: Compared,
   cache: ComparisonCache | undefined,
 ): RunningWork {
@@ -143,16 +143,16 @@ function whatRuns(
   if (active === undefined || (from === to && last === to)) return { steps: [], pending: [] };
   const tried = earlier?.tried ?? {};
   const compute = () => runningWork({ domain: name, from, last, to, active, tried });
-  return cache?.remember(`running ${name}`, [from, last, to, active, JSON.stringify(tried)], compute) ?? compute();
+  return cache?.memoize(`running ${name}`, [from, last, to, active, JSON.stringify(tried)], compute) ?? compute();
 }
 
 /** Makes a transient guest persistent, because its only definition would disappear when it stops. */
-function keepTransient(intent: GuestIntent, texts: GuestTexts): DefinitionWork {
+function persistTransient(intent: GuestIntent, texts: GuestDefinitions): DefinitionWork {
   const { name } = intent.promise;
-  if (intent.goal === "deleted") return nothing;
+  if (intent.goal === "deleted") return noWork;
   if (texts.inactive === undefined) {
     const message = `The definition of ${name} could not be fetched: it changed during the read.`;
-    return { ...nothing, failure: { code: "XML_NOT_FETCHED", message } };
+    return { ...noWork, failure: { code: "XML_NOT_FETCHED", message } };
   }
   return { steps: [defineTransient(name, texts.inactive)], pending: [] };
 }
@@ -161,7 +161,7 @@ function defineTransient(domain: string, xml: string): Step {
   return { kind: "define-domain", domain, xml, tag: "live", reason: "it is transient and would vanish when it stops" };
 }
 
-function definitionSteps(intent: GuestIntent, start: StartState, texts: GuestTexts, compared: Compared): Step[] {
+function definitionSteps(intent: GuestIntent, start: StartState, texts: GuestDefinitions, compared: Compared): Step[] {
   const { name } = intent.promise;
   if (compared.mergedXml === "") return start.transient ? [defineTransient(name, texts.inactive ?? "")] : [];
   const reason = compared.differences.map(describeDifference).join("; ");

@@ -33,7 +33,7 @@ import {
 import { specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { type DefinitionWork, definitionWork, missingVolume } from "./guest-definition.ts";
 import { canBeBuilt, type GuestIntent, seedPath, volumePath, withDefaultVolumeDirectory } from "./guest-intent.ts";
-import { instanceWork, stopsBeforeTermination, whatCosts, withCosts } from "./instance-plan.ts";
+import { instanceWork, stopsBeforeTermination, describeRemainingCosts, withCosts } from "./instance-plan.ts";
 import type { FetchedXml, PlanFailure, PlannerSettings, PromisePlan } from "./plan-types.ts";
 import { powerSteps, startsGuest } from "./power-steps.ts";
 import { describeStart, type StartState, startState } from "./start-state.ts";
@@ -52,7 +52,7 @@ export interface GuestContext {
 }
 
 /** Describes which files remain when a guest is deleted, and whether its saved memory is lost. */
-function whatStays(inactive: string | undefined, { managedSave }: StartState): string {
+function describeRemainingFiles(inactive: string | undefined, { managedSave }: StartState): string {
   const parse = inactive === undefined ? undefined : parseXml(inactive);
   const files = parse?.ok === true ? filesOf(parse.root) : [];
   const stays = files.length === 0 ? "its disks stay" : `${files.join(", ")} stay`;
@@ -89,7 +89,7 @@ export function planGuest(intent: GuestIntent, context: GuestContext): PromisePl
     const { failure } = prepared;
     return { ...base, stage: 2, steps: [], pending: [], failure, outcomeWithoutSteps: "failed", warnings: [] };
   }
-  const kept = intent.goal !== "deleted" ? "" : isCloud ? whatCosts(inactive) : whatStays(inactive, start);
+  const kept = intent.goal !== "deleted" ? "" : isCloud ? describeRemainingCosts(inactive) : describeRemainingFiles(inactive, start);
   const ordered = orderedSteps(intent, start, prepared.steps, power, kept);
   const stage = intent.goal === "deleted" ? 1 : base.stage;
   return { ...base, stage, steps: ordered, outcomeWithoutSteps: "kept", warnings: prepared.warnings };
@@ -180,7 +180,7 @@ function identityFailure(intent: GuestIntent, domain: ObservedDomain, context: G
     return "code" in wanted ? wanted : uuidFailure(wanted, promise.name, domain.uuid);
   };
   if (context.cache === undefined) return check();
-  return context.cache.remember(`identity ${promise.name}`, [spec.xml, domain.uuid], check);
+  return context.cache.memoize(`identity ${promise.name}`, [spec.xml, domain.uuid], check);
 }
 
 function newGuest(intent: GuestIntent, context: GuestContext): Preparation {
@@ -271,8 +271,8 @@ function runsNetwork(name: string, context: GuestContext): boolean {
 }
 
 function networkWarnings(domain: XmlElement, context: GuestContext): string[] {
-  const dead = networksOf(domain).filter((name) => !runsNetwork(name, context));
-  return dead.map((name) => `network ${name} is not active: the guest will not start without it`);
+  const inactiveNetworks = networksOf(domain).filter((name) => !runsNetwork(name, context));
+  return inactiveNetworks.map((name) => `network ${name} is not active: the guest will not start without it`);
 }
 
 function defineStep(domain: string, wanted: XmlElement): Step {

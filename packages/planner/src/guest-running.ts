@@ -58,12 +58,12 @@ export function runningWork({ domain, from, last, to, active, tried }: RunningRe
     return { steps: [], pending: [] };
   }
   const request = { from: start.root, last: before.root, to: after.root, active: now.root, tried };
-  const { asks, waits } = liveWork(request, (change) => callFor(change, after.root, now.root));
+  const { attempts, deferred } = liveWork(request, (change) => callFor(change, after.root, now.root));
   return {
-    steps: asks.map(({ change: { what, name }, call }) => {
+    steps: attempts.map(({ change: { what, name }, call }) => {
       return { ...call, domain, tag: "live", reason: what, asks: name } as DomainStep;
     }),
-    pending: waits.map(({ change: { what }, why }) => ({ what, why, tag: "next boot" })),
+    pending: deferred.map(({ change: { what }, why }) => ({ what, why, tag: "next boot" })),
   };
 }
 
@@ -71,14 +71,14 @@ export function runningWork({ domain, from, last, to, active, tried }: RunningRe
  * Whether the difference only removes an alias or label that libvirt generates at each start. A transient guest's only
  * definition contains them.
  */
-function isOfTheStart({ path, wanted }: Difference): boolean {
+function isGeneratedAtStart({ path, wanted }: Difference): boolean {
   return (
     wanted === undefined && (path.endsWith("/alias") || path === "seclabel/label" || path === "seclabel/imagelabel")
   );
 }
 
 function callFor({ differences }: LiveChange, wanted: XmlElement, now: XmlElement): GuestCall | string {
-  if (differences.every(isOfTheStart)) return "met";
+  if (differences.every(isGeneratedAtStart)) return "met";
   const [first] = differences;
   if (first?.part !== undefined) return partCall(first.part, differences, now);
   const path = first?.path ?? "";
@@ -102,7 +102,7 @@ function partCall({ call, how, element }: PartChange, differences: readonly Diff
     case "description":
       return { kind: "set-metadata", what: call, value: isGone ? "" : textOf(element) } as const;
     case "note":
-      return noteCall(isGone ? undefined : element, element, now);
+      return metadataCall(isGone ? undefined : element, element, now);
     case "pin-vcpu":
     case "pin-emulator":
     case "pin-iothread": {
@@ -164,8 +164,8 @@ function vcpuCall(path: string, wanted: DomainSize, now: DomainSize): GuestCall 
 
 /** Returns the call for a memory change. Sizes are compared in MiB, which is QEMU's granularity. */
 function memoryCall(path: string, wanted: DomainSize, now: DomainSize): GuestCall | string {
-  const [maximum, most] = [mib(wanted.memoryKib), mib(now.memoryKib)];
-  if (path === "memory") return maximum <= most ? "met" : moreMemory(wanted, now);
+  const [maximum, currentMaximum] = [mib(wanted.memoryKib), mib(now.memoryKib)];
+  if (path === "memory") return maximum <= currentMaximum ? "met" : moreMemory(wanted, now);
   if (path !== "currentMemory") return nextBoot;
   const kib = Math.min(wanted.currentMemoryKib, now.memoryKib);
   return mib(kib) === mib(now.currentMemoryKib) ? "met" : { kind: "set-memory", kib, live: true, config: false };
@@ -207,7 +207,7 @@ function iothreadsCall(wanted: ReadonlySet<number>, now: ReadonlySet<number>): G
  * Returns the call that sets a metadata element. libvirt identifies the element by its namespace, taken from the new or
  * the existing element.
  */
-function noteCall(note: XmlElement | undefined, { name }: XmlElement, now: XmlElement): GuestCall | string {
+function metadataCall(note: XmlElement | undefined, { name }: XmlElement, now: XmlElement): GuestCall | string {
   const metadata = childNamed(now, "metadata");
   const prefix = name.includes(":") ? name.slice(0, name.indexOf(":")) : "";
   const attribute = prefix === "" ? "xmlns" : `xmlns:${prefix}`;

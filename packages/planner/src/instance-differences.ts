@@ -12,10 +12,10 @@ import {
 } from "./instance-request.ts";
 import type { PendingChange } from "./plan-types.ts";
 
-const lifelong =
+const immutable =
   /^(?:ImageId|SubnetId|PrivateIpAddress|KeyName|HibernationOptions|LaunchTemplate|InstanceMarketOptions)$/;
 const recreate = "delete the guest and create it again";
-const byHand = `Berth does not change it on an existing instance: change it in the cloud, or ${recreate}`;
+const changeManually = `Berth does not change it on an existing instance: change it in the cloud, or ${recreate}`;
 
 /** Parameters that the cloud lists in a different structure than they are requested in. */
 const reshaped = /^(?:BlockDeviceMappings|NetworkInterfaces|TagSpecifications)$/;
@@ -30,8 +30,8 @@ export function instanceDifferences(wanted: InstanceRequest, now: InstanceReques
     const have = reshaped.test(key) || isSubnetName ? undefined : now[key];
     const isMet = meets(have, want);
     if (isMet === false) {
-      const why = lifelong.test(key) ? `it is fixed for the lifetime of an instance: ${recreate}` : byHand;
-      return pending(`${key}: ${shown(want)} wanted, ${shown(have)} now`, why);
+      const why = immutable.test(key) ? `it is fixed for the lifetime of an instance: ${recreate}` : changeManually;
+      return pending(`${key}: ${formatValue(want)} wanted, ${formatValue(have)} now`, why);
     }
     if (isMet || key === "ImageId" || launched === undefined || launched.includes(parameterDigest(key, want)))
       return [];
@@ -42,7 +42,7 @@ export function instanceDifferences(wanted: InstanceRequest, now: InstanceReques
     const have = tagOf(now, Key);
     // Policy always implies a Name tag, which a manually tagged instance may lack.
     if (Key.startsWith("berth:") || have === Value || (have === undefined && Key === "Name")) return [];
-    return pending(`tag ${Key}: ${Value} wanted, ${have ?? "none"} now`, byHand);
+    return pending(`tag ${Key}: ${Value} wanted, ${have ?? "none"} now`, changeManually);
   });
   return [...parameters, ...tags];
 }
@@ -64,6 +64,6 @@ function meets(have: unknown, want: unknown): boolean | undefined {
   return parts.includes(undefined) ? undefined : true;
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
 }

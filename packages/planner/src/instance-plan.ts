@@ -5,11 +5,11 @@
  * pending. An instance is never replaced automatically, because its disk would be left behind.
  */
 import type { ObservedDomain } from "@berth/model";
-import { notTold } from "./guest-comparison.ts";
+import { definitionUnavailable } from "./guest-comparison.ts";
 import type { GuestIntent } from "./guest-intent.ts";
 import { instanceDifferences } from "./instance-differences.ts";
 import {
-  type AskedSize,
+  type RequestedSize,
   canStop,
   type InstanceRequest,
   instanceRequest,
@@ -30,7 +30,7 @@ export interface InstanceWork {
   readonly warnings: readonly string[];
 }
 
-const nothing: InstanceWork = { steps: [], pending: [], warnings: [] };
+const noWork: InstanceWork = { steps: [], pending: [], warnings: [] };
 
 /** Plans the steps that make a new or existing instance match policy. */
 export function instanceWork(
@@ -40,13 +40,13 @@ export function instanceWork(
   { domains, requests }: FetchedXml,
 ): InstanceWork {
   const { name } = promise;
-  const fail = (failure: PlanFailure): InstanceWork => ({ ...nothing, failure });
+  const fail = (failure: PlanFailure): InstanceWork => ({ ...noWork, failure });
   const refused = domains.refused?.get(name);
-  if (refused !== undefined) return fail(notTold(name, refused));
+  if (refused !== undefined) return fail(definitionUnavailable(name, refused));
   const problem = promise.resources.spec?.problem;
   if (problem !== undefined && mayRun && goal !== "deleted") return fail({ code: "SPEC_INVALID", message: problem });
-  if (domain !== undefined) return mayRun && goal !== "deleted" ? changes(promise, domain, domains.inactive) : nothing;
-  if (!startsGuest(power)) return nothing;
+  if (domain !== undefined) return mayRun && goal !== "deleted" ? changes(promise, domain, domains.inactive) : noWork;
+  if (!startsGuest(power)) return noWork;
   const read = requests?.get(name);
   if (read === undefined) {
     const message = `${name} does not exist, and its promise does not define it. Set env_baseline to the id of an image, or set env_spec.`;
@@ -54,7 +54,7 @@ export function instanceWork(
   }
   if ("refused" in read) return fail({ code: "SPEC_INVALID", message: read.refused });
   const reason = `it does not exist: ${instanceText(requestIn(read.xml))}`;
-  return { ...nothing, steps: [{ kind: "define-domain", domain: name, xml: read.xml, tag: "live", reason }] };
+  return { ...noWork, steps: [{ kind: "define-domain", domain: name, xml: read.xml, tag: "live", reason }] };
 }
 
 function requestIn(text: string | undefined): InstanceRequest {
@@ -74,7 +74,7 @@ function instanceText(request: InstanceRequest): string {
 }
 
 /** Formats a size, such as `2 CPUs and 2048 MiB`. */
-function sizeText({ cpus, memoryKib }: AskedSize): string {
+function sizeText({ cpus, memoryKib }: RequestedSize): string {
   return `${cpus} ${cpus === 1 ? "CPU" : "CPUs"} and ${Math.ceil(memoryKib / 1024)} MiB`;
 }
 
@@ -85,18 +85,18 @@ function changes(
 ): InstanceWork {
   const wanted = instanceRequest(promise);
   const text = inactive.get(promise.name);
-  if (wanted === undefined || text === undefined) return nothing;
+  if (wanted === undefined || text === undefined) return noWork;
   const now = requestIn(text);
   const pending = instanceDifferences(wanted, now);
   const resize = typeChange(wanted, now);
-  if (resize === undefined) return { ...nothing, pending };
+  if (resize === undefined) return { ...noWork, pending };
   if (state !== "shutoff") {
     const why = "the type of an instance changes only while it is stopped";
-    return { ...nothing, pending: [...pending, { what: resize.what, why, tag: "next boot" }] };
+    return { ...noWork, pending: [...pending, { what: resize.what, why, tag: "next boot" }] };
   }
   const xml = JSON.stringify(resize.request);
   const step: Step = { kind: "define-domain", domain: promise.name, xml, tag: "next boot", reason: resize.what };
-  return { ...nothing, pending, steps: [step] };
+  return { ...noWork, pending, steps: [step] };
 }
 
 function typeChange(wanted: InstanceRequest, now: InstanceRequest) {
@@ -133,13 +133,13 @@ export function stopsBeforeTermination(text: string | undefined): boolean {
 }
 
 /** Describes the resources that outlive an instance and cost money until an operator deletes them. */
-export function whatCosts(text: string | undefined): string {
+export function describeRemainingCosts(text: string | undefined): string {
   const { BlockDeviceMappings: disks = [], ElasticIps: addresses = [] } = requestIn(text) as {
     readonly BlockDeviceMappings?: readonly { readonly Ebs?: { readonly VolumeId?: string } }[];
     readonly ElasticIps?: readonly string[];
   };
-  const left = [...disks.flatMap(({ Ebs }) => Ebs?.VolumeId ?? []), ...addresses];
-  return left.length === 0
+  const remaining = [...disks.flatMap(({ Ebs }) => Ebs?.VolumeId ?? []), ...addresses];
+  return remaining.length === 0
     ? "its volumes stay and cost money"
-    : `${left.join(", ")} stay, and cost money until you delete them`;
+    : `${remaining.join(", ")} stay, and cost money until you delete them`;
 }

@@ -51,7 +51,7 @@ export function canStop(instance: {
 }
 
 /** A size as recorded in {@link sizeTag}. */
-export interface AskedSize {
+export interface RequestedSize {
   readonly cpus: number;
   readonly memoryKib: number;
 }
@@ -62,7 +62,7 @@ export function instanceRequest(promise: GuestPromise): InstanceRequest | undefi
   const parsed = spec === undefined ? { request: {} } : parseRequest(spec.xml);
   if ("fault" in parsed) return undefined;
   const network = promise.interface?.network;
-  const size = askedSize(promise);
+  const size = requestedSize(promise);
   const request: InstanceRequest = {
     ...(baseline !== undefined && { ImageId: baseline }),
     ...(diskMb !== undefined && { BlockDeviceMappings: [{ Ebs: { VolumeSize: Math.ceil(diskMb / 1024) } }] }),
@@ -84,24 +84,24 @@ export function instanceRequest(promise: GuestPromise): InstanceRequest | undefi
 function addresses(all: readonly string[]): InstanceRequest {
   const plain = all.map((address) => address.replace(/\/\d+$/, ""));
   const [first, ...more] = plain.filter((address) => !address.includes(":"));
-  const six = plain.filter((address) => address.includes(":")).map((Ipv6Address) => ({ Ipv6Address }));
+  const ipv6 = plain.filter((address) => address.includes(":")).map((Ipv6Address) => ({ Ipv6Address }));
   const rest = more.map((PrivateIpAddress) => ({ Primary: false, PrivateIpAddress }));
   if (rest.length > 0) {
     const own = [{ Primary: true, PrivateIpAddress: first }, ...rest];
     return {
-      NetworkInterfaces: [{ DeviceIndex: 0, PrivateIpAddresses: own, ...(six.length > 0 && { Ipv6Addresses: six }) }],
+      NetworkInterfaces: [{ DeviceIndex: 0, PrivateIpAddresses: own, ...(ipv6.length > 0 && { Ipv6Addresses: ipv6 }) }],
     };
   }
-  return { ...(first !== undefined && { PrivateIpAddress: first }), ...(six.length > 0 && { Ipv6Addresses: six }) };
+  return { ...(first !== undefined && { PrivateIpAddress: first }), ...(ipv6.length > 0 && { Ipv6Addresses: ipv6 }) };
 }
 
-function askedSize({ resources: { cpus, memoryKib } }: GuestPromise): string | undefined {
+function requestedSize({ resources: { cpus, memoryKib } }: GuestPromise): string | undefined {
   if (cpus === undefined && memoryKib === undefined) return undefined;
   return `${cpus ?? 1} cpus ${memoryKib ?? 0} KiB`;
 }
 
 /** Returns the size in a request's {@link sizeTag}, if it has one. */
-export function sizeOf(request: InstanceRequest): AskedSize | undefined {
+export function sizeOf(request: InstanceRequest): RequestedSize | undefined {
   const [, cpus, memoryKib] = /^(\d+) cpus (\d+) KiB$/.exec(tagOf(request, sizeTag) ?? "") ?? [];
   return cpus === undefined ? undefined : { cpus: Number(cpus), memoryKib: Number(memoryKib) };
 }

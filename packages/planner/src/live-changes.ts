@@ -31,8 +31,8 @@ export interface LiveChange {
 
 /** The live changes to attempt, and the deferred changes with their reasons. */
 export interface LiveWork<Call> {
-  readonly asks: readonly { readonly change: LiveChange; readonly call: Call }[];
-  readonly waits: readonly { readonly change: LiveChange; readonly why: string }[];
+  readonly attempts: readonly { readonly change: LiveChange; readonly call: Call }[];
+  readonly deferred: readonly { readonly change: LiveChange; readonly why: string }[];
 }
 
 /**
@@ -48,16 +48,16 @@ export function liveWork<Call extends object>(
     changesOf(editDefinition({ from: before, to, onto: active, stated: undefined }, "running").differences);
   const fresh = new Map(since(last).map((change) => [change.name, change]));
   const all = new Map([...since(from).map((change) => [change.name, change] as const), ...fresh]);
-  const asks: { change: LiveChange; call: Call }[] = [];
-  const waits: { change: LiveChange; why: string }[] = [];
+  const attempts: { change: LiveChange; call: Call }[] = [];
+  const deferred: { change: LiveChange; why: string }[] = [];
   for (const change of all.values()) {
     const call = callFor(change);
     if (call === "met") continue;
     const why = typeof call === "string" ? call : tried[change.name];
-    if (why !== undefined) waits.push({ change, why });
-    else if (typeof call !== "string" && fresh.has(change.name)) asks.push({ change, call });
+    if (why !== undefined) deferred.push({ change, why });
+    else if (typeof call !== "string" && fresh.has(change.name)) attempts.push({ change, call });
   }
-  return { asks, waits };
+  return { attempts, deferred };
 }
 
 /** Groups differences into changes: those of one device or entry, and those that one call applies together. */

@@ -18,10 +18,10 @@ import {
   writeXml,
 } from "@berth/domain-xml";
 import type { NetworkPromise, ObservedNetwork } from "@berth/model";
-import type { AppliedDefinition, DefinitionReading } from "./applied-definition.ts";
+import type { AppliedDefinition, NormalizedDefinition } from "./applied-definition.ts";
 import { compareDefinition, xmlToDefine } from "./definition-comparison.ts";
 import { describeDifference } from "./difference-text.ts";
-import { notTaken, notTold, specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
+import { definitionRejected, definitionUnavailable, specRoot, statedText, uuidFailure } from "./guest-comparison.ts";
 import { lastSettled } from "./guest-definition.ts";
 import { type NetworkRunningWork, networkRunningWork } from "./network-running.ts";
 import type { FetchedXml, Goal, PendingChange, PlanFailure, PromisePlan } from "./plan-types.ts";
@@ -162,7 +162,7 @@ function activeNetwork(intent: NetworkIntent, network: ObservedNetwork, context:
     const reason = compared.differences.map(describeDifference).join("; ");
     steps.push(define(name, compared.mergedXml, reason, network.active ? "network cut" : "live"));
   } else if (!network.persistent) {
-    const kept = keepTransient(name, context);
+    const kept = persistTransient(name, context);
     if ("code" in kept) return failed(kept);
     steps.push(kept);
   }
@@ -182,7 +182,7 @@ function inactiveNetwork(intent: NetworkIntent, network: ObservedNetwork, contex
   const { name } = network;
   const steps: NetworkStep[] = [];
   if (!network.persistent) {
-    const kept = keepTransient(name, context);
+    const kept = persistTransient(name, context);
     if ("code" in kept) return failed(kept);
     steps.push(kept);
   }
@@ -250,30 +250,30 @@ function compare(promise: NetworkPromise, uuid: string, context: NetworkContext)
   const active = xml.networks.active.get(name) ?? "";
   const applied = xml.definitions?.networks.applied.get(name);
   const reading = xml.definitions?.networks.readings.get(name);
-  const compute = () => compareTexts(promise, uuid, { inactive, active, applied, reading });
+  const compute = () => compareDefinitions(promise, uuid, { inactive, active, applied, reading });
   const texts = [
     promise.resources.spec?.problem ?? statedText(promise),
     inactive,
     active,
     JSON.stringify([applied, reading]),
   ];
-  return cache?.remember(`network ${name}`, texts, compute) ?? compute();
+  return cache?.memoize(`network ${name}`, texts, compute) ?? compute();
 }
 
-interface NetworkTexts {
+interface NetworkDefinitions {
   readonly inactive: string;
   /** The live definition; empty if the network is inactive. */
   readonly active: string;
   readonly applied: AppliedDefinition | undefined;
-  readonly reading: DefinitionReading | undefined;
+  readonly reading: NormalizedDefinition | undefined;
 }
 
-function compareTexts(promise: NetworkPromise, uuid: string, texts: NetworkTexts): NetworkComparison | PlanFailure {
+function compareDefinitions(promise: NetworkPromise, uuid: string, texts: NetworkDefinitions): NetworkComparison | PlanFailure {
   const { inactive, active, applied, reading } = texts;
   const spec = specRoot(promise);
   if ("code" in spec) return spec;
   const wanted = conflictingUuid(spec, uuid) === undefined ? spec : portableNetwork(spec);
-  if (reading?.refused !== undefined) return notTaken(`network ${promise.name}`, reading.refused);
+  if (reading?.refused !== undefined) return definitionRejected(`network ${promise.name}`, reading.refused);
   const [observed, now] = [inactive, active || inactive].map((xml) => parseXml(xml));
   if (observed?.ok !== true || now?.ok !== true) {
     return { code: "OBSERVED_XML_INVALID", message: `libvirt's definition of network ${promise.name} cannot be read.` };
@@ -296,12 +296,12 @@ function compareTexts(promise: NetworkPromise, uuid: string, texts: NetworkTexts
 
 function notFetched(name: string, context: NetworkContext): PlanFailure {
   const refused = context.xml.networks.refused?.get(name);
-  if (refused !== undefined) return notTold(`network ${name}`, refused);
+  if (refused !== undefined) return definitionUnavailable(`network ${name}`, refused);
   const message = `The definition of network ${name} could not be fetched: it changed during the read.`;
   return { code: "XML_NOT_FETCHED", message };
 }
 
-function keepTransient(name: string, context: NetworkContext): NetworkStep | PlanFailure {
+function persistTransient(name: string, context: NetworkContext): NetworkStep | PlanFailure {
   const xml = context.xml.networks.inactive.get(name);
   return xml === undefined
     ? notFetched(name, context)

@@ -30,16 +30,16 @@ export function networkRunningWork(request: NetworkRunningRequest): NetworkRunni
     return { steps: [], pending: [] };
   }
   const roots = { from: start.root, last: before.root, to: after.root, active: now.root, tried };
-  const { asks, waits } = liveWork(roots, updateFor);
+  const { attempts, deferred } = liveWork(roots, updateFor);
   return {
-    steps: asks.map(({ change: { what, name }, call }) => ({
+    steps: attempts.map(({ change: { what, name }, call }) => ({
       ...call,
       network,
       tag: "live",
       reason: what,
       asks: name,
     })),
-    pending: waits.map(({ change: { what }, why }) => ({ what, why, tag: "network cut" })),
+    pending: deferred.map(({ change: { what }, why }) => ({ what, why, tag: "network cut" })),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import type { ComparisonCache } from "@berth/domain-xml";
 import type { EnvironmentPromise, Observation, Outcome, Ownership } from "@berth/model";
-import type { DefinitionKnowledge } from "./applied-definition.ts";
+import type { DefinitionRecords } from "./applied-definition.ts";
 import type { Disturbance, Step } from "./step.ts";
 
 /** Configuration that affects plans but is not part of any promise. */
@@ -86,7 +86,7 @@ export interface FetchedXml {
   /** The completed {@link NeededXml.requests}, or the reason why each could not be completed. @default none */
   readonly requests?: ReadonlyMap<string, { readonly xml: string } | { readonly refused: string }>;
   /** The applied and normalized definitions. @default none */
-  readonly definitions?: { readonly domains: DefinitionKnowledge; readonly networks: DefinitionKnowledge };
+  readonly definitions?: { readonly domains: DefinitionRecords; readonly networks: DefinitionRecords };
 }
 
 export interface PlanInput {

@@ -110,10 +110,10 @@ class NeededNames {
 
 /** Plans all promises, ordered by stage and then by policy order. Never throws. */
 export function plan(input: PlanInput): Plan {
-  const turns = planInTurns(input);
+  const generator = planIncrementally(input);
   for (;;) {
-    const turn = turns.next();
-    if (turn.done) return turn.value;
+    const next = generator.next();
+    if (next.done) return next.value;
   }
 }
 
@@ -121,7 +121,7 @@ export function plan(input: PlanInput): Plan {
  * Like {@link plan}, but yields after each promise, so that the agent can do urgent work such as renewing its lease.
  * The plan reflects the time at which its input was taken.
  */
-export function* planInTurns(input: PlanInput): Generator<undefined, Plan> {
+export function* planIncrementally(input: PlanInput): Generator<undefined, Plan> {
   const context = guestContext(input);
   const conflicts = conflictingPromises(input.promises);
   const items: PromisePlan[] = [];
@@ -173,7 +173,7 @@ function conflictingPromises(promises: readonly EnvironmentPromise[]): ReadonlyM
     const earlier = first.get(key);
     if (earlier === undefined) {
       first.set(key, promise);
-    } else if (meaning(earlier) === meaning(promise)) {
+    } else if (signature(earlier) === signature(promise)) {
       repeated.set(promise, { failure: undefined });
     } else {
       repeated.set(promise, { failure: conflict(promise, earlier) });
@@ -183,7 +183,7 @@ function conflictingPromises(promises: readonly EnvironmentPromise[]): ReadonlyM
   return repeated;
 }
 
-function meaning(promise: EnvironmentPromise): string {
+function signature(promise: EnvironmentPromise): string {
   const { spec, ...resources } = promise.resources;
   const network = promise.kind === "guest" ? promise.interface : undefined;
   return JSON.stringify([promise.state, promise.type, promise.hostHolds, spec?.xml, resources, network]);

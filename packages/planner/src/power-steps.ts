@@ -12,15 +12,15 @@ import type { DomainStep } from "./step.ts";
 
 /** Returns the steps that change whether the guest runs. Define, undefine and autostart are not included. */
 export function powerSteps(intent: GuestIntent, start: StartState, shutdownTimeoutMs: number): DomainStep[] {
-  const moves = new PowerMoves(intent, start, shutdownTimeoutMs);
+  const transitions = new PowerTransitions(intent, start, shutdownTimeoutMs);
   switch (intent.goal) {
     case "running":
-      return moves.toRunning();
+      return transitions.toRunning();
     case "suspended":
-      return intent.mayRun ? moves.toSuspended() : moves.toHarmless();
+      return intent.mayRun ? transitions.toSuspended() : transitions.toSuspendedWithoutStart();
     case "down":
     case "deleted":
-      return moves.toOff();
+      return transitions.toOff();
     case "unchanged":
       return [];
   }
@@ -31,7 +31,7 @@ export function startsGuest(steps: readonly { readonly kind: string }[]): boolea
   return steps.some((step) => step.kind === "start-domain");
 }
 
-class PowerMoves {
+class PowerTransitions {
   readonly #intent: GuestIntent;
   readonly #start: StartState;
   readonly #timeoutMs: number;
@@ -81,7 +81,7 @@ class PowerMoves {
   }
 
   /** Steps for the goal `suspended` where the guest may not run: nothing is started, and nothing may wake by itself. */
-  toHarmless(): DomainStep[] {
+  toSuspendedWithoutStart(): DomainStep[] {
     switch (this.#start.power) {
       case "unknown":
         return [];

@@ -1,9 +1,9 @@
 /** Validates the JSON of a cloud guest without the cloud. EC2 would report errors one at a time, and only at launch. */
-import { placeInSpec, type SourceLookup } from "@berth/domain-xml";
+import { positionInSpec, type SourceLookup } from "@berth/domain-xml";
 import type { Diagnostic, GuestPromise } from "@berth/model";
-import { ownKeys, requestKeys } from "./request-keys.ts";
+import { reservedKeys, requestKeys } from "./request-keys.ts";
 
-interface RequestMistake {
+interface RequestError {
   readonly severity?: "warning";
   readonly code: string;
   readonly message: string;
@@ -18,14 +18,14 @@ interface RequestMistake {
 export function checkRequest(promise: GuestPromise, source?: SourceLookup): readonly Diagnostic[] {
   const { spec } = promise.resources;
   if (spec === undefined) return [];
-  return mistakesIn(promise.type, spec.xml).map(({ offset, severity, ...rest }) => ({
+  return errorsIn(promise.type, spec.xml).map(({ offset, severity, ...rest }) => ({
     severity: severity ?? "error",
     ...rest,
-    position: placeInSpec(spec, offset, source),
+    position: positionInSpec(spec, offset, source),
   }));
 }
 
-function mistakesIn(type: string, text: string): readonly RequestMistake[] {
+function errorsIn(type: string, text: string): readonly RequestError[] {
   const start = text.search(/\S/);
   if (text[start] === "<") {
     const message = `A guest of type ${type} is described by the JSON of a RunInstances request; this is libvirt XML.`;
@@ -37,15 +37,15 @@ function mistakesIn(type: string, text: string): readonly RequestMistake[] {
   }
   const at = (key: string) => Math.max(start, text.search(new RegExp(`"${key}"\\s*:`)));
   return Object.entries(parsed.request).flatMap(([key, value]) => {
-    const mistake = keyMistake(key) ?? valueMistake(key, value);
-    return mistake === undefined ? [] : [{ ...mistake, offset: at(key) }];
+    const problem = keyError(key) ?? valueError(key, value);
+    return problem === undefined ? [] : [{ ...problem, offset: at(key) }];
   });
 }
 
-type Mistake = Omit<RequestMistake, "offset">;
+type ParameterError = Omit<RequestError, "offset">;
 
-function keyMistake(key: string): Mistake | undefined {
-  if (ownKeys.includes(key)) {
+function keyError(key: string): ParameterError | undefined {
+  if (reservedKeys.includes(key)) {
     return { code: "SPEC_KEY_RESERVED", message: `${key} is set by Berth, so that a promise has one instance.` };
   }
   if ((requestKeys as readonly string[]).includes(key)) return undefined;
@@ -59,7 +59,7 @@ const lists =
 const objects = /(?:Options|Specification|Monitoring|Placement|IamInstanceProfile|LaunchTemplate)$/;
 const flags = /^(?:Disable.*|EbsOptimized|Enable.*)$/;
 
-function valueMistake(key: string, value: unknown): Mistake | undefined {
+function valueError(key: string, value: unknown): ParameterError | undefined {
   const wanted = lists.test(key)
     ? "a list"
     : objects.test(key)
@@ -105,19 +105,19 @@ function faultOffset(text: string): number {
   let [good, bad] = [0, text.length];
   while (bad - good > 1) {
     const middle = (good + bad) >> 1;
-    if (canGoOn(text.slice(0, middle))) good = middle;
+    if (isValidPrefix(text.slice(0, middle))) good = middle;
     else bad = middle;
   }
-  return canGoOn(text) ? text.length : good;
+  return isValidPrefix(text) ? text.length : good;
 }
 
-function canGoOn(beginning: string): boolean {
+function isValidPrefix(prefix: string): boolean {
   try {
-    JSON.parse(beginning);
+    JSON.parse(prefix);
     return true;
   } catch (error) {
     const { message } = error as SyntaxError;
     const position = Number(/position (\d+)/.exec(message)?.[1] ?? -1);
-    return /Unterminated|end of JSON/.test(message) || position >= beginning.length;
+    return /Unterminated|end of JSON/.test(message) || position >= prefix.length;
   }
 }

@@ -39,4 +39,4 @@ export const requestKeys = [
 ] as const;
 
 /** Parameters that Berth reserves, to guarantee one instance per promise. */
-export const ownKeys: readonly string[] = ["ClientToken", "DryRun", "MaxCount", "MinCount"];
+export const reservedKeys: readonly string[] = ["ClientToken", "DryRun", "MaxCount", "MinCount"];

@@ -46,6 +46,6 @@ function powerOf(domain: ObservedDomain): PowerState {
 /** Describes the state for output, such as `paused (transient)`. */
 export function describeStart(start: StartState): string {
   const saved = start.managedSave && start.power === "off" ? "off with its memory saved" : start.power;
-  const words = saved === "shutting-down" ? "shutting down" : saved;
-  return start.transient ? `${words} (transient)` : words;
+  const label = saved === "shutting-down" ? "shutting down" : saved;
+  return start.transient ? `${label} (transient)` : label;
 }

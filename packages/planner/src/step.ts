@@ -132,6 +132,6 @@ export type VolumeStep = StepBase & {
 export type Step = DomainStep | NetworkStep | VolumeStep | GrowthStep;
 
 /** Whether the step needs the guest's cooperation, so that it takes effect later, if at all. */
-export function needsConsent(step: Step): boolean {
+export function needsGuestCooperation(step: Step): boolean {
   return step.kind === "set-memory" || (step.kind === "change-device" && step.how === "detach");
 }

@@ -200,17 +200,17 @@ test("one convergence run keeps every promise that can be kept, and a second run
           settings: { ...defaultPlannerSettings, notOwnedState },
           cache: new ComparisonCache(),
         };
-        const made = planPass(model, pass);
-        expect(checkPlan(made, { promises, ownership, observation: model.observe() })).toEqual([]);
-        performPlan(model, made);
+        const firstPlan = planPass(model, pass);
+        expect(checkPlan(firstPlan, { promises, ownership, observation: model.observe() })).toEqual([]);
+        performPlan(model, firstPlan);
         const failed = new Set(
-          made.items.filter((item) => item.failure !== undefined).map((item) => item.promise.name),
+          firstPlan.items.filter((item) => item.failure !== undefined).map((item) => item.promise.name),
         );
         for (const one of guests) if (!failed.has(one.name)) expectEnd(model, one, suspendsElsewhere);
         const second = planPass(model, pass);
         expect(second.items.flatMap((item) => item.steps)).toEqual([]);
         expect(second.items.flatMap((item) => item.failure?.code ?? [])).toEqual(
-          made.items.flatMap((item) => item.failure?.code ?? []),
+          firstPlan.items.flatMap((item) => item.failure?.code ?? []),
         );
         // The plan is the same without a cache.
         const { cache: _unused, ...uncached } = pass;

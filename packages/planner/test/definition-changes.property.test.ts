@@ -19,7 +19,7 @@ interface Part {
 const part = (word: string, xml: string, isDevice = true): Part => ({ word, xml: xml.replace("WORD", word), isDevice });
 const disk = (dev: string, word: string) =>
   part(word, `<disk type='file'><source file='/WORD'/><target dev='${dev}' bus='virtio'/></disk>`);
-const card = (mac: string, word: string) =>
+const nic = (mac: string, word: string) =>
   part(word, `<interface type='network'><mac address='52:54:00:00:00:${mac}'/><source network='WORD'/></interface>`);
 const channel = (word: string) => part(word, "<channel type='unix'><target type='virtio' name='WORD'/></channel>");
 const random = (word: string) => part(word, "<rng model='virtio'><backend model='random'>/dev/WORD</backend></rng>");
@@ -27,19 +27,19 @@ const share = (word: string) => part(word, "<filesystem><source dir='/srv'/><tar
 const note = (word: string) => part(word, `<${word}:note xmlns:${word}='urn:WORD'>1</${word}:note>`, false);
 
 /** Policy has at most one part of each row. The parts in a row are variants of the same device. */
-const policys: readonly (readonly Part[])[] = [
+const policyRows: readonly (readonly Part[])[] = [
   [disk("vda", "root-a"), disk("vda", "root-b")],
   [disk("vdb", "data-a"), disk("vdb", "data-b")],
-  [card("01", "lan-a"), card("01", "lan-b")],
-  [card("02", "dmz-a")],
+  [nic("01", "lan-a"), nic("01", "lan-b")],
+  [nic("02", "dmz-a")],
   [channel("agent.a")],
   [random("seed-a"), random("seed-b")],
   [share("share-a")],
   [note("inventory")],
 ];
-const operators = [
+const operatorParts = [
   disk("vdx", "own-disk"),
-  card("0a", "own-lan"),
+  nic("0a", "own-lan"),
   channel("own.channel"),
   random("own-random"),
   share("own-share"),
@@ -53,7 +53,7 @@ const definition = (title: string, parts: readonly Part[]) => {
     <os><type arch='x86_64' machine='pc'>hvm</type></os><devices>${inside(true)}</devices></domain>`;
 };
 const anyParts = fc
-  .tuple(...policys.map((row) => fc.option(fc.constantFrom(...row), { nil: undefined })))
+  .tuple(...policyRows.map((row) => fc.option(fc.constantFrom(...row), { nil: undefined })))
   .chain((chosen) => {
     const parts = chosen.filter((each) => each !== undefined);
     return fc.shuffledSubarray(parts, { minLength: parts.length });
@@ -64,7 +64,7 @@ test("one convergence run applies a policy change, and keeps what an operator ad
     fc.property(
       anyParts,
       anyParts,
-      fc.subarray(operators),
+      fc.subarray(operatorParts),
       fc.boolean(),
       fc.boolean(),
       (before, after, own, runs, isSeen) => {
@@ -74,8 +74,8 @@ test("one convergence run applies a policy change, and keeps what an operator ad
           const promises = [
             guest("g", { state: runs ? "running" : "down", resources: spec(definition(title, parts)) }),
           ];
-          const made = planPass(model, { promises, ownership });
-          performPlan(model, made);
+          const firstPlan = planPass(model, { promises, ownership });
+          performPlan(model, firstPlan);
           expect(planPass(model, { promises, ownership }).items.flatMap(({ steps }) => steps)).toEqual([]);
         };
         model.define("g", definition("a", before));
@@ -97,7 +97,7 @@ test("one convergence run applies a policy change, and keeps what an operator ad
         if (isSeen) passOver("a", before);
         passOver("b", after);
         const end = writeXml(model.domains.get("g")?.inactive ?? fail());
-        const words = policys.flat().flatMap(({ word }) => (end.includes(word) ? [word] : []));
+        const words = policyRows.flat().flatMap(({ word }) => (end.includes(word) ? [word] : []));
         expect(words.toSorted()).toEqual(after.map(({ word }) => word).toSorted());
         expect(own.filter(({ word }) => !end.includes(word))).toEqual([]);
       },

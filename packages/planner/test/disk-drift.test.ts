@@ -65,10 +65,10 @@ describe.each([
 ])("a disk that was moved to %s", (_title, moved) => {
   const drifted = [{ what: expect.stringMatching(/^vdb /), remedy: expect.stringContaining("env_spec") }];
 
-  describe.each([true, false])("(with a record of the applied definition: %s)", (remembers) => {
+  describe.each([true, false])("(with a record of the applied definition: %s)", (hasRecord) => {
     const host = () => {
       const model = movedTo(moved);
-      if (!remembers) model.applied.clear();
+      if (!hasRecord) model.applied.clear();
       return model;
     };
 

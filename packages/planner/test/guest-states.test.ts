@@ -28,7 +28,7 @@ const starts: readonly Start[] = [
   { state: "paused", transient: true },
 ];
 const states: readonly EnvironmentState[] = ["create", "running", "suspended", "down", "delete"];
-const rights: readonly [string, Ownership, boolean][] = [
+const ownerships: readonly [string, Ownership, boolean][] = [
   ["sole", sole, true],
   ["holds", holds, true],
   ["elsewhere", elsewhere, true],
@@ -71,7 +71,7 @@ function cell(start: Start, state: EnvironmentState, right: Ownership, holdsHere
 /** Renders the golden table, with one line per combination. */
 function table(): string {
   const lines: string[] = [];
-  for (const [right, ownership, holdsHere] of rights) {
+  for (const [right, ownership, holdsHere] of ownerships) {
     lines.push(`# ${right}`);
     for (const state of states) {
       for (const start of starts) {
@@ -91,7 +91,7 @@ describe("a guest in each state", () => {
     expect(table()).toBe(readFileSync(file, "utf8"));
   });
 
-  const cells = rights.flatMap(([right, ownership, holdsHere]) =>
+  const cells = ownerships.flatMap(([right, ownership, holdsHere]) =>
     states.flatMap((state) => starts.map((start) => ({ right, ownership, holdsHere, state, start }))),
   );
 
@@ -119,16 +119,16 @@ function endOf(model: LibvirtModel): string {
 
 /** Returns the final state that the policy language specifies, independently of the planner. */
 function expectedEnd(state: EnvironmentState, start: Start, mayRun: boolean): string {
-  const isThere = start.state !== "absent";
+  const exists = start.state !== "absent";
   if (state === "delete") return "absent";
-  if (state === "down") return isThere ? "shutoff" : "absent";
+  if (state === "down") return exists ? "shutoff" : "absent";
   if (state === "suspended") {
     if (mayRun) return start.state === "pm-suspended" ? "pm-suspended" : "paused";
-    if (!isThere) return "absent";
+    if (!exists) return "absent";
     return ["running", "blocked", "paused"].includes(start.state) ? "paused" : "shutoff";
   }
   if (mayRun) return "running";
-  return isThere ? "shutoff" : "absent";
+  return exists ? "shutoff" : "absent";
 }
 
 describe("a guest that may not run here, with notOwnedState suspended", () => {
@@ -184,7 +184,7 @@ test.each(["running", "paused", "shutoff", "crashed"] as const)(
 
 describe("a guest whose state is unknown", () => {
   test.each(states)("gets no step and fails a promise of %s, whoever owns it", (state) => {
-    for (const [, right, holdsHere] of rights) {
+    for (const [, right, holdsHere] of ownerships) {
       for (const transient of [false, true]) {
         const item = cell({ state: "unknown", transient }, state, right, holdsHere);
         expect(item).toMatchObject({ steps: [], from: "unknown", failure: { code: "STATE_UNKNOWN" } });

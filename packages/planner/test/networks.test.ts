@@ -18,11 +18,11 @@ function hostWith(start: Start, xml = networkXml("n")): LibvirtModel {
 }
 
 function steps(item: PromisePlan | undefined): string {
-  const words = (item?.steps ?? []).map((step) => {
+  const labels = (item?.steps ?? []).map((step) => {
     if (step.kind === "set-network-autostart") return step.autostart ? "auto-on" : "auto-off";
     return step.kind.replace("-network", "");
   });
-  return item?.failure?.code ?? (words.join(", ") || "-");
+  return item?.failure?.code ?? (labels.join(", ") || "-");
 }
 
 const withSpec = { resources: spec(networkXml("n")) };

@@ -6,7 +6,7 @@ import type { Diagnostic } from "@berth/model";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { evaluatePolicy } from "../src/index.ts";
 import { CfAgent } from "./differential/cf-agent.ts";
-import { askCfPromises, type Verdict } from "./differential/cf-promises.ts";
+import { runCfPromises, type Verdict } from "./differential/cf-promises.ts";
 import { type Difference, differences } from "./differential/differences.ts";
 import { edgeCases } from "./differential/edge-cases.ts";
 import { randomReportingPolicy } from "./differential/evaluation-generator.ts";
@@ -52,7 +52,7 @@ function disagreement(policy: string, verdict: Verdict): string | undefined {
 
 async function compare(name: string, policies: readonly string[]): Promise<readonly Verdict[]> {
   const own = await mkdtemp(join(directory, `${name}-`));
-  const verdicts = await askCfPromises(own, policies);
+  const verdicts = await runCfPromises(own, policies);
   const found = policies.map((policy, index) =>
     disagreement(policy, verdicts[index] ?? { accepted: false, output: "" }),
   );

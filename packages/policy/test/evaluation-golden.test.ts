@@ -11,7 +11,7 @@ function read(name: string): string {
   return readFileSync(new URL(`golden/evaluation/${name}`, import.meta.url), "utf8");
 }
 
-function retold(promise: EnvironmentPromise): string {
+function describePromise(promise: EnvironmentPromise): string {
   const { kind, name, type, state, hostClass, hostHolds, resources, action, position } = promise;
   const sizes = [
     resources.cpus === undefined ? "" : `  ${resources.cpus} cpus`,
@@ -26,7 +26,7 @@ function retold(promise: EnvironmentPromise): string {
   return [`${kind} ${name}: ${type}, ${state} ${where}, from ${formatPosition(position)}`, ...sizes].join("\n");
 }
 
-function story(sizes: string): string {
+function renderEvaluation(sizes: string): string {
   const evaluation = evaluatePolicy({
     entryFile: "/policy/fleet.cf",
     text: read("fleet.cf"),
@@ -37,15 +37,15 @@ function story(sizes: string): string {
     renderDiagnostic(each, evaluation.sources.get(each.position.file)),
   );
   const reports = evaluation.reports.map((text) => `R: ${text}`);
-  return `${[...findings, ...evaluation.promises.map(retold), ...reports].join("\n")}\n`;
+  return `${[...findings, ...evaluation.promises.map(describePromise), ...reports].join("\n")}\n`;
 }
 
 test("reports the position of a non-numeric size and still lists the other guests", async () => {
-  await expect(story(read("sizes.cf"))).toMatchFileSnapshot("golden/evaluation/fleet-with-mistake.txt");
+  await expect(renderEvaluation(read("sizes.cf"))).toMatchFileSnapshot("golden/evaluation/fleet-with-mistake.txt");
 });
 
 test("evaluates a table-driven fleet with sizes by class and a network", async () => {
-  await expect(story(read("sizes.cf").replace("8G_is_wrong_here", "8388608"))).toMatchFileSnapshot(
+  await expect(renderEvaluation(read("sizes.cf").replace("8G_is_wrong_here", "8388608"))).toMatchFileSnapshot(
     "golden/evaluation/fleet.txt",
   );
 });

@@ -7,7 +7,7 @@ import {
   type PolicyWorld,
 } from "../src/index.ts";
 
-const moment = { year: 2026, month: 11, day: 22, weekday: 0, hour: 16, minute: 40, second: 5 };
+const time = { year: 2026, month: 11, day: 22, weekday: 0, hour: 16, minute: 40, second: 5 };
 
 /** Facts of a fictional host: Debian 12 with two CPUs and one active NIC. */
 export const facts: HostFacts = {
@@ -27,8 +27,8 @@ export const facts: HostFacts = {
   cpus: 2,
   libvirtVersion: "9.0.0",
   hypervisors: ["kvm", "test"],
-  localTime: moment,
-  gmtTime: { ...moment, hour: 15 },
+  localTime: time,
+  gmtTime: { ...time, hour: 15 },
   epochSeconds: 1_795_362_005,
   bootSeconds: 1_795_361_000,
   user: { name: "root", uid: 0, gid: 0, description: "root", homeFolder: "/root", shell: "/bin/bash" },

@@ -13,20 +13,20 @@ function shapeOf(text: string): unknown {
   return JSON.parse(JSON.stringify(ast, (key, value) => (key === "position" || key === "raw" ? undefined : value)));
 }
 
-const isSound = (text: string) => parsePolicy(text, "p.cf").diagnostics.every(({ severity }) => severity !== "error");
+const isValid = (text: string) => parsePolicy(text, "p.cf").diagnostics.every(({ severity }) => severity !== "error");
 
 test("printing and reparsing a random policy yields the same tree", () => {
-  let sound = 0;
+  let valid = 0;
   fc.assert(
     fc.property(fc.nat({ max: 1_000_000 }), (seed) => {
       const text = randomPolicy(new Random(seed));
-      if (!isSound(text)) return;
-      sound += 1;
+      if (!isValid(text)) return;
+      valid += 1;
       expect(shapeOf(printedPolicy(parsePolicy(text, "p.cf").ast))).toEqual(shapeOf(text));
     }),
     { seed: 13, numRuns: 300 },
   );
-  expect(sound).toBeGreaterThan(100);
+  expect(valid).toBeGreaterThan(100);
 });
 
 test("printing and reparsing each fixture policy yields the same tree", () => {
@@ -35,7 +35,7 @@ test("printing and reparsing each fixture policy yields the same tree", () => {
     const url = new URL(directory, import.meta.url);
     return readdirSync(url).flatMap((name) => (name.endsWith(".cf") ? [readFileSync(new URL(name, url), "utf8")] : []));
   });
-  const sound = texts.filter(isSound);
-  expect(sound.length).toBeGreaterThan(10);
-  for (const text of sound) expect(shapeOf(printedPolicy(parsePolicy(text, "p.cf").ast))).toEqual(shapeOf(text));
+  const valid = texts.filter(isValid);
+  expect(valid.length).toBeGreaterThan(10);
+  for (const text of valid) expect(shapeOf(printedPolicy(parsePolicy(text, "p.cf").ast))).toEqual(shapeOf(text));
 });

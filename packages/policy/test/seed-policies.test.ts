@@ -10,13 +10,13 @@ function evaluateSeed(name: string, files: Readonly<Record<string, string>> = {}
   return evaluatePolicy({ entryFile: `${name}.cf`, text, facts, world: worldOf(files), extraClasses: ["ubuntu"] });
 }
 
-const oldName = (place: string) => `warning GUEST_RENAMED_ATTRIBUTE ${place}`;
+const renamedWarning = (place: string) => `warning GUEST_RENAMED_ATTRIBUTE ${place}`;
 const path = "/srv/xen/centos5-libvirt-create.xml";
 
 describe("seed policies", () => {
   test("accepts example1, which cf-promises rejects for env_spec_file, with a warning that suggests env_spec", () => {
     const { promises, diagnostics } = evaluateSeed("example1", { [path]: xenFile });
-    expect(brief(diagnostics)).toEqual([oldName("15:1")]);
+    expect(brief(diagnostics)).toEqual([renamedWarning("15:1")]);
     expect(diagnostics[0]).toMatchObject({ hint: "env_spec" });
     expect(promises).toMatchObject([
       {
@@ -34,7 +34,7 @@ describe("seed policies", () => {
 
   test("promises the guest of example1 with a spec problem if its XML file is missing", () => {
     const { promises, diagnostics } = evaluateSeed("example1");
-    expect(brief(diagnostics)).toEqual([oldName("15:1"), "warning GUEST_SPEC_FILE_UNREADABLE 15:18"]);
+    expect(brief(diagnostics)).toEqual([renamedWarning("15:1"), "warning GUEST_SPEC_FILE_UNREADABLE 15:18"]);
     expect(promises[0]?.resources.spec).toMatchObject({
       xml: "",
       problem: `cannot read the definition ${path}: no such file`,

@@ -63,7 +63,7 @@ test.each([
 describe("uncertain values", () => {
   const command = 'commands: "/bin/prepare" handle => "prepare", classes => done;';
   const rest = `body classes done { promise_repaired => { "web_done" }; } bundle agent guests { guest_environments: "g" ${here}; } bundle agent other { reports: "r"; }`;
-  const told = (first: string, second: string) =>
+  const reported = (first: string, second: string) =>
     main(`${first}\n${second}`, rest)
       .diagnostics.filter(({ code }) => code === "POLICY_OUTCOME_UNKNOWN")
       .map(({ position }) => position.line);
@@ -86,8 +86,8 @@ describe("uncertain values", () => {
     ["an address that needs DNS", 'vars: "a" string => host2ip("db");', 'if => isvariable("a")'],
     ["select_class", 'classes: "half" select_class => { "odd", "even" };', 'if => "odd"'],
   ])("warns at guest promises and bundle calls that depend on %s", (_, first, condition) => {
-    expect(told(first, `guest_environments: "a" ${here}, ${condition};\n"b" ${here};`)).toEqual([2]);
-    expect(told(first, `methods: "guests" ${condition};\n"other" ${condition};`)).toEqual([2]);
+    expect(reported(first, `guest_environments: "a" ${here}, ${condition};\n"b" ${here};`)).toEqual([2]);
+    expect(reported(first, `methods: "guests" ${condition};\n"other" ${condition};`)).toEqual([2]);
   });
 });
 
@@ -137,7 +137,7 @@ test.each([
   ['readfile("/f")', "init\0--quiet", "init", []],
   ['readfile("/f")', "web\r\ndb", "web\r\ndb", ["POLICY_LINE_ENDS"]],
   ['join("+", readstringlist("/f", "#[^\\n]*", "\\s+", 9, 99))', "# all\rweb\rdb\r", "web+db", []],
-])("%s on a file containing %j returns %j", (call, text, report, told) => {
+])("%s on a file containing %j returns %j", (call, text, report, reported) => {
   const result = evaluate(`bundle agent main { reports: "$(with)" with => ${call}; }`, { "/f": text });
-  expect([result.reports, warnings(result)]).toEqual([[report], told]);
+  expect([result.reports, warnings(result)]).toEqual([[report], reported]);
 });

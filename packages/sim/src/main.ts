@@ -7,8 +7,8 @@ import { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts"
 import { type ManySeeds, runManySeeds } from "./seeds/many-seeds.ts";
 import { runFleet } from "./seeds/run-fleet.ts";
 import { describeFailure, fleetText, runSeed, shorten } from "./seeds/seed-run.ts";
-import type { SeedSums } from "./seeds/seed-worker.ts";
-import { Journal } from "./time/journal.ts";
+import type { SeedTotals } from "./seeds/seed-worker.ts";
+import { SimulationLog } from "./time/journal.ts";
 import type { ProfileName, Timing } from "./world/fleet-spec.ts";
 
 /** The simulator's command line. Exit codes: 0 success, 1 a violation, 64 invalid usage. */
@@ -43,7 +43,7 @@ const { values, positionals } = readArguments();
 process.exitCode = await main();
 
 async function main(): Promise<number> {
-  if (values.help === true) return say(usage, 0);
+  if (values.help === true) return print(usage, 0);
   if (values.list === true) return list();
   if (positionals[0] === "measure")
     return measure(positionals[1] ?? "all", (line) => process.stdout.write(`${line}\n`));
@@ -52,7 +52,7 @@ async function main(): Promise<number> {
   if (values.seeds !== undefined) return seeds(toNumber("seeds", values.seeds));
   if (values.seed !== undefined && values.shorten === true) return shortestTrace(toNumber("seed", values.seed));
   if (values.seed !== undefined) return oneSeed(toNumber("seed", values.seed));
-  return say(usage, 64);
+  return print(usage, 64);
 }
 
 function readArguments() {
@@ -90,7 +90,7 @@ function readArguments() {
   }
 }
 
-function drawOptions(): GeneratorOptions {
+function generatorOptions(): GeneratorOptions {
   return {
     ...(values.hosts === undefined ? {} : { hosts: toNumber("hosts", values.hosts) }),
     ...(values.profile === undefined ? {} : { profile: values.profile as ProfileName }),
@@ -108,7 +108,7 @@ function drawOptions(): GeneratorOptions {
 }
 
 /** Returns the generator options as command-line flags, for the replay command. */
-function sameDraw(): string {
+function replayFlags(): string {
   const parts = [];
   for (const name of ["hosts", "profile", "timing"] as const) {
     if (values[name] !== undefined) parts.push(` --${name} ${values[name]}`);
@@ -129,58 +129,58 @@ function sameDraw(): string {
 }
 
 function oneSeed(seed: number): number {
-  const spec = generateFleet(seed, drawOptions());
-  const journal = new Journal();
-  const result = runFleet(spec, { journal });
-  say(`${fleetText(spec)}\n${journal.render()}`, 0);
-  say(
+  const spec = generateFleet(seed, generatorOptions());
+  const log = new SimulationLog();
+  const result = runFleet(spec, { log });
+  print(`${fleetText(spec)}\n${log.render()}`, 0);
+  print(
     `trace ${result.traceHash}: ${result.events} events in ${(result.virtualMs / 1000).toFixed(0)} virtual seconds`,
     0,
   );
-  if (result.violation === undefined) return say("the promise held", 0);
-  return say(`${result.violation.code}: ${result.violation.text}`, 1);
+  if (result.violation === undefined) return print("the promise held", 0);
+  return print(`${result.violation.code}: ${result.violation.text}`, 1);
 }
 
 async function seeds(count: number): Promise<number> {
   const first = values.seed === undefined ? 1 : toNumber("seed", values.seed);
   const jobs = values.jobs === undefined ? {} : { jobs: toNumber("jobs", values.jobs) };
-  let lastSaidMs = 0;
+  let lastProgressMs = 0;
   const keepGoing = values["keep-going"] === true;
-  const onProgress = (soFar: ManySeeds, block: SeedSums): void => {
+  const onProgress = (soFar: ManySeeds, block: SeedTotals): void => {
     if (keepGoing) for (const failure of block.failures) process.stderr.write(`${failureText(failure)}\n`);
-    if (soFar.realMs - lastSaidMs < 5000 || soFar.ran >= count) return;
-    lastSaidMs = soFar.realMs;
+    if (soFar.realMs - lastProgressMs < 5000 || soFar.ran >= count) return;
+    lastProgressMs = soFar.realMs;
     const leftS = ((soFar.realMs / soFar.ran) * (count - soFar.ran)) / 1000;
     process.stderr.write(`${soFar.ran} of ${count} fleets, ${speed(soFar)}, about ${duration(leftS)} left\n`);
   };
-  const sums = await runManySeeds({ first, count, draw: drawOptions(), keepGoing, onProgress, ...jobs });
-  const { failures } = sums;
+  const totals = await runManySeeds({ first, count, generatorOptions: generatorOptions(), keepGoing, onProgress, ...jobs });
+  const { failures } = totals;
   if (failures[0] !== undefined && !keepGoing) {
     process.stderr.write(`seed ${failures[0].seed} failed; looking for the shortest trace\n`);
     shortestTrace(failures[0].seed);
     return 1;
   }
-  const days = (sums.virtualMs / 86_400_000).toFixed(2);
+  const days = (totals.virtualMs / 86_400_000).toFixed(2);
   const verdict = failures.length === 0 ? "no violation" : `${failures.length} with a violation`;
-  say(
-    `${sums.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${sums.takeovers} takeovers, ${sums.events} events: ${verdict}; ${speed(sums)}, ${duration(sums.realMs / 1000)}`,
+  print(
+    `${totals.ran} fleets (seeds ${first} to ${first + count - 1}), ${days} virtual days, ${totals.takeovers} takeovers, ${totals.events} events: ${verdict}; ${speed(totals)}, ${duration(totals.realMs / 1000)}`,
     0,
   );
-  if (sums.data.windowsMs.length > 0) say(windowText(sums), 0);
-  const causes = Object.entries(sums.causes).map(([cause, times]) => `  ${cause}: ${times}`);
-  say(["causes of pauses and ends:", ...causes.sort()].join("\n"), 0);
+  if (totals.data.windowsMs.length > 0) print(windowText(totals), 0);
+  const causes = Object.entries(totals.causes).map(([cause, times]) => `  ${cause}: ${times}`);
+  print(["causes of pauses and ends:", ...causes.sort()].join("\n"), 0);
   if (failures.length === 0) return 0;
-  return say([...failures.map(failureText), `replay: npm run sim -- --seed SEED${sameDraw()} --shorten`].join("\n"), 1);
+  return print([...failures.map(failureText), `replay: npm run sim -- --seed SEED${replayFlags()} --shorten`].join("\n"), 1);
 }
 
-function failureText({ seed, violation }: SeedSums["failures"][number]): string {
+function failureText({ seed, violation }: SeedTotals["failures"][number]): string {
   return `seed ${seed}: ${violation.code}: ${violation.text.split("\n", 1)[0]}`;
 }
 
 function shortestTrace(seed: number): number {
-  const failure = runSeed(seed, drawOptions());
-  if (failure === undefined) return say(`seed ${seed} has no violation in this run`, 0);
-  return say(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${sameDraw()}`), 1);
+  const failure = runSeed(seed, generatorOptions());
+  if (failure === undefined) return print(`seed ${seed} has no violation in this run`, 0);
+  return print(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${replayFlags()}`), 1);
 }
 
 function scenarios(name: string, update: boolean): number {
@@ -191,10 +191,10 @@ function scenarios(name: string, update: boolean): number {
   }
   for (const each of name === "all" ? scenarioNames() : [name]) {
     const failures = checkScenario(scenarioDirectory(each), update);
-    if (failures.length === 0) say(`ok    ${each}`, 0);
+    if (failures.length === 0) print(`ok    ${each}`, 0);
     else {
       failed += 1;
-      say(`FAIL  ${each}\n  ${failures.join("\n  ")}`, 0);
+      print(`FAIL  ${each}\n  ${failures.join("\n  ")}`, 0);
     }
   }
   return failed === 0 ? 0 : 1;
@@ -204,19 +204,19 @@ function mutantRuns(name: string): number {
   let survived = 0;
   for (const mutant of name === "all" ? mutants : [mutantNamed(name)]) {
     const outcome = runMutant(mutant);
-    if (outcome.caught) say(`caught    ${mutant.name}: ${outcome.text}`, 0);
+    if (outcome.caught) print(`caught    ${mutant.name}: ${outcome.text}`, 0);
     else {
       survived += 1;
-      say(`SURVIVED  ${mutant.name}: ${outcome.text}`, 0);
+      print(`SURVIVED  ${mutant.name}: ${outcome.text}`, 0);
     }
   }
   return survived === 0 ? 0 : 1;
 }
 
 function list(): number {
-  say(`scenarios:\n  ${scenarioNames().join("\n  ")}`, 0);
-  say(`mutants:\n  ${mutants.map(({ name, weakens }) => `${name}: ${weakens}`).join("\n  ")}`, 0);
-  return say(`measurements:\n  ${measurementNames.join("\n  ")}`, 0);
+  print(`scenarios:\n  ${scenarioNames().join("\n  ")}`, 0);
+  print(`mutants:\n  ${mutants.map(({ name, weakens }) => `${name}: ${weakens}`).join("\n  ")}`, 0);
+  return print(`measurements:\n  ${measurementNames.join("\n  ")}`, 0);
 }
 
 function windowText({ data }: ManySeeds): string {
@@ -226,8 +226,8 @@ function windowText({ data }: ManySeeds): string {
   return `${sorted.length} changes of data until a majority had their record: ${sizes}; ${data.staleInWindow} starts on older data inside such a window`;
 }
 
-function speed(sums: ManySeeds): string {
-  return `${Math.round(sums.virtualMs / sums.realMs)} virtual seconds per second`;
+function speed(totals: ManySeeds): string {
+  return `${Math.round(totals.virtualMs / totals.realMs)} virtual seconds per second`;
 }
 
 function duration(seconds: number): string {
@@ -242,7 +242,7 @@ function toNumber(option: string, text: string): number {
   process.exit(64);
 }
 
-function say(text: string, code: number): number {
+function print(text: string, code: number): number {
   process.stdout.write(`${text}\n`);
   return code;
 }

@@ -3,13 +3,13 @@ import { execFile } from "node:child_process";
 export type MountResponse = "responds" | "waits" | "unknown";
 
 /** A mount that has not responded for this long counts as hanging. */
-const patienceMs = 300;
+const hangAfterMs = 300;
 /** Maximum age of a response that still counts as current. */
 const freshMs = 1_500;
 
 interface Probe {
   startedMs: number | undefined;
-  answeredMs: number;
+  respondedMs: number;
 }
 
 /**
@@ -24,16 +24,16 @@ export class MountProbes {
    */
   ask(mount: string, path: string): MountResponse {
     const nowMs = performance.now();
-    const probe = this.#probes.get(mount) ?? { startedMs: undefined, answeredMs: Number.NEGATIVE_INFINITY };
+    const probe = this.#probes.get(mount) ?? { startedMs: undefined, respondedMs: Number.NEGATIVE_INFINITY };
     this.#probes.set(mount, probe);
     if (probe.startedMs === undefined) {
       probe.startedMs = nowMs;
       execFile("stat", ["-f", "--", path], () => {
         probe.startedMs = undefined;
-        probe.answeredMs = performance.now();
+        probe.respondedMs = performance.now();
       });
     }
-    if (nowMs - probe.startedMs >= patienceMs) return "waits";
-    return nowMs - probe.answeredMs < freshMs ? "responds" : "unknown";
+    if (nowMs - probe.startedMs >= hangAfterMs) return "waits";
+    return nowMs - probe.respondedMs < freshMs ? "responds" : "unknown";
   }
 }

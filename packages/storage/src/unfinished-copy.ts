@@ -36,13 +36,13 @@ export async function unfinishedCopyProblem(
     .map((source) => (source.type === "volume" ? host.resolveVolume?.(source.place) : source))
     .flatMap((source) => (source?.type === "file" ? [source.place] : []))
     .filter((file) => Buffer.byteLength(basename(unfinishedMarkPath(file))) <= fileNameBytesMax);
-  const marks = await statPaths(files.map(unfinishedMarkPath), host);
+  const markers = await statPaths(files.map(unfinishedMarkPath), host);
   for (const file of files) {
-    const mark = unfinishedMarkPath(file);
-    const status = marks.get(mark);
+    const marker = unfinishedMarkPath(file);
+    const status = markers.get(marker);
     if (status?.is === "unknown") return `${file} cannot be inspected: ${status.why}`;
     if (status?.is === "present")
-      return `${file} is an unfinished copy from a live migration, and ${mark} names the host that has the original; remove both files, or only the mark if you know that the migration completed`;
+      return `${file} is an unfinished copy from a live migration, and ${marker} names the host that has the original; remove both files, or only the mark if you know that the migration completed`;
   }
   return undefined;
 }

@@ -157,13 +157,13 @@ describe.each(storageBackends)("$name", (backend) => {
   });
 });
 
-const driven = storageBackends.filter(({ acquire, release, probe, advise }) => acquire ?? release ?? probe ?? advise);
+const activeBackends = storageBackends.filter(({ acquire, release, probe, advise }) => acquire ?? release ?? probe ?? advise);
 
 test("the contract covers every back end that acts on its storage", () => {
-  expect(driven.map(({ name }) => name)).toEqual(Object.keys(drivenStorage));
+  expect(activeBackends.map(({ name }) => name)).toEqual(Object.keys(drivenStorage));
 });
 
-describe.each(driven)("$name storage operations", (backend) => {
+describe.each(activeBackends)("$name storage operations", (backend) => {
   const { location: locate, reads, local, takesOver = false, output } = drivenStorage[backend.name] as DrivenStorage;
   const secret = Buffer.from("the guest's own key");
   const server = createServer((socket) => socket.destroy());

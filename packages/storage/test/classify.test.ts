@@ -21,7 +21,7 @@ function disksOf(...disks: string[]) {
   return guestDisks(parse.root);
 }
 
-function nameOf(host: DiskHost, disk: string): string | undefined {
+function identityOf(host: DiskHost, disk: string): string | undefined {
   const [found] = disksOf(disk);
   return found === undefined ? undefined : classifyDisk(found, host).identity;
 }
@@ -49,40 +49,40 @@ describe("a disk's identity", () => {
   test("is the same on all hosts that mount an export, regardless of mount point and export depth", () => {
     const one = hostWith("/ /srv/vm rw - nfs4 nas:/export/vm rw");
     const other = hostWith("/ /mnt/my\\040disks rw - nfs4 NAS:/ rw");
-    expect(nameOf(one, file("/srv/vm/g.img"))).toBeDefined();
-    expect(nameOf(other, file("/mnt/my disks/export/vm/g.img"))).toBe(nameOf(one, file("/srv/vm/g.img")));
-    expect(nameOf(one, file("/srv/vm/h.img"))).not.toBe(nameOf(one, file("/srv/vm/g.img")));
+    expect(identityOf(one, file("/srv/vm/g.img"))).toBeDefined();
+    expect(identityOf(other, file("/mnt/my disks/export/vm/g.img"))).toBe(identityOf(one, file("/srv/vm/g.img")));
+    expect(identityOf(one, file("/srv/vm/h.img"))).not.toBe(identityOf(one, file("/srv/vm/g.img")));
   });
 
   test("differs between two hosts' local files at the same path", () => {
     const other = { ...hostWith(), fileId: () => "another inode" };
-    expect(nameOf(hostWith(), file("/var/g.img"))).not.toBe(nameOf(other, file("/var/g.img")));
+    expect(identityOf(hostWith(), file("/var/g.img"))).not.toBe(identityOf(other, file("/var/g.img")));
   });
 
   test("ignores the server for RBD, iSCSI and Gluster, but not for NBD", () => {
     const host = hostWith();
     for (const protocol of ["rbd", "iscsi", "gluster"])
-      expect(nameOf(host, network(protocol, "a/b", "m1"))).toBe(nameOf(host, network(protocol, "a/b", "m2")));
-    expect(nameOf(host, network("nbd", "a", "m1"))).not.toBe(nameOf(host, network("nbd", "a", "m2")));
+      expect(identityOf(host, network(protocol, "a/b", "m1"))).toBe(identityOf(host, network(protocol, "a/b", "m2")));
+    expect(identityOf(host, network("nbd", "a", "m1"))).not.toBe(identityOf(host, network("nbd", "a", "m2")));
   });
 
   test("is undefined for a local socket and for an automount that is not mounted", () => {
     const socket =
       "<disk type='network'><source protocol='nbd'><host transport='unix' socket='/run/n'/></source></disk>";
-    expect(nameOf(hostWith(), socket)).toBeUndefined();
-    expect(nameOf(hostWith("/ /net rw - autofs /etc/auto.net rw"), file("/net/nas/g.img"))).toBeUndefined();
+    expect(identityOf(hostWith(), socket)).toBeUndefined();
+    expect(identityOf(hostWith("/ /net rw - autofs /etc/auto.net rw"), file("/net/nas/g.img"))).toBeUndefined();
   });
 });
 
 test("follows a symbolic link into a remote mount without accessing that mount", () => {
-  const asked: string[] = [];
+  const accessed: string[] = [];
   const readLink = (path: string) => {
-    asked.push(path);
+    accessed.push(path);
     return path === "/var/images" ? "../mnt/nas" : undefined;
   };
   const place = locatePath("/var/images/a/g.img", { ...hostWith("/ /mnt/nas rw - nfs4 nas:/vm rw"), readLink });
   expect(place).toMatchObject({ local: "/mnt/nas/a/g.img", path: "/a/g.img", mount: { source: "nas:/vm" } });
-  expect(asked.filter((path) => path.startsWith("/mnt/nas"))).toEqual([]);
+  expect(accessed.filter((path) => path.startsWith("/mnt/nas"))).toEqual([]);
 });
 
 test("two paths to one file have the same identity, and different files do not", () => {
@@ -96,9 +96,9 @@ test("two paths to one file have the same identity, and different files do not",
   writeFileSync(other, "");
   symlinkSync("disk", link);
   const host = diskHost();
-  expect(nameOf(host, file(link))).toBe(nameOf(host, file(disk)));
-  expect(nameOf(host, file(disk))).not.toBe(nameOf(host, file(other)));
-  expect(nameOf(host, file(join(directory, "none")))).toBeUndefined();
+  expect(identityOf(host, file(link))).toBe(identityOf(host, file(disk)));
+  expect(identityOf(host, file(disk))).not.toBe(identityOf(host, file(other)));
+  expect(identityOf(host, file(join(directory, "none")))).toBeUndefined();
 });
 
 test("an unreadable path is classified as unknown", () => {

@@ -43,10 +43,10 @@ describe("the disk fence command", () => {
   });
 
   test("receives its own arguments, the host and the guest, without shell expansion", async () => {
-    const told = join(directory, "told");
-    const file = command("fence", `printf '%s|' "$@" > ${told}`);
+    const argsFile = join(directory, "told");
+    const file = command("fence", `printf '%s|' "$@" > ${argsFile}`);
     await runDiskFence(`${file} --pdu 3`, "h1", "web $(date)");
-    expect(readFileSync(told, "utf8")).toBe("--pdu|3|h1|web $(date)|");
+    expect(readFileSync(argsFile, "utf8")).toBe("--pdu|3|h1|web $(date)|");
   });
 
   test("fails with its stderr, or with its stdout if stderr is empty", async () => {

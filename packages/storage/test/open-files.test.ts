@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { classifyDisk, diskHost } from "../src/index.ts";
 import { openFiles, writesOutliveProcess } from "../src/open-files.ts";
 
-async function holding(paths: readonly string[]) {
+async function spawnHolding(paths: readonly string[]) {
   const descriptors = paths.map((path) => openSync(path, "r"));
   const child = spawn("cat", { stdio: ["pipe", "ignore", "ignore", ...descriptors] });
   onTestFinished(() => void child.kill());
@@ -16,7 +16,7 @@ async function holding(paths: readonly string[]) {
 
 test("ignores pipes, character devices and kernel files, and classifies regular files like the policy checks do", async () => {
   const place = import.meta.filename;
-  const { pid } = await holding(["/dev/zero", "/proc/uptime", place]);
+  const { pid } = await spawnHolding(["/dev/zero", "/proc/uptime", place]);
   const files = openFiles(pid);
   const [disks, others] = [files.filter(({ target }) => target === place), files.filter(({ fd }) => Number(fd) < 5)];
   expect([disks.length, others.length]).toEqual([1, 5]);
@@ -26,7 +26,7 @@ test("ignores pipes, character devices and kernel files, and classifies regular 
 });
 
 test("returns undefined for a process that has exited", async () => {
-  const { child, pid } = await holding([import.meta.filename]);
+  const { child, pid } = await spawnHolding([import.meta.filename]);
   const files = openFiles(pid);
   child.kill();
   await once(child, "exit");

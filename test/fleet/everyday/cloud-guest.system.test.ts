@@ -10,12 +10,12 @@ import { MachineRoom } from "../../support/transcript/machine-room.ts";
 
 vi.setConfig({ testTimeout: 900_000 });
 
-const patience = { timeout: 600_000, interval: 2_000 };
+const waitOptions = { timeout: 600_000, interval: 2_000 };
 const hosts = ["h1", "h2", "h3"];
-const room = new MachineRoom();
-const on = (host: string, command: string) => room.host(host).must(command);
-const succeeds = (host: string, command: string) => vi.waitFor(() => on(host, command), patience);
-const runsOn = (host: string) => room.host(host).run("virsh domstate web1").output.includes("running");
+const machines = new MachineRoom();
+const on = (host: string, command: string) => machines.host(host).must(command);
+const succeeds = (host: string, command: string) => vi.waitFor(() => on(host, command), waitOptions);
+const runsOn = (host: string) => machines.host(host).run("virsh domstate web1").output.includes("running");
 
 const network = `body common control { bundlesequence => { "lab" }; }
 bundle agent lab { guest_environments: "lab" environment_type => "kvm_net", environment_host => "any", environment_resources => lab; }
@@ -39,13 +39,13 @@ function inGuest(command: string): Promise<string> {
 }
 
 async function findOwner(among: readonly string[]): Promise<void> {
-  await expect.poll(() => among.filter(runsOn), patience).toHaveLength(1);
+  await expect.poll(() => among.filter(runsOn), waitOptions).toHaveLength(1);
   owner = among.find(runsOn) ?? "";
 }
 
 beforeAll(async () => {
-  await room.open(hosts);
-  const { share } = room.host("h1");
+  await machines.open(hosts);
+  const { share } = machines.host("h1");
   copyFileSync(cloudImage(), join(share, "guests/debian.qcow2"));
   writeFileSync(join(share, "site.cf"), network);
   for (const host of hosts)
@@ -63,13 +63,13 @@ beforeAll(async () => {
   on("h1", "berth policy push /share/site.cf --wait");
 }, 900_000);
 
-afterAll(() => room.close());
+afterAll(() => machines.close());
 
 it("creates the guest", async () => {
   on("h1", create("web1"));
   await findOwner(hosts);
   expect(on(owner, "virsh dumpxml web1")).toMatch(/<graphics type='vnc' socket=/);
-  expect(room.host("h1").run(create("web1"))).toMatchObject({
+  expect(machines.host("h1").run(create("web1"))).toMatchObject({
     status: 6,
     output: expect.stringContaining("already promised"),
   });
@@ -77,7 +77,7 @@ it("creates the guest", async () => {
 
 it("logs in with the key and writes a file", async () => {
   expect(await inGuest("echo kept > note && sync && hostname && sudo -n id -un 2> /dev/null")).toMatch(/web1\s+root/);
-  expect(room.host(owner).run("berth plan --detailed-exitcode")).toMatchObject({ status: 0 });
+  expect(machines.host(owner).run("berth plan --detailed-exitcode")).toMatchObject({ status: 0 });
 });
 
 it("live-migrates to a host that has never had its cloud-init seed", async () => {
@@ -90,26 +90,26 @@ it("live-migrates to a host that has never had its cloud-init seed", async () =>
 
 it("reports the guest's address on another host", async () => {
   const addresses = () => JSON.stringify(JSON.parse(on(other(owner), "berth get guests -o json")).items[0].addresses);
-  await expect.poll(addresses, { ...patience, timeout: 120_000 }).toContain("198.51.100.10");
+  await expect.poll(addresses, { ...waitOptions, timeout: 120_000 }).toContain("198.51.100.10");
 });
 
 it("keeps a remote console attached across a live migration", async () => {
   const [from, to] = [owner, other(owner)];
   const bootId = await inGuest("cat /proc/sys/kernel/random/boot_id");
-  const terminal = room.host(other(from, to)).start("exec berth console web1", "pipe");
+  const terminal = machines.host(other(from, to)).start("exec berth console web1", "pipe");
   onTestFinished(() => void terminal.kill());
   let screen = "";
   terminal.stdout?.on("data", (data) => (screen += data));
   // Type a user name until the login prompt echoes it.
-  const answers = (word: string) =>
+  const expectEcho = (word: string) =>
     vi.waitFor(() => {
       if (!screen.includes(`login: ${word}`)) terminal.stdin?.write(`${word}\r`);
       expect(screen).toContain(`login: ${word}`);
-    }, patience);
-  await answers("before");
+    }, waitOptions);
+  await expectEcho("before");
   on(from, `berth move web1 --to ${to}`);
   await findOwner([to]);
-  await answers("after");
+  await expectEcho("after");
   expect(await inGuest("cat /proc/sys/kernel/random/boot_id")).toBe(bootId);
 });
 
@@ -117,8 +117,8 @@ it("stays off after a stop, even if its host loses power", async () => {
   const survivors = hosts.filter((host) => host !== owner);
   const [witness = ""] = survivors;
   on(witness, "berth stop web1");
-  await expect.poll(() => runsOn(owner), patience).toBe(false);
-  await room.powerCut(owner);
+  await expect.poll(() => runsOn(owner), waitOptions).toBe(false);
+  await machines.powerCut(owner);
   await succeeds(witness, `berth get hosts | grep -E '^${owner} .*(dead|down|lost|unreachable)'`);
   await succeeds(witness, `berth get claims -o json | grep -c '"owner": *"${owner}"' | grep -x 0`);
   expect(survivors.filter(runsOn)).toEqual([]);

@@ -11,7 +11,7 @@ import { withBallast, withLocalDisk } from "../../support/fleet/moving-guests.ts
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 
 let fleet: Fleet;
-const patient = { timeout: 40_000 };
+const waitOptions = { timeout: 40_000 };
 const ports = directPorts(defaultMoveSettings);
 const inRange = (end: string) => `${end} >= :${ports[0]} and ${end} <= :${ports.at(-1)}`;
 
@@ -35,7 +35,7 @@ afterEach(async () => {
   for (const { libvirtd } of fleet.hosts) await libvirtd.run("sh", "-c", "tc qdisc del dev eth0 root; true");
 });
 
-async function ends(guest: string): Promise<[from: FleetHost, to: FleetHost]> {
+async function endpoints(guest: string): Promise<[from: FleetHost, to: FleetHost]> {
   const from = await fleet.knownOwnerOf(guest);
   return [from, fleet.host(from.name === "h1" ? "h2" : "h1")];
 }
@@ -56,16 +56,16 @@ const cutDirect = (from: FleetHost, to: FleetHost) =>
   );
 
 /** Starts a direct migration over a slow link, and resolves once it has reached `phase`. */
-async function underWay(title: string, more = "", phase = "memory") {
-  const [from, to] = await ends("shared");
-  await expect.poll(() => plan(from, to, "shared"), patient).toMatchObject({ transport: "direct" });
+async function startSlowMigration(title: string, more = "", phase = "memory") {
+  const [from, to] = await endpoints("shared");
+  await expect.poll(() => plan(from, to, "shared"), waitOptions).toMatchObject({ transport: "direct" });
   await from.libvirtd.run("tc", ..."qdisc add dev eth0 root tbf rate 24mbit burst 64kb latency 20ms".split(" "));
   const incident = await Incident.begin(fleet, title);
   expect(await berth(from, `move shared --to ${to.name} --no-wait${more}`)).toMatchObject({ code: 0 });
-  await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase, transport: "direct" });
+  await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase, transport: "direct" });
   const staysAtSource = async () => {
-    await expect.poll(() => sockets(from, "-p", "dport"), patient).toEqual([]);
-    await expect.poll(() => from.libvirtd.virsh("domjobinfo", "shared"), patient).toMatch(/None/);
+    await expect.poll(() => sockets(from, "-p", "dport"), waitOptions).toEqual([]);
+    await expect.poll(() => from.libvirtd.virsh("domjobinfo", "shared"), waitOptions).toMatch(/None/);
     await incident.finish({ guests: ["shared"], on: [from.name], mayEnd: [`shared on ${to.name}`], withinMs: 120_000 });
     expect(fleet.diskOf("shared")).toMatchObject({ faults: [], boots: [expect.anything()] });
   };
@@ -73,45 +73,45 @@ async function underWay(title: string, more = "", phase = "memory") {
 }
 
 it("sends memory from QEMU to QEMU", async () => {
-  const { from, to, incident } = await underWay("direct migration");
+  const { from, to, incident } = await startSlowMigration("direct migration");
   const streams = await sockets(from, "-p", "dport");
   expect(streams.length).toBeGreaterThan(0);
   for (const stream of streams) expect(stream).toMatch(new RegExp(`${to.address}:.*qemu`));
   await from.libvirtd.run("tc", "qdisc", "del", "dev", "eth0", "root");
   await incident.finish({ guests: ["shared"], on: [to.name], ended: [`shared on ${from.name}`], withinMs: 120_000 });
-  await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "arrived", transport: "direct" });
+  await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "arrived", transport: "direct" });
   expect(fleet.diskOf("shared")).toMatchObject({ faults: [], boots: [expect.anything()] });
 });
 
 it("listens on the migration address only, and copies a local disk through the relay", async () => {
-  const [from, to] = await ends("local");
+  const [from, to] = await endpoints("local");
   await from.libvirtd.run("tc", ..."qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 20ms".split(" "));
   const moving = berth(from, `move local --to ${to.name}`);
   const listeners = async () => (await sockets(to, "-lp", "sport")).filter((line) => line.includes("qemu"));
-  await expect.poll(listeners, patient).toEqual([expect.stringContaining(` ${to.address}:`)]);
+  await expect.poll(listeners, waitOptions).toEqual([expect.stringContaining(` ${to.address}:`)]);
   await from.libvirtd.run("tc", "qdisc", "del", "dev", "eth0", "root");
   expect(await moving).toMatchObject({ code: 0, stderr: expect.stringContaining("(direct, unencrypted)") });
-  await expect.poll(() => localFiles(to), patient).toEqual(["local.img"]);
+  await expect.poll(() => localFiles(to), waitOptions).toEqual(["local.img"]);
 });
 
 it("keeps the guest at the source when the link is reset", async () => {
-  const { from, to, staysAtSource } = await underWay("direct link reset");
+  const { from, to, staysAtSource } = await startSlowMigration("direct link reset");
   await to.libvirtd.run("ss", "-Ktn", inRange("sport"));
-  await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+  await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "failed" });
   await staysAtSource();
 });
 
 it("closes a stream that hangs on a cut link when the migration is canceled", async () => {
-  const { from, to, staysAtSource } = await underWay("direct link cut, cancelled");
+  const { from, to, staysAtSource } = await startSlowMigration("direct link cut, cancelled");
   await cutDirect(from, to);
-  await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ bytes_per_second: 0 });
+  await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ bytes_per_second: 0 });
   expect(await berth(from, "move shared --cancel")).toMatchObject({ code: 0 });
-  await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+  await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "failed" });
   await staysAtSource();
 });
 
 it("closes the hung stream of a killed agent after its restart", async () => {
-  const { from, to, staysAtSource } = await underWay("direct link cut, agent killed");
+  const { from, to, staysAtSource } = await startSlowMigration("direct link cut, agent killed");
   await cutDirect(from, to);
   from.daemon("agent").signal("SIGKILL");
   await from.daemon("agent").ended;
@@ -120,22 +120,22 @@ it("closes the hung stream of a killed agent after its restart", async () => {
 });
 
 it("completes in post-copy", async () => {
-  const { from, to, incident } = await underWay("direct post-copy", " --post-copy-after 1s", "post-copy");
+  const { from, to, incident } = await startSlowMigration("direct post-copy", " --post-copy-after 1s", "post-copy");
   await from.libvirtd.run("tc", "qdisc", "del", "dev", "eth0", "root");
   await incident.finish({ guests: ["shared"], on: [to.name], ended: [`shared on ${from.name}`], withinMs: 120_000 });
-  await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "arrived" });
+  await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "arrived" });
 });
 
 it("falls back to the relay if the direct ports are blocked, and reports why", async () => {
-  const [from, to] = await ends("shared");
+  const [from, to] = await endpoints("shared");
   await cutDirect(from, to);
   await expect
-    .poll(() => plan(from, to, "shared"), patient)
+    .poll(() => plan(from, to, "shared"), waitOptions)
     .toMatchObject({ how: "live", transport: "relay", reason: expect.stringContaining("berth-direct") });
 });
 
 it("uses the relay to and from a host that has not opted in", async () => {
-  const [owner] = await ends("shared");
+  const [owner] = await endpoints("shared");
   for (const [from, to] of [
     [owner, fleet.host("h3")],
     [fleet.host("h3"), owner],

@@ -10,14 +10,14 @@ import { agentOf, berth } from "../../support/fleet/moving-fleet.ts";
 import { agentGuestFiles, agentGuestXml } from "../../support/linux-guest/agent-guest.ts";
 
 const mac = "52:54:00:00:40:01";
-const card = `<interface type='bridge'><mac address='${mac}'/><source bridge='br40'/><model type='virtio'/><rom enabled='no'/></interface>`;
+const nic = `<interface type='bridge'><mac address='${mac}'/><source bridge='br40'/><model type='virtio'/><rom enabled='no'/></interface>`;
 const within = { timeout: 120_000, interval: 1_000 };
 
 let fleet: Fleet;
 let h1: FleetHost;
 
 const onH1 = (line: string) => h1.libvirtd.run("sh", "-ec", line);
-const said = async (line: string) => JSON.stringify(await berth(fleet.host("h2"), line));
+const outputOf = async (line: string) => JSON.stringify(await berth(fleet.host("h2"), line));
 const addressesOf = async (guest: string) =>
   (await agentOf(fleet.host("h2")).list("guests")).items.find(({ name }) => name === guest)?.addresses;
 const inLinux = (line: string) =>
@@ -33,7 +33,7 @@ beforeAll(async () => {
   const rom = watchdogged.rom();
   cpSync(agentGuestFiles(), join(fleet.storage, "linux"), { recursive: true });
   const guests = [
-    { name: "web", devices: card },
+    { name: "web", devices: nic },
     { name: "hangs", devices: watchdogged.devices, edit: (xml: string) => xml.replace(/(?<='rom'>)[^<]*/, rom) },
     { name: "linux", meta: ["agent_timeout=10"], edit: () => agentGuestXml("linux", join(fleet.storage, "linux")) },
   ].map((guest) => ({ ...guest, host: "h1" }));
@@ -50,21 +50,21 @@ it("shows an address from the ARP table", { timeout: 300_000 }, async () => {
   await expect.poll(() => h1.libvirtd.virsh("domstate", "web"), within).toBe("running");
   await onH1(`ip neighbour replace 192.0.2.40 lladdr ${mac} dev br40 nud stale`);
   await expect.poll(() => addressesOf("web"), within).toEqual(["192.0.2.40"]);
-  expect(await said("get guests -o wide")).toMatch(/AGE +ADDRESSES\\n.*192\.0\.2\.40/);
-  expect(await said("describe guest/web")).toMatch(/Addresses: +192\.0\.2\.40/);
+  expect(await outputOf("get guests -o wide")).toMatch(/AGE +ADDRESSES\\n.*192\.0\.2\.40/);
+  expect(await outputOf("describe guest/web")).toMatch(/Addresses: +192\.0\.2\.40/);
 });
 
 it("reports a loop of watchdog resets", { timeout: 300_000 }, async () => {
-  await expect.poll(() => said("status"), within).toContain("hangs on h1: it was reset by its watchdog");
-  await expect.poll(() => said("events guest/hangs"), within).toContain("GUEST_CRASHED");
+  await expect.poll(() => outputOf("status"), within).toContain("hangs on h1: it was reset by its watchdog");
+  await expect.poll(() => outputOf("events guest/hangs"), within).toContain("GUEST_CRASHED");
 });
 
 it("reports the guest, bridge and NIC while the uplink is down", { timeout: 300_000 }, async () => {
-  expect(await said("status")).not.toContain("uplink");
+  expect(await outputOf("status")).not.toContain("uplink");
   await onH1("ip link set cable down");
-  await expect.poll(() => said("status"), within).toContain("web on h1: bridge br40 has no uplink: nic0 is down");
+  await expect.poll(() => outputOf("status"), within).toContain("web on h1: bridge br40 has no uplink: nic0 is down");
   await onH1("ip link set cable up");
-  await expect.poll(() => said("status"), within).not.toContain("has no uplink");
+  await expect.poll(() => outputOf("status"), within).not.toContain("has no uplink");
 });
 
 it("shows the guest agent's address, and restarts the guest when that agent hangs", { timeout: 600_000 }, async () => {
@@ -72,7 +72,7 @@ it("shows the guest agent's address, and restarts the guest when that agent hang
   await expect.poll(() => addressesOf("linux"), within).toEqual(["192.0.2.41"]);
   const run = await h1.libvirtd.virsh("domid", "linux");
   await inLinux("sleep 1; kill -STOP $PPID");
-  await expect.poll(() => said("events guest/linux"), within).toContain("its guest agent stopped responding");
+  await expect.poll(() => outputOf("events guest/linux"), within).toContain("its guest agent stopped responding");
   await expect.poll(() => h1.libvirtd.virsh("domstate", "linux"), within).toBe("running");
   expect(await h1.libvirtd.virsh("domid", "linux")).not.toBe(run);
   await expect.poll(() => addressesOf("linux"), within).toEqual([]);

@@ -95,9 +95,9 @@ describe("a guest that ran on two hosts before Berth was started", () => {
     await fleet.until("one copy is left", (r) => presentOn(r, "g1").length === 1, { withinMs: 60_000 });
     const record = await fleet.settled(["g1"], { withinMs: 30_000 });
     const since = await fleet.recorder.look(sinceMs);
-    const one = timeToExactlyOne(since, "g1", sinceMs);
+    const exactlyOneMs = timeToExactlyOne(since, "g1", sinceMs);
     console.log(
-      `e2e ${fleet.profile.name} | on two hosts before the agents start: exactly one ${one?.toFixed(0)} ms after the start of the agents`,
+      `e2e ${fleet.profile.name} | on two hosts before the agents start: exactly one ${exactlyOneMs?.toFixed(0)} ms after the start of the agents`,
     );
     expect(executingOn(record, "g1")).toEqual(["h2"]);
     expect(disturbancesOf(since, "g1", sinceMs)).toEqual([]);

@@ -6,7 +6,7 @@ import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";
 
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
-const patient = { timeout: 180_000, interval: 100 };
+const waitOptions = { timeout: 180_000, interval: 100 };
 let fleet: Fleet;
 
 /** The container's init script. It logs timestamps while it executes, tagged with a random id for each run. */
@@ -72,12 +72,12 @@ async function owner(): Promise<FleetHost> {
     const running = up.filter((_, index) => states[index] === "running");
     expect(running).toHaveLength(1);
     return running[0] ?? expect.fail("no host");
-  }, patient);
+  }, waitOptions);
 }
 
 /** Waits for a new run of the container, and checks that no two runs overlapped. */
-async function expectTakeover(runsBefore: number): Promise<void> {
-  await vi.waitFor(() => expect(runs().length).toBeGreaterThan(runsBefore), patient);
+async function expectFailover(runsBefore: number): Promise<void> {
+  await vi.waitFor(() => expect(runs().length).toBeGreaterThan(runsBefore), waitOptions);
   const all = runs();
   const overlaps = all.slice(1).filter(({ firstMs }, index) => firstMs <= (all[index]?.lastMs ?? 0));
   expect(overlaps).toEqual([]);
@@ -108,7 +108,7 @@ describe("a container", () => {
     const first = await owner();
     const before = runs().length;
     await first.powerCut();
-    await expectTakeover(before);
+    await expectFailover(before);
     expect((await owner()).name).not.toBe(first.name);
     await first.boot();
   });
@@ -117,7 +117,7 @@ describe("a container", () => {
     const first = await owner();
     const before = runs().length;
     first.daemon("agent").signal("SIGSTOP");
-    await expectTakeover(before);
+    await expectFailover(before);
     first.daemon("agent").signal("SIGCONT");
     expect((await owner()).name).not.toBe(first.name);
     expect(first.deadManLog()).toContain("DEADLINE_PASSED");

@@ -32,8 +32,8 @@ it("starts a failed host's guest only after the disk_fence command succeeds", as
 
   await lost.powerCut();
   const explained = async () => {
-    const said = await Promise.all(others.map((host) => host.libvirtd.run(launcher, "explain", "db1")));
-    return said.map(({ stdout }) => stdout).join("\n");
+    const outputs = await Promise.all(others.map((host) => host.libvirtd.run(launcher, "explain", "db1")));
+    return outputs.map(({ stdout }) => stdout).join("\n");
   };
   const isExplained = async () => expect(await explained()).toContain("the power switch does not answer");
   await vi.waitFor(isExplained, 60_000);

@@ -43,7 +43,7 @@ const untilRuns = (host: FleetHost, guest: string) =>
   vi.waitFor(async () => expect(await runs(host, guest)).toBe(true), within);
 const viewOf = async (host: FleetHost, name: string) =>
   (await host.snapshot()).claims.guests.find(({ guest }) => guest === name);
-const said = async (host: FleetHost, line: string) => JSON.stringify(await berth(host, line));
+const outputOf = async (host: FleetHost, line: string) => JSON.stringify(await berth(host, line));
 const sh = async (host: FleetHost, line: string) => (await host.libvirtd.run("sh", "-ec", line)).stdout;
 const snapshot = (guest: string) =>
   h1.libvirtd.virsh("snapshot-create-as", guest, "top", "--disk-only", "--no-metadata");
@@ -132,7 +132,7 @@ describe("after its host has lost power", () => {
 
   it("a disposable guest starts from the other host's image, and an event reports that", async () => {
     await untilRuns(h2, "scratch");
-    expect(await said(h2, "events guest/scratch")).toMatch(
+    expect(await outputOf(h2, "events guest/scratch")).toMatch(
       /without the state it last wrote, because its data is disposable/,
     );
   });
@@ -158,8 +158,8 @@ describe("after its host has lost power", () => {
     await berth(h2, "accept-data local --operator ops");
     await untilRuns(h2, "local");
     await expect.poll(() => viewOf(h2, "local")).toMatchObject({ phase: "running" });
-    expect(await said(h2, "audit")).toMatch(/accept other data for local/);
-    expect(await said(h2, "accept-data local --operator ops")).toMatch(/is running on h2/);
+    expect(await outputOf(h2, "audit")).toMatch(/accept other data for local/);
+    expect(await outputOf(h2, "accept-data local --operator ops")).toMatch(/is running on h2/);
   });
 });
 

@@ -26,15 +26,15 @@ const guests = [
   { name: "sole", host: "h2", disk: "unlocked" },
 ] as const;
 const image = "/var/lib/libvirt/images/wired.img";
-const cable = "<interface type='network'><source network='lan'/></interface>";
+const nic = "<interface type='network'><source network='lan'/></interface>";
 const disk = `<disk type='file'><driver type='raw'/><source file='${image}'/><target dev='vda'/></disk>`;
 /** A guest on a network. Each host has its own copy of its disk image. */
-const wired = { name: "wired", host: "store", devices: `${cable}${disk}`, meta: ["data=disposable"] };
+const wired = { name: "wired", host: "store", devices: `${nic}${disk}`, meta: ["data=disposable"] };
 
 let fleet: Fleet;
 let hung: FleetHost;
-let there: readonly string[];
-let minute: Incident;
+let guestsOnHung: readonly string[];
+let hangIncident: Incident;
 
 beforeAll(async () => {
   const prepare = (hosts: readonly FleetHost[]) => {
@@ -48,10 +48,10 @@ beforeAll(async () => {
   // convergence run.
   fleet = await Fleet.start({ guests, later: ["wired"], config: ["pass_period: 2"], prepare });
   hung = await fleet.ownerOf("pair");
-  there = await guestsOn(fleet, hung.name);
-  minute = await Incident.begin(fleet, `agent of ${hung.name} SIGSTOP for a minute`);
+  guestsOnHung = await guestsOn(fleet, hung.name);
+  hangIncident = await Incident.begin(fleet, `agent of ${hung.name} SIGSTOP for a minute`);
   hung.daemon("agent").signal("SIGSTOP");
-  minute.fault();
+  hangIncident.fault();
 });
 
 afterAll(async () => {
@@ -116,8 +116,8 @@ it("a guest stays on exactly one host while its dead-man is stopped, and the sta
   const incident = await Incident.begin(fleet, `dead-man of ${owner.name} SIGSTOP`, ["wired"]);
   owner.daemon("dead-man").signal("SIGSTOP");
   incident.fault();
-  const isSaid = async () => /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
-  await fleet.until("the status says so", isSaid, { withinMs: 20_000 });
+  const isReported = async () => /dead-man.*(silent|no sign|not responding)/.test((await owner.snapshot()).degraded.join());
+  await fleet.until("the status says so", isReported, { withinMs: 20_000 });
   await fleet.pass(grantMs(fleet.profile) + 2_000);
   owner.daemon("dead-man").signal("SIGCONT");
   await incident.finish({ guests: ["wired"], withinMs: 40_000 });
@@ -162,9 +162,9 @@ it("a guest promised as deleted is stopped and undefined, its disk is kept, and 
 });
 
 it("each guest is on exactly one host after the agent resumes a minute later", async () => {
-  await fleet.pass(minute.sinceMs + hangsForMs - nowMs());
+  await fleet.pass(hangIncident.sinceMs + hangsForMs - nowMs());
   hung.daemon("agent").signal("SIGCONT");
-  minute.fault();
+  hangIncident.fault();
   const mayEnd = othersThan(hung).map((name) => `wired on ${name}`);
-  await minute.finish({ guests: guests.map(({ name }) => name), ended: there, mayEnd, withinMs: 40_000 });
+  await hangIncident.finish({ guests: guests.map(({ name }) => name), ended: guestsOnHung, mayEnd, withinMs: 40_000 });
 });

@@ -17,7 +17,7 @@ import { releasedCheckout as old } from "../../support/released-checkout.ts";
 const thisCheckout = fileURLToPath(new URL("../../..", import.meta.url));
 const hosts = ["h1", "h2", "h3"] as const;
 const guests = ["web1", "web2", "web3"];
-const patient = { timeout: 180_000, interval: 500 };
+const waitOptions = { timeout: 180_000, interval: 500 };
 const directory = mkdtempSync(join(tmpdir(), "berth-mixed-"));
 const running = new Map<string, ChildProcess[]>();
 /** The checkout that each host runs. */
@@ -32,10 +32,10 @@ const stateDir = (host: string) => join(directory, host);
 const configFile = (host: string) => join(directory, `${host}.yaml`);
 
 /** Runs `berth` from the host's release and returns its standard output. */
-function berth(host: string, ...words: readonly string[]): string {
+function berth(host: string, ...args: readonly string[]): string {
   const command = join(releases.get(host) ?? "", "packages/cli/bin/berth.js");
-  const { status, stdout, stderr } = spawnSync(command, [...words, "--config", configFile(host)], { encoding: "utf8" });
-  if (status !== 0) throw new Error(`${host}: berth ${words.join(" ")}: ended with ${status}\n${stderr}`);
+  const { status, stdout, stderr } = spawnSync(command, [...args, "--config", configFile(host)], { encoding: "utf8" });
+  if (status !== 0) throw new Error(`${host}: berth ${args.join(" ")}: ended with ${status}\n${stderr}`);
   return stdout;
 }
 
@@ -43,8 +43,8 @@ function start(host: string, checkout: string): void {
   releases.set(host, checkout);
   const log = openSync(join(directory, `${host}.log`), "a");
   const roles = ["dead-man", "agent"].map((role) => {
-    const words = [join(checkout, "packages/cli/bin/berth.js"), role, "--config", configFile(host)];
-    return spawn("setpriv", ["--pdeathsig", "KILL", "--", ...words], { stdio: ["ignore", log, log] });
+    const args = [join(checkout, "packages/cli/bin/berth.js"), role, "--config", configFile(host)];
+    return spawn("setpriv", ["--pdeathsig", "KILL", "--", ...args], { stdio: ["ignore", log, log] });
   });
   running.set(host, roles);
 }
@@ -61,7 +61,7 @@ async function stop(host: string): Promise<void> {
 }
 
 /** Returns the host of each running guest as reported by `seenBy`. Empty while that agent does not respond. */
-function places(seenBy: string): ReadonlyMap<string, string> {
+function guestHosts(seenBy: string): ReadonlyMap<string, string> {
   try {
     const { items } = JSON.parse(berth(seenBy, "get", "guests", "-o", "json")) as {
       items: { name: string; state: string; host: string | null }[];
@@ -73,7 +73,7 @@ function places(seenBy: string): ReadonlyMap<string, string> {
 }
 
 const allRun = async () => {
-  for (const host of hosts) await expect.poll(() => [...places(host).keys()].sort(), patient).toEqual(guests);
+  for (const host of hosts) await expect.poll(() => [...guestHosts(host).keys()].sort(), waitOptions).toEqual(guests);
 };
 
 /** Returns the longest time in milliseconds for which a guest ran on two hosts. */
@@ -89,8 +89,8 @@ function overlapMs(): number {
  * Tests holds after `host` was upgraded. With one upgraded host, no majority supports holds. With two, the third must
  * be excluded with `--without`, and must receive no message that it cannot parse.
  */
-async function holdBesideReleased(host: string): Promise<void> {
-  const hold = (...words: string[]) => berth(host, "hold", ...words);
+async function checkHolds(host: string): Promise<void> {
+  const hold = (...args: string[]) => berth(host, "hold", ...args);
   if (host === "h1")
     return expect(() => hold("--for", "1h")).toThrow(/ended with 6\n.*no quorum.*h2 does not support holds/);
   if (host === "h2")
@@ -102,7 +102,7 @@ async function holdBesideReleased(host: string): Promise<void> {
 }
 
 /** Tests commands that the old release lacks, with h1 upgraded and web1 running on h2, which is not. */
-function guestCommandsBesideReleased(): void {
+function checkUnsupportedCommands(): void {
   expect(() => berth("h1", "stop", "web1")).toThrow(/ended with 6\n.*the release on h2.* does not support stops/);
   for (const line of ["reboot web1", "console web1", "cordon h2 --anyway"])
     expect(() => berth("h1", ...line.split(" "))).toThrow(/ended with 1\n.* h2 is too old/);
@@ -122,21 +122,21 @@ it("upgrades a fleet from the released version host by host, moves guests in bot
     writeFileSync(configFile(host), JSON.stringify({ ...config, pass_period: 5, shutdown_timeout: 2 }));
   }
   const [first, ...others] = addresses;
-  const place = ([host, address]: readonly [string, string]) => ["--host", host, "--listen", address];
-  const founding = ["fleet", "init", "--profile", "standard", "--tokens", "2", ...place(first ?? ["", ""])];
-  const tokens = berth("h1", ...founding)
+  const hostArgs = ([host, address]: readonly [string, string]) => ["--host", host, "--listen", address];
+  const initArgs = ["fleet", "init", "--profile", "standard", "--tokens", "2", ...hostArgs(first ?? ["", ""])];
+  const tokens = berth("h1", ...initArgs)
     .trim()
     .split("\n");
   start("h1", old);
   for (const [index, other] of others.entries()) {
-    berth(other[0], "fleet", "join", tokens[index] ?? "", ...place(other));
+    berth(other[0], "fleet", "join", tokens[index] ?? "", ...hostArgs(other));
     start(other[0], old);
   }
   await allRun();
   // Wait until all three hosts vote. While h1 is the only voter, no guest can be claimed just after its restart.
   for (const host of hosts) {
     const events = () => readFileSync(join(stateDir(host), "events.jsonl"), "utf8");
-    await expect.poll(events, patient).toMatch(/with 3 voters[\s\S]*VOTER_ACTIVATED/);
+    await expect.poll(events, waitOptions).toMatch(/with 3 voters[\s\S]*VOTER_ACTIVATED/);
   }
 
   for (const host of hosts) {
@@ -149,15 +149,15 @@ it("upgrades a fleet from the released version host by host, moves guests in bot
       ["web1", next],
       ["web1", host],
     ] as const) {
-      if (to === "h1" && host === "h1") guestCommandsBesideReleased();
-      if (places(host).get(guest) === to) continue;
-      const isLive = [places(host).get(guest) ?? "", to].every((end) => releases.get(end) === thisCheckout);
+      if (to === "h1" && host === "h1") checkUnsupportedCommands();
+      if (guestHosts(host).get(guest) === to) continue;
+      const isLive = [guestHosts(host).get(guest) ?? "", to].every((end) => releases.get(end) === thisCheckout);
       const move = (...more: string[]) => berth(host, "move", guest, "--to", to, ...more);
-      await expect.poll(() => move("--dry-run"), patient).toMatch(isLive ? / live +64MiB/ : / boot .* upgrade Berth/);
+      await expect.poll(() => move("--dry-run"), waitOptions).toMatch(isLive ? / live +64MiB/ : / boot .* upgrade Berth/);
       move("--boot", "--timeout", "2m");
-      await expect.poll(() => places(host).get(guest), patient).toBe(to);
+      await expect.poll(() => guestHosts(host).get(guest), waitOptions).toBe(to);
     }
-    await holdBesideReleased(host);
+    await checkHolds(host);
     const versions = berth(host, "get", "hosts", "-o", "json").match(/"release": "[^"]*"/g) ?? [];
     expect(versions.length).toBe(hosts.length);
   }

@@ -29,7 +29,7 @@ function othersThan(host: FleetHost): readonly string[] {
 }
 
 /** Waits until each guest executes only on a host other than `from`. */
-async function taken(guests: readonly string[], from: FleetHost): Promise<void> {
+async function waitForFailover(guests: readonly string[], from: FleetHost): Promise<void> {
   await fleet.until(
     `${guests.join(", ")} elsewhere than on ${from.name}`,
     (record) => guests.every((guest) => othersThan(from).includes(executingOn(record, guest).join())),
@@ -48,12 +48,12 @@ describe("a guest has exactly one copy", () => {
     "when its host is %s: the guest pauses and fails over, and the paused copy is destroyed after the heal",
     async (how, cuts) => {
       const owner = await fleet.ownerOf("pair");
-      const there = await guestsOn(fleet, owner.name);
+      const guestsOnOwner = await guestsOn(fleet, owner.name);
       const incident = await Incident.begin(fleet, `${owner.name} ${how}`);
       incident.fault(await fleet.cut(cuts(owner.name, othersThan(owner))));
-      await taken(namesOf(there), owner);
+      await waitForFailover(namesOf(guestsOnOwner), owner);
       await fleet.heal();
-      await incident.finish({ ended: there, withinMs: 40_000 });
+      await incident.finish({ ended: guestsOnOwner, withinMs: 40_000 });
     },
   );
 
@@ -107,8 +107,8 @@ describe("a guest in gossip mode", () => {
     const first = await fleet.ownerOf("twin");
     const incident = await Incident.begin(fleet, `twin in gossip mode, ${first.name} cut off`);
     await fleet.partition([first.name], othersThan(first));
-    const isTwice = (record: RunRecord) => executingOn(record, "twin").length === 2;
-    const twice = await fleet.until("each side executes twin", isTwice, { withinMs: 60_000 });
+    const runsTwice = (record: RunRecord) => executingOn(record, "twin").length === 2;
+    const twice = await fleet.until("each side executes twin", runsTwice, { withinMs: 60_000 });
     const [second = ""] = executingOn(twice, "twin").filter((host) => host !== first.name);
     const healMs = await fleet.heal();
     incident.fault(healMs);

@@ -21,7 +21,7 @@ let h1: FleetHost;
 const provide = (host: FleetHost) =>
   host.libvirtd.run("sh", "-ec", `ip link add br40 up type bridge; truncate -s 1M ${iso}`);
 const runs = async (host: FleetHost) => (await host.libvirtd.virsh("list", "--name")).trim().split("\n").sort();
-const said = async (line: string) => JSON.stringify(await berth(h1, line));
+const outputOf = async (line: string) => JSON.stringify(await berth(h1, line));
 const failoverOf = async (guest: string) =>
   (await agentOf(h1).list("guests")).items.find(({ name }) => name === guest)?.failover;
 
@@ -42,9 +42,9 @@ it("reports in advance what other hosts lack for a failover", async () => {
     const obstacle = { why: expect.stringContaining(lack) };
     await expect.poll(async () => (await failoverOf(guest))?.obstacles, within).toMatchObject([obstacle, obstacle]);
   }
-  expect(await said("get guests -o wide")).toMatch(/none \(on h2, h3: medium \S+tools.iso is missing; .* br40\)/);
-  expect(await said("plan --without h1")).toMatch(/the data is on h1.*tools.iso.*br40/);
-  expect(await said("status")).toContain("no_failover");
+  expect(await outputOf("get guests -o wide")).toMatch(/none \(on h2, h3: medium \S+tools.iso is missing; .* br40\)/);
+  expect(await outputOf("plan --without h1")).toMatch(/the data is on h1.*tools.iso.*br40/);
+  expect(await outputOf("status")).toContain("no_failover");
 });
 
 it("refuses to drain, move or release a guest that no other host can start", async () => {

@@ -42,8 +42,8 @@ describe("placement by class", () => {
     expect(["h1", "h2"]).toContain(executingOn(record, "pair")[0]);
     expect(presentOn(record, "nowhere")).toEqual([]);
     expect(overlapMs(record.spans)).toBe(0);
-    const places = promised.map((guest) => `${guest} on ${executingOn(record, guest)}`);
-    console.log(`e2e ${fleet.profile.name} | start: overlap 0 ms; ${places.join(", ")}, nowhere on none`);
+    const locations = promised.map((guest) => `${guest} on ${executingOn(record, guest)}`);
+    console.log(`e2e ${fleet.profile.name} | start: overlap 0 ms; ${locations.join(", ")}, nowhere on none`);
   });
 });
 
@@ -76,8 +76,8 @@ describe("a guest stays on exactly one host", () => {
 
   it("when its agent is killed and stays down", async () => {
     const owner = await fleet.ownerOf("pair");
-    const there = await guestsOn(fleet, owner.name);
-    const names = there.map((text) => text.split(" ")[0] ?? "").filter((guest) => guest !== "lone");
+    const guestsOnOwner = await guestsOn(fleet, owner.name);
+    const names = guestsOnOwner.map((text) => text.split(" ")[0] ?? "").filter((guest) => guest !== "lone");
     const incident = await Incident.begin(fleet, `agent of ${owner.name} killed, away`, promised);
     await owner.daemon("agent").kill();
     incident.fault();
@@ -87,12 +87,12 @@ describe("a guest stays on exactly one host", () => {
       { withinMs: 30_000 },
     );
     await owner.start("agent");
-    await incident.finish({ guests: promised, ended: there, withinMs: 40_000 });
+    await incident.finish({ guests: promised, ended: guestsOnOwner, withinMs: 40_000 });
   });
 
   it("when its QEMU is frozen and its agent is stopped: the dead-man kills the QEMU without waiting for it", async () => {
     const owner = await fleet.ownerOf("pair");
-    const there = await guestsOn(fleet, owner.name);
+    const guestsOnOwner = await guestsOn(fleet, owner.name);
     const incident = await Incident.begin(fleet, `QEMU of pair frozen, agent of ${owner.name} SIGSTOP`, promised);
     await owner.signalGuest("pair", "STOP");
     owner.daemon("agent").signal("SIGSTOP");
@@ -104,7 +104,7 @@ describe("a guest stays on exactly one host", () => {
       { withinMs: 30_000 },
     );
     owner.daemon("agent").signal("SIGCONT");
-    await incident.finish({ guests: promised, ended: there, withinMs: 40_000 });
+    await incident.finish({ guests: promised, ended: guestsOnOwner, withinMs: 40_000 });
   });
 });
 
@@ -112,7 +112,7 @@ describe("agent and dead-man both stopped, with no watchdog device", () => {
   it("cause a split brain until they resume, a risk that the status reports in advance", async () => {
     const owner = await fleet.ownerOf("pair");
     expect((await degradedOn(owner)).join("; ")).toMatch(/watchdog/);
-    const there = await guestsOn(fleet, owner.name);
+    const guestsOnOwner = await guestsOn(fleet, owner.name);
     const incident = await Incident.begin(fleet, `agent and dead-man of ${owner.name} SIGSTOP`, promised);
     owner.daemon("dead-man").signal("SIGSTOP");
     owner.daemon("agent").signal("SIGSTOP");
@@ -125,7 +125,7 @@ describe("agent and dead-man both stopped, with no watchdog device", () => {
     owner.daemon("agent").signal("SIGCONT");
     const { overlapMs: overlap } = await incident.finish({
       guests: promised,
-      ended: there,
+      ended: guestsOnOwner,
       overlapMaxMs: 20_000,
       withinMs: 40_000,
     });

@@ -67,7 +67,7 @@ export class GuestFirmware {
 
   #setVariable(name: string, value: Buffer): void {
     const nonVolatileAndVisible = 7;
-    this.#run(`${writeAtOnce(Buffer.concat([le(4, nonVolatileAndVisible), value]))} > ${variablePath(name)}`);
+    this.#run(`${singleWrite(Buffer.concat([le(4, nonVolatileAndVisible), value]))} > ${variablePath(name)}`);
   }
 
   /** Sends a TPM command, authorized by the owner's empty password (TPM 2.0 Library, part 3). */
@@ -77,7 +77,7 @@ export class GuestFirmware {
     const body = Buffer.concat([...words, password, ...parameters]);
     const command = Buffer.concat([be(2, 0x8002), be(4, 6 + body.length), body]);
     const response = this.#run(
-      `exec 3<> /dev/tpm0; ${writeAtOnce(command)} >&3; dd bs=4096 count=1 status=none <&3 | xxd -p`,
+      `exec 3<> /dev/tpm0; ${singleWrite(command)} >&3; dd bs=4096 count=1 status=none <&3 | xxd -p`,
     );
     const error = response.readUInt32BE(6);
     if (error !== 0 && error !== toleratedError)
@@ -91,16 +91,16 @@ export class GuestFirmware {
    */
   #run(command: string): Buffer {
     const id = randomUUID().slice(0, 8);
-    const answer = this.#host.must(`exec 3<> "$(virsh ttyconsole ${this.#guest})"; echo '${id} ${command}' >&3
+    const response = this.#host.must(`exec 3<> "$(virsh ttyconsole ${this.#guest})"; echo '${id} ${command}' >&3
       timeout --foreground 120 grep -a -m 1 'answer ${id} ' <&3`);
-    const [, hex] = /\[answer \w+ 0 ([0-9a-f]*)\]/.exec(answer) ?? [];
-    if (hex === undefined) throw new Error(`${command} failed in ${this.#guest}: ${answer}`);
+    const [, hex] = /\[answer \w+ 0 ([0-9a-f]*)\]/.exec(response) ?? [];
+    if (hex === undefined) throw new Error(`${command} failed in ${this.#guest}: ${response}`);
     return Buffer.from(hex, "hex");
   }
 }
 
 /** efivarfs and the TPM device accept a message only in a single write. */
-function writeAtOnce(bytes: Buffer): string {
+function singleWrite(bytes: Buffer): string {
   return `echo ${bytes.toString("hex")} | xxd -r -p > /run/message; dd if=/run/message bs=4096 status=none`;
 }
 

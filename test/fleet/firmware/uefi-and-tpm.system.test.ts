@@ -18,25 +18,25 @@ const hosts = ["h1", "h2"] as const;
 const members = [...hosts, "nas"];
 const [base, overlay] = ["/srv/guests/db1.qcow2", "/srv/guests/db1.backup"];
 /** Long enough for an emulated UEFI boot on a busy machine. */
-const patience = { timeout: 400_000, interval: 1_000 };
+const waitOptions = { timeout: 400_000, interval: 1_000 };
 /** Prefix of every label, so that one search finds any version of the firmware state. */
 const secret = randomBytes(8).toString("hex");
 
-const room = new MachineRoom();
+const machines = new MachineRoom();
 /** The boots that are expected to have written to the disk, in order. */
 const boots: (string | undefined)[] = [];
 let newestLabel = "";
-let obstacle: string | undefined;
+let skipReason: string | undefined;
 
-const on = (host: string, command: string) => room.host(host).must(command);
-const outside = (path: string) => join(room.host("nas").share, path.replace("/srv/", ""));
-const consoleOn = (host: string) => parseConsole(room.host(host).run(`cat ${consoleLogOf("db1")}`).output);
-const firmwareOn = (host: string) => new GuestFirmware(room.host(host), "db1");
+const on = (host: string, command: string) => machines.host(host).must(command);
+const outside = (path: string) => join(machines.host("nas").share, path.replace("/srv/", ""));
+const consoleOn = (host: string) => parseConsole(machines.host(host).run(`cat ${consoleLogOf("db1")}`).output);
+const firmwareOn = (host: string) => new GuestFirmware(machines.host(host), "db1");
 
 /** Waits until db1 has synced ten more records on this host, and returns the id of the boot that wrote the last one. */
 async function writesOn(host: string): Promise<string | undefined> {
   const wanted = consoleOn(host).synced.length + 10;
-  await expect.poll(() => consoleOn(host).synced.length, patience).toBeGreaterThanOrEqual(wanted);
+  await expect.poll(() => consoleOn(host).synced.length, waitOptions).toBeGreaterThanOrEqual(wanted);
   return consoleOn(host).synced.at(-1)?.boot;
 }
 
@@ -50,7 +50,7 @@ function expectNewestFirmwareOn(host: string): void {
 }
 
 async function expectBootFromNewestStateOn(host: string): Promise<void> {
-  await vi.waitFor(async () => expect(boots).not.toContain(await writesOn(host)), patience);
+  await vi.waitFor(async () => expect(boots).not.toContain(await writesOn(host)), waitOptions);
   boots.push(consoleOn(host).synced.at(-1)?.boot);
   expectNewestFirmwareOn(host);
   expect(firmwareOn(host).hasBootedFromEntry()).toBe(true);
@@ -78,11 +78,11 @@ const stateDirectory = "find /var/lib/berth -ignore_readdir_race -type f ! -name
  * lose the change.
  */
 async function replicatedTo(host: string): Promise<void> {
-  await expect.poll(() => firmwareIn(host, stateDirectory, newestLabel), patience).toEqual(["nvram", "tpm"]);
+  await expect.poll(() => firmwareIn(host, stateDirectory, newestLabel), waitOptions).toEqual(["nvram", "tpm"]);
 }
 
 beforeAll(async () => {
-  await room.open(members);
+  await machines.open(members);
   on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
   // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
   for (const host of hosts) on(host, "echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf; systemctl restart libvirtd");
@@ -93,22 +93,22 @@ beforeAll(async () => {
 }, 900_000);
 
 beforeEach(({ skip }) => {
-  if (obstacle !== undefined) skip(obstacle);
+  if (skipReason !== undefined) skip(skipReason);
 });
 
 /** Declares a test that later tests depend on. If it fails, they are skipped. */
 function step(title: string, run: () => Promise<void>): void {
   it(title, async ({ onTestFailed }) => {
     onTestFailed(() => {
-      obstacle = `"${title}" failed`;
+      skipReason = `"${title}" failed`;
       const report = `berth explain guest/db1; journalctl -u 'berth-*' -n 40; tail ${consoleLogOf("db1")}`;
-      for (const host of hosts) console.log(room.host(host).run(report).output);
+      for (const host of hosts) console.log(machines.host(host).run(report).output);
     });
     await run();
   });
 }
 
-afterAll(() => room.close());
+afterAll(() => machines.close());
 
 step("replicates the firmware state of a running guest that the fleet adopts", async () => {
   boots.push(await writesOn("h1"));
@@ -120,7 +120,7 @@ step("replicates the firmware state of a running guest that the fleet adopts", a
   on("h1", "berth fleet init --fleet shop --tokens 2 2> /dev/null > /srv/guests/tokens");
   on("h2", "BERTH_TOKEN=$(sed -n 1p /srv/guests/tokens) berth fleet join");
   on("nas", "BERTH_TOKEN=$(sed -n 2p /srv/guests/tokens) berth witness");
-  await expect.poll(() => on("h1", "berth fleet members").match(/^\S+ +voter +yes/gm), patience).toHaveLength(3);
+  await expect.poll(() => on("h1", "berth fleet members").match(/^\S+ +voter +yes/gm), waitOptions).toHaveLength(3);
   on("h1", "berth policy push /root/site.cf --wait");
   await replicatedTo("h2");
   expect(await writesOn("h1")).toBe(boots[0]);
@@ -132,13 +132,13 @@ step("fails over after a snapshot and a power cut, to a host that has never run 
   await writesOn("h1");
   await replicatedTo("h2");
   expect(on("h2", "find /var/lib/libvirt/qemu/nvram /var/lib/libvirt/swtpm -mindepth 1")).toBe("");
-  await room.powerCut("h1");
+  await machines.powerCut("h1");
   await expectBootFromNewestStateOn("h2");
 });
 
 step("keeps newer firmware state when the old host returns with its older copies", async () => {
   changeFirmwareOn("h2", "on h2");
-  await room.powerOn("h1");
+  await machines.powerOn("h1");
   const copies = "cat /var/lib/libvirt/qemu/nvram/db1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/*.permall";
   expect(firmwareIn("h1", copies, `${secret} after snapshot`)).toEqual(["nvram", "tpm"]);
   await replicatedTo("h1");
@@ -147,7 +147,7 @@ step("keeps newer firmware state when the old host returns with its older copies
 });
 
 step("live-migrates back to the original host", async () => {
-  await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), patience);
+  await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), waitOptions);
   expect(on("h1", "berth move db1 --to h1")).toContain("live to h1");
   expect(await writesOn("h1")).toBe(boots.at(-1));
   expectNewestFirmwareOn("h1");
@@ -161,15 +161,15 @@ step("reboots on the original host with the newest firmware state", async () => 
 step("fails over with the newest firmware state to a host that has older copies", async () => {
   changeFirmwareOn("h1", "back on h1");
   await replicatedTo("h2");
-  await room.powerCut("h1");
+  await machines.powerCut("h1");
   await expectBootFromNewestStateOn("h2");
 });
 
 step("shuts down cleanly under a hold", async () => {
-  await room.powerOn("h1");
-  await vi.waitFor(() => on("h2", "berth hold guest/db1 --for 1h"), patience);
+  await machines.powerOn("h1");
+  await vi.waitFor(() => on("h2", "berth hold guest/db1 --for 1h"), waitOptions);
   on("h2", "virsh shutdown db1");
-  await expect.poll(() => on("h2", "virsh domstate db1 --reason"), patience).toContain("shut off (shutdown)");
+  await expect.poll(() => on("h2", "virsh domstate db1 --reason"), waitOptions).toContain("shut off (shutdown)");
 });
 
 it("has every synced write on a clean file system", () => {

@@ -33,7 +33,7 @@ beforeAll(async () => {
 
 afterAll(() => fleet?.stop());
 
-async function goesOnAnswering(answers: readonly number[]): Promise<void> {
+async function expectResponses(answers: readonly number[]): Promise<void> {
   const last = answers.at(-1) ?? 0;
   await expect.poll(() => answers.at(-1) ?? 0).toBeGreaterThan(last + 2);
   expect(answers).toEqual(answers.toSorted((a, b) => a - b));
@@ -43,7 +43,7 @@ describe("a live-migrated guest", () => {
   it("keeps writing to its shared disk and responding when a third host requests the migration", async () => {
     const [from, to, third] = await route(fleet, "shared");
     const answers = await answersAt(third, 1);
-    await goesOnAnswering(answers);
+    await expectResponses(answers);
     const incident = await Incident.begin(fleet, "live move, shared disk");
     const { code, stdout, stderr } = await berth(third, `move shared --to ${to.name} --bandwidth 4 --progress json`);
     expect([code, stderr]).toEqual([0, expect.stringMatching(/shared +h1 +h2 +live +16MiB of memory/)]);
@@ -53,7 +53,7 @@ describe("a live-migrated guest", () => {
       .map((line) => JSON.parse(line));
     expect(lines.some(({ phase, left_seconds }) => phase === "memory" && left_seconds > 0)).toBe(true);
     await incident.finish({ guests: ["shared"], on: [to.name], ended: [`shared on ${from.name}`] });
-    await goesOnAnswering(answers);
+    await expectResponses(answers);
     expect(fleet.diskOf("shared")).toEqual(oneBoot);
     await expect.poll(async () => (await to.libvirtd.run("ss", "-ltn")).stdout).not.toContain(":7949");
   });
@@ -78,18 +78,18 @@ describe("a live-migrated guest", () => {
   it("gets a copy of its local disk at the destination, and the source disk is kept under another name", async () => {
     const [from, to, third] = await route(fleet, "local");
     const answers = await answersAt(third, 2);
-    await goesOnAnswering(answers);
+    await expectResponses(answers);
     const incident = await Incident.begin(fleet, "live move, local disk");
-    const said = await berth(from, `move local --to ${to.name}`);
-    expect(said).toMatchObject({ code: 0, stderr: expect.stringContaining(`rm ${localFolder}/${localFiles(from)}`) });
+    const result = await berth(from, `move local --to ${to.name}`);
+    expect(result).toMatchObject({ code: 0, stderr: expect.stringContaining(`rm ${localFolder}/${localFiles(from)}`) });
     await incident.finish({ guests: ["local"], on: [to.name], ended: [`local on ${from.name}`] });
-    await goesOnAnswering(answers);
+    await expectResponses(answers);
     expect(localFiles(from)).toEqual([expect.stringMatching(/^local\.img\.stale-/)]);
     await expect.poll(() => localFiles(to)).toEqual(["local.img"]);
-    const told = answers.at(-1) ?? 0;
+    const lastReported = answers.at(-1) ?? 0;
     const disk = readDisk(to.disk(`${localFolder}/local.img`));
     expect(disk).toEqual(oneBoot);
-    expect(disk.boots[0]?.last).toBeGreaterThanOrEqual(told - 1);
+    expect(disk.boots[0]?.last).toBeGreaterThanOrEqual(lastReported - 1);
   });
 
   it("has its claim transferred to the destination after `virsh migrate`", async () => {

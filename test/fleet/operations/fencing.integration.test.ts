@@ -30,14 +30,14 @@ async function apiOf(fleet: DaemonFleet, host: string) {
 }
 
 async function fleetWithGuestOnH2() {
-  const typing = await typingFleet({ guests: [builtGuest("web", { extra: { meta: '{ "prefer=h2" }' } })] });
-  const { fleet, calm, berth } = typing;
+  const cli = await typingFleet({ guests: [builtGuest("web", { extra: { meta: '{ "prefer=h2" }' } })] });
+  const { fleet, calm, berth } = cli;
   if ((await calm()).get("web") !== "h2") {
     await berth("h1", "release web --to h2 --wait");
     await calm();
   }
   const audited = () => readAudit(fleet.host("h1").config.stateDir).map(({ act }) => act);
-  return { ...typing, ...(await apiOf(fleet, "h1")), audited };
+  return { ...cli, ...(await apiOf(fleet, "h1")), audited };
 }
 
 it("refuses every way of fencing a reachable host, audits the refusals, and leaves its guest running", async () => {

@@ -7,7 +7,7 @@ import { guestsPolicy, hostNames } from "../../../packages/cli/src/simulation/si
 import type { SimulationStatus } from "../../../packages/cli/src/simulation/simulation-status.ts";
 
 /** Allows for a busy machine. The waits usually take seconds. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 export interface LiveFleet {
   socketOf(host: string): string;
@@ -33,7 +33,7 @@ export async function startLiveFleet(guests: number): Promise<LiveFleet> {
   };
   const simulation = await Simulation.up(plan);
   const allRun = async () => {
-    await simulation.until("each guest runs on one host", (now) => everyGuestOnce(now, guests), patienceMs);
+    await simulation.until("each guest runs on one host", (now) => everyGuestOnce(now, guests), timeoutMs);
   };
   await allRun();
   return {
@@ -49,7 +49,7 @@ export async function startLiveFleet(guests: number): Promise<LiveFleet> {
       const others = now.hosts.filter(({ name }) => name !== spared).map(({ name }) => name);
       const load = (host: string) => now.guests.filter(({ states }) => states[host] === "running").length;
       const [victim = ""] = others.sort((a, b) => load(b) - load(a));
-      await simulation.answer({ kind: "kill", host: victim, what: "power" });
+      await simulation.handle({ kind: "kill", host: victim, what: "power" });
       return victim;
     },
     down: async () => {
@@ -60,6 +60,6 @@ export async function startLiveFleet(guests: number): Promise<LiveFleet> {
 }
 
 function everyGuestOnce({ guests }: SimulationStatus, count: number): boolean {
-  const places = guests.map(({ states }) => Object.values(states).filter((state) => state === "running").length);
-  return places.length === count && places.every((running) => running === 1);
+  const copyCounts = guests.map(({ states }) => Object.values(states).filter((state) => state === "running").length);
+  return copyCounts.length === count && copyCounts.every((running) => running === 1);
 }

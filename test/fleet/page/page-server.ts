@@ -12,14 +12,14 @@ export interface PageServer {
 
 /** @param socketPath returns the agent's socket; called for each request */
 export async function servePage(socketPath: () => string): Promise<PageServer> {
-  const server = createServer((asked, answer) => {
-    const { method, url: path } = asked;
-    const passed = request({ socketPath: socketPath(), method, path, agent: false }, (response) => {
-      answer.writeHead(response.statusCode ?? 502, response.headers);
-      response.pipe(answer);
+  const server = createServer((incoming, reply) => {
+    const { method, url: path } = incoming;
+    const forwarded = request({ socketPath: socketPath(), method, path, agent: false }, (response) => {
+      reply.writeHead(response.statusCode ?? 502, response.headers);
+      response.pipe(reply);
     });
-    passed.on("error", () => answer.destroy());
-    passed.end();
+    forwarded.on("error", () => reply.destroy());
+    forwarded.end();
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   return {

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApi } from "@berth/agent/api/start-api";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { fakeAgent, keptLog } from "../../../packages/agent/test/api/fake-agent.ts";
-import { buildSnapshot, guestWord, type Moment } from "../../../packages/agent/test/api/snapshot-builder.ts";
+import { fakeAgent, recordingLog } from "../../../packages/agent/test/api/fake-agent.ts";
+import { buildSnapshot, guestAdvertEntry, type FleetLayout } from "../../../packages/agent/test/api/snapshot-builder.ts";
 import { Browser } from "../../support/browser/browser.ts";
 import { startLiveFleet } from "./live-fleet.ts";
 import { servePage } from "./page-server.ts";
@@ -24,13 +24,13 @@ beforeEach(async () => {
  * Opens the page of a fake agent in the given fleet state. Later changes to the returned state appear at the next
  * request.
  */
-async function show(moment: Moment): Promise<{ readonly url: string; moment: Moment }> {
-  const shown = { moment, url: "" };
+async function show(moment: FleetLayout): Promise<{ readonly url: string; moment: FleetLayout }> {
+  const page = { moment, url: "" };
   const directory = mkdtempSync(join(tmpdir(), "berth-page-"));
   const socketPath = join(directory, "agent.sock");
-  const agent = fakeAgent(() => buildSnapshot(shown.moment));
+  const agent = fakeAgent(() => buildSnapshot(page.moment));
   const config = { socketPath, socketGroup: "", httpListen: "", httpNames: [] };
-  const api = await startApi({ agent, config, log: keptLog().log });
+  const api = await startApi({ agent, config, log: recordingLog().log });
   const server = await servePage(() => socketPath);
   onTestFinished(async () => {
     await browser.go("about:blank");
@@ -38,9 +38,9 @@ async function show(moment: Moment): Promise<{ readonly url: string; moment: Mom
     await api.close();
     rmSync(directory, { recursive: true });
   });
-  shown.url = server.url;
+  page.url = server.url;
   await browser.go(server.url);
-  return shown;
+  return page;
 }
 
 const text = (selector: string) =>
@@ -69,7 +69,7 @@ describe("the status page", () => {
   }, 300_000);
 
   it("shows a duplicate guest on both hosts, with the command that suspends the stray copy", async () => {
-    const stray = guestWord("h2", "web1", { epoch: 0 });
+    const stray = guestAdvertEntry("h2", "web1", { epoch: 0 });
     await show({ hosts: three, guests: { web1: "h1", web2: "h2" }, gossip: [stray] });
     expect(await text(".verdict h1")).toBe("web1 runs on more than one host: on h1 and h2");
     expect(await count(".quay .twice")).toBe(2);
@@ -97,8 +97,8 @@ describe("the status page", () => {
     expect(await text(".quay .off a")).toContain(name);
     expect(await count("main img, main script")).toBe(0);
     expect(await browser.value("document.title")).not.toBe("taken");
-    const answer = "fetch(location.href).then((answer) => answer.headers.get('content-security-policy'))";
-    expect(await browser.value(answer)).toMatch(/^default-src 'none'; style-src 'self'; script-src 'self'; /);
+    const fetchPolicy = "fetch(location.href).then((answer) => answer.headers.get('content-security-policy'))";
+    expect(await browser.value(fetchPolicy)).toMatch(/^default-src 'none'; style-src 'self'; script-src 'self'; /);
     expect(browser.complaints).toEqual([]);
   });
 
@@ -107,14 +107,14 @@ describe("the status page", () => {
     const guests = Object.fromEntries(
       Array.from({ length: 2_000 }, (_, index) => [`web${index + 1}`, hosts[index % 50] ?? null]),
     );
-    const shown = await show({ hosts, guests });
+    const page = await show({ hosts, guests });
     expect(await count(".quay li:not([class])")).toBe(2_000);
     expect(await browser.value("document.documentElement.scrollWidth <= innerWidth")).toBe(true);
     await browser.value(
       "(() => { const field = document.querySelector('.harbour input'); field.value = 'web1999'; field.dispatchEvent(new Event('input')); })()",
     );
     expect(await text(".quay .hit")).toBe("web1999");
-    shown.moment = { hosts, guests: { ...guests, web7: null } };
+    page.moment = { hosts, guests: { ...guests, web7: null } };
     await expect.poll(() => text(".nowhere .off a")).toContain("web7");
     expect(browser.complaints).toEqual([]);
   });

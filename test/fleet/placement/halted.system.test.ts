@@ -3,17 +3,17 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { fleetPolicy as hostPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
-import { openGround } from "../../../packages/agent/test/guests/definitions/definition-ground.ts";
+import { openFixture } from "../../../packages/agent/test/guests/definitions/definition-ground.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { launcher } from "../../support/fleet/fleet-host.ts";
 import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";
 import { tinyGuestXml } from "../../support/tiny-guest.ts";
 import { halt, haltable } from "./halting.ts";
 
-const patient = { timeout: 60_000, interval: 500 };
+const waitOptions = { timeout: 60_000, interval: 500 };
 
 it("a convergence run restarts a halted guest, but only resumes a paused one that libvirt reports identically", async () => {
-  const { libvirtd, berth, folder, close } = await openGround();
+  const { libvirtd, berth, directory: folder, close } = await openFixture();
   onTestFinished(close);
   const [spec, policy] = [join(folder, "app.xml"), join(folder, "policy.cf")];
   writeFileSync(spec, tinyGuestXml({ name: "app", extra: haltable(folder) }));
@@ -24,11 +24,11 @@ it("a convergence run restarts a halted guest, but only resumes a paused one tha
   await pass();
 
   await libvirtd.virsh("qemu-monitor-command", "app", "--hmp", "stop");
-  await expect.poll(state, patient).toBe("paused (unknown)");
+  await expect.poll(state, waitOptions).toBe("paused (unknown)");
   expect(await pass()).toEqual(["resume-domain"]);
 
   await halt(libvirtd, "app");
-  await expect.poll(state, patient).toBe("paused (unknown)");
+  await expect.poll(state, waitOptions).toBe("paused (unknown)");
   await expect(libvirtd.virsh("resume", "app")).rejects.toThrow("Resetting the Virtual Machine is required");
   expect(await pass()).toEqual(["destroy-domain", "start-domain"]);
   expect(await state()).toBe("running (booted)");
@@ -50,11 +50,11 @@ it("a fleet leaves a halted guest alone during a hold, then restarts it and repo
 
   await berth("hold guest/app --for 1h");
   await halt(libvirtd, "app");
-  await expect.poll(() => berth("explain guest/app"), patient).toContain("halted by a KVM error");
+  await expect.poll(() => berth("explain guest/app"), waitOptions).toContain("halted by a KVM error");
   expect(await libvirtd.virsh("domid", "app")).toBe(run);
 
   await berth("hold guest/app --end");
-  await expect.poll(() => berth("events app"), patient).toContain("app was halted by a KVM error");
+  await expect.poll(() => berth("events app"), waitOptions).toContain("app was halted by a KVM error");
   await fleet.calm(fleet.guests);
   expect(await libvirtd.virsh("domid", "app")).not.toBe(run);
 });

@@ -17,10 +17,10 @@ it("places guests by their affinity rules, starts them in dependency order, and 
   await expect
     .poll(() => berth("h1", "explain web1"), { timeout: 60_000 })
     .toMatch(/its start on h\d waits for db to be up/);
-  const places = await calm();
-  expect(places.get("db")).toBe("h2");
-  expect(new Set(webs.map((name) => places.get(name))).size).toBe(3);
-  expect(places.get("ci1")).toBe(places.get("ci2"));
+  const hostOfGuest = await calm();
+  expect(hostOfGuest.get("db")).toBe("h2");
+  expect(new Set(webs.map((name) => hostOfGuest.get(name))).size).toBe(3);
+  expect(hostOfGuest.get("ci1")).toBe(hostOfGuest.get("ci2"));
   const events = fleet.hosts.flatMap(({ host }) => fleet.agent(host).events());
   const ranMs = (name: string) =>
     Date.parse(events.find(({ code, guest }) => code === "GUEST_RESUMED" && guest === name)?.at ?? "");
@@ -28,7 +28,7 @@ it("places guests by their affinity rules, starts them in dependency order, and 
 
   const planned = await items<{ name: string; next: string }>("h3", "plan --without h2");
   await fleet.cutPower("h2");
-  expect(await calm()).toEqual(new Map([...places, ...planned.map(({ name, next }) => [name, next] as const)]));
+  expect(await calm()).toEqual(new Map([...hostOfGuest, ...planned.map(({ name, next }) => [name, next] as const)]));
   expect(await berth("h1", "explain db")).toMatch(/not met on h[13]: prefer=h2/);
 });
 

@@ -14,7 +14,7 @@ import { nowMs } from "../../support/fleet/recorder.ts";
 import { executingOn } from "../../support/fleet/run-record.ts";
 import { tinyGuestXml } from "../../support/tiny-guest.ts";
 
-const patient = { timeout: 90_000, interval: 1_000 };
+const waitOptions = { timeout: 90_000, interval: 1_000 };
 
 /** @param edit transforms the policy text */
 async function start(
@@ -67,7 +67,7 @@ describe("real hosts", { timeout: 400_000 }, () => {
     await fleet.host("h3").powerCut();
     await fleet.host("h3").boot();
     await fleet.pass(3 * fleet.profile.fenceMs);
-    await expect.poll(() => berth("h1", "status"), patient).toContain("h3 is back without a lease: g3 waits until");
+    await expect.poll(() => berth("h1", "status"), waitOptions).toContain("h3 is back without a lease: g3 waits until");
     expect(await starts("g3")).toHaveLength(1);
     await expect(berth("h3", "confirm-dead h2 --i-have-fenced h2 --operator ops")).rejects.toMatchObject({ code: 6 });
     await berth("h3", "confirm-dead h3 --i-have-fenced h3 --operator ops");
@@ -87,16 +87,16 @@ describe("real hosts", { timeout: 400_000 }, () => {
         withText(policy, "kept", "on_crash", "preserve"),
       ),
     );
-    await expect.poll(() => berth("h3", "get guests"), patient).toMatch(/app +h\d +crashing.*\nkept +h\d +crashed/);
-    await expect.poll(() => berth("h3", "get promises"), patient).toMatch(/app .*failed/);
-    await expect.poll(() => berth("h3", "status"), patient).toMatch(/app on h\d: it crashed soon after each/);
-    await expect.poll(async () => (await starts("app")).length, patient).toBeGreaterThan(3);
+    await expect.poll(() => berth("h3", "get guests"), waitOptions).toMatch(/app +h\d +crashing.*\nkept +h\d +crashed/);
+    await expect.poll(() => berth("h3", "get promises"), waitOptions).toMatch(/app .*failed/);
+    await expect.poll(() => berth("h3", "status"), waitOptions).toMatch(/app on h\d: it crashed soon after each/);
+    await expect.poll(async () => (await starts("app")).length, waitOptions).toBeGreaterThan(3);
     const [first, second, third, fourth] = await starts("app");
     expect((third?.atMs ?? 0) - (second?.atMs ?? 0)).toBeGreaterThan(10_000);
     expect([third?.host === first?.host, fourth?.host === first?.host]).toEqual([true, false]);
     expect(await starts("kept")).toHaveLength(1);
     await berth("h3", "retry kept");
-    await expect.poll(() => starts("kept"), patient).toHaveLength(2);
+    await expect.poll(() => starts("kept"), waitOptions).toHaveLength(2);
   });
 
   it("start a guest once its dependency's guest agent is up, and report the disk whose storage is full", async () => {
@@ -109,8 +109,8 @@ describe("real hosts", { timeout: 400_000 }, () => {
       (policy) => withText(policy, "db", "loader", withAgent.rom()),
       ({ hosts, storage }) => {
         const h2 = hosts[1]?.libvirtd;
-        const [command = "", ...words] = h2?.inside("mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", storage) ?? [];
-        execFileSync(command, words);
+        const [command = "", ...args] = h2?.inside("mount", "-t", "tmpfs", "-o", "size=16k", "tmpfs", storage) ?? [];
+        execFileSync(command, args);
         makeDisk(h2?.outsidePath(diskPath("log", storage)) ?? "");
       },
     );
@@ -118,10 +118,10 @@ describe("real hosts", { timeout: 400_000 }, () => {
     const [[db], [web]] = [await starts("db"), await starts("web")];
     expect((web?.atMs ?? 0) - (db?.atMs ?? nowMs())).toBeGreaterThan(withAgent.afterMs);
     await expect
-      .poll(() => berth("h3", "status"), patient)
+      .poll(() => berth("h3", "status"), waitOptions)
       .toContain("log on h2: paused by an I/O error on hda (no space)");
     await fleet.host("h2").libvirtd.run("mount", "-o", "remount,size=16m", fleet.storage);
-    await expect.poll(() => berth("h3", "get guests"), patient).toMatch(/log +h2 +running/);
+    await expect.poll(() => berth("h3", "get guests"), waitOptions).toMatch(/log +h2 +running/);
     expect(await starts("log")).toHaveLength(1);
   });
 
@@ -132,14 +132,14 @@ describe("real hosts", { timeout: 400_000 }, () => {
     const { fleet, berth } = await start(guests, (policy) => policy.replaceAll("'MiB'>16<", `'MiB'>${memoryMib}<`));
     await fleet.calm(fleet.guests);
     await expect
-      .poll(() => berth("h1", "status"), patient)
+      .poll(() => berth("h1", "status"), waitOptions)
       .toMatch(/if h3 fails, big\d \(.*iB\) and 1 more fit on no other host/);
     expect(await berth("h1", "plan --without h3")).toContain("2 guests that no other host could run");
     await fleet.host("h3").powerCut();
-    await expect.poll(() => berth("h1", "status"), patient).toContain("enough memory");
+    await expect.poll(() => berth("h1", "status"), waitOptions).toContain("enough memory");
     const record = await fleet.recorder.look(0);
     expect(fleet.guests.flatMap((guest) => executingOn(record, guest)).sort()).toEqual(["h1", "h1", "h2", "h2"]);
     await fleet.host("h2").createByHand(tinyGuestXml({ name: "stray", memoryMib }));
-    await expect.poll(() => berth("h1", "status"), patient).toContain("h2: guests are assigned");
+    await expect.poll(() => berth("h1", "status"), waitOptions).toContain("h2: guests are assigned");
   });
 });

@@ -20,14 +20,14 @@ const hosts = ["h1", "h2"] as const;
 const disk = "/srv/guests/db1.qcow2";
 const qemuUser = "libvirt-qemu";
 /** Long enough for an emulated boot on a busy machine. */
-const patience = { timeout: 240_000, interval: 500 };
+const waitOptions = { timeout: 240_000, interval: 500 };
 
-const room = new MachineRoom();
-const replay = new Replay(page, room);
+const machines = new MachineRoom();
+const replay = new Replay(page, machines);
 const steps = readTranscript(readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8")).flatMap(
   (s) => s.steps,
 );
-let obstacle: string | undefined;
+let skipReason: string | undefined;
 
 /** Continues the replay up to, but not including, this command, or to the end of the page. */
 async function replayUntil(command?: string): Promise<void> {
@@ -37,21 +37,21 @@ async function replayUntil(command?: string): Promise<void> {
   await replay.play(steps.splice(0, end));
 }
 
-const on = (host: string, command: string) => room.host(host).must(command);
+const on = (host: string, command: string) => machines.host(host).must(command);
 const consoleOn = (host: string) => parseConsole(on(host, `cat ${consoleLogOf("db1")}`));
 const qemuUserOn = (host: string) => on(host, "ps -o user:32= -p $(cat /run/libvirt/qemu/db1.pid)").trim();
 const withoutRepeats = <T>(all: readonly T[]) => all.filter((one, index) => one !== all[index - 1]);
-const diskOutside = () => join(room.host("h1").share, "guests/db1.qcow2");
+const diskOutside = () => join(machines.host("h1").share, "guests/db1.qcow2");
 
 /** Waits until db1 has synced ten more records on this host, and returns the id of the boot that wrote the last one. */
 async function writesOn(host: string): Promise<string | undefined> {
   const wanted = consoleOn(host).synced.length + 10;
-  await expect.poll(() => consoleOn(host).synced.length, patience).toBeGreaterThanOrEqual(wanted);
+  await expect.poll(() => consoleOn(host).synced.length, waitOptions).toBeGreaterThanOrEqual(wanted);
   return consoleOn(host).synced.at(-1)?.boot;
 }
 
 beforeAll(async () => {
-  await room.open([...hosts, "nas"]);
+  await machines.open([...hosts, "nas"]);
   on("nas", "systemctl mask --now libvirtd.service libvirtd.socket libvirtd-ro.socket libvirtd-admin.socket");
   for (const host of hosts) {
     // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
@@ -63,29 +63,29 @@ beforeAll(async () => {
     );
   }
   on("h1", "virsh net-start default && virsh net-autostart default");
-  room.startGuest("h1", "web1");
+  machines.startGuest("h1", "web1");
   copyFileSync(linuxGuestImage(), diskOutside());
   // Mode 0600 is what virt-install gives a disk that it creates.
   on("h1", `chmod 600 ${disk} && ${virtInstallCommand({ name: "db1", disk, network: "default" })}`);
-  recordDiskAccess(room.host("nas"), qemuUser, disk);
+  recordDiskAccess(machines.host("nas"), qemuUser, disk);
 }, 600_000);
 
 beforeEach(({ skip }) => {
-  if (obstacle !== undefined) skip(obstacle);
+  if (skipReason !== undefined) skip(skipReason);
 });
 
 /** Declares a test that later tests depend on. If it fails, they are skipped. */
 function step(title: string, run: () => Promise<void>): void {
   it(title, async ({ onTestFailed }) => {
     onTestFailed(() => {
-      obstacle = `"${title}" failed`;
-      for (const host of hosts) console.log(room.host(host).run("journalctl -u 'berth-*' -n 40").output);
+      skipReason = `"${title}" failed`;
+      for (const host of hosts) console.log(machines.host(host).run("journalctl -u 'berth-*' -n 40").output);
     });
     await run();
   });
 }
 
-afterAll(() => room.close());
+afterAll(() => machines.close());
 
 const boots: { first?: string | undefined; second?: string | undefined } = {};
 let accessLost: string | undefined;
@@ -96,13 +96,13 @@ step("imports the running guest into the fleet without restarting it", async () 
   await replayUntil("berth policy push site.cf --wait");
   // Recording cannot start earlier, because installing the package restarts libvirtd. Nothing is missed, since h2 does
   // not know the guest until the push.
-  for (const host of hosts) recordQemuEvents(room.host(host));
+  for (const host of hosts) recordQemuEvents(machines.host(host));
   await replayUntil("ip link set eth0 down");
   expect(await writesOn("h1")).toBe(boots.first);
 });
 
 step("starts the network `default` on the second host, and reports it as active", async () => {
-  await expect.poll(() => on("h2", "berth get promises"), patience).toMatch(/^default .*\bactive\b/m);
+  await expect.poll(() => on("h2", "berth get promises"), waitOptions).toMatch(/^default .*\bactive\b/m);
   expect(on("h2", "berth get promises")).not.toContain("failed");
   expect(on("h2", "virsh net-list --name")).toContain("default");
   expect(on("h2", "virsh net-uuid default")).not.toBe(on("h1", "virsh net-uuid default"));
@@ -113,7 +113,7 @@ step("fails over when the cable is pulled: the guest boots on h2, writes, and ge
   expect(qemuUserOn("h2")).toBe(qemuUser);
   boots.second = await writesOn("h2");
   expect(boots.second).not.toBe(boots.first);
-  await expect.poll(() => consoleOn("h2").addresses[0], patience).toMatch(/^192\.168\.122\./);
+  await expect.poll(() => consoleOn("h2").addresses[0], waitOptions).toMatch(/^192\.168\.122\./);
 });
 
 step("keeps running on h2 when h1 returns", async () => {
@@ -122,17 +122,17 @@ step("keeps running on h2 when h1 returns", async () => {
 });
 
 step("live-migrates back to h1", async () => {
-  await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), patience);
+  await vi.waitFor(() => expect(on("h1", "berth move db1 --to h1 --dry-run")).toMatch(/\blive\b/), waitOptions);
   expect(on("h1", "berth move db1 --to h1")).toContain("live to h1");
-  await expect.poll(() => on("h2", "virsh domstate db1"), patience).toContain("shut off");
+  await expect.poll(() => on("h2", "virsh domstate db1"), waitOptions).toContain("shut off");
   expect(await writesOn("h1")).toBe(boots.second);
 });
 
 step("shuts down cleanly under a hold", async () => {
   expect(qemuUserOn("h1")).toBe(qemuUser);
-  accessLost = lostDiskAccess(room.host("nas"));
+  accessLost = lostDiskAccess(machines.host("nas"));
   on("h1", "berth hold guest/db1 --for 1h && virsh shutdown db1");
-  await expect.poll(() => on("h1", "virsh domstate db1 --reason"), patience).toContain("shut off (shutdown)");
+  await expect.poll(() => on("h1", "virsh domstate db1 --reason"), waitOptions).toContain("shut off (shutdown)");
 });
 
 it("kept the disk writable for the running QEMU", () => {
@@ -151,7 +151,7 @@ it("has every synced write on a clean file system", () => {
 
 it("never ran the guest on two hosts at once", () => {
   const spans = hosts
-    .flatMap((host) => executionSpans(room.host(host), host, "db1"))
+    .flatMap((host) => executionSpans(machines.host(host), host, "db1"))
     .sort((a, b) => a.fromMs - b.fromMs);
   expect(overlapsOf(spans)).toEqual([]);
   expect(withoutRepeats(spans.map(({ host }) => host))).toEqual(["h1", "h2", "h1"]);

@@ -42,9 +42,9 @@ export class ComposeFleet {
   async up(...options: readonly string[]): Promise<string> {
     await this.down();
     // Do not rebuild: the engine no longer has network access, and the sources may have changed.
-    const said = await this.compose("up", "--no-build", ...options);
+    const output = await this.compose("up", "--no-build", ...options);
     for (const node of this.hypervisors) this.#listen(node);
-    return said;
+    return output;
   }
 
   async down(): Promise<void> {
@@ -55,7 +55,7 @@ export class ComposeFleet {
   /** Cuts a node's power. The end of its guests is recorded here, because no process is left to report it. */
   async kill(node: string): Promise<void> {
     await this.compose("kill", node);
-    this.#recorder.cutOff(node, this.guests, Date.now());
+    this.#recorder.recordPowerCut(node, this.guests, Date.now());
   }
 
   /** Powers all nodes on again, and waits until `node` responds. */
@@ -68,7 +68,7 @@ export class ComposeFleet {
   }
 
   /** Returns the output of `watch` up to the beginning of its second refresh. */
-  async firstLook(): Promise<string> {
+  async firstWatchOutput(): Promise<string> {
     // Use a separate process group, so that the script's `sleep` child is killed too.
     const watch = spawn(script, ["watch"], {
       env: this.#environment,
@@ -110,7 +110,7 @@ export class ComposeFleet {
   ): Promise<void> {
     await this.until(`every guest runs on exactly one of ${among.join(", ")}`, 90_000, async () => {
       const all = await Promise.all(among.map((node) => this.states(node)));
-      return this.guests.every((guest) => all.filter((one) => one.get(guest) === "running").length === 1) && also(all);
+      return this.guests.every((guest) => all.filter((states) => states.get(guest) === "running").length === 1) && also(all);
     });
   }
 

@@ -38,7 +38,7 @@ beforeAll(async () => {
     await addNpm(base, environment);
   }
   await run(script, "build");
-  await engine.seclude();
+  await engine.isolate();
 }, 900_000);
 
 afterAll(() => engine?.stop(), 90_000);
@@ -54,9 +54,9 @@ describe("the fleet of docker-compose.yml", () => {
   }, 120_000);
 
   it("shows each node's guests and the fleet status in `watch`", async () => {
-    const look = await fleet().firstLook();
-    for (const guest of guests) expect(look).toContain(`${guest}: running`);
-    expect(look).toMatch(/as h1 sees it:\n(.+\n)*.*\b3\b/);
+    const output = await fleet().firstWatchOutput();
+    for (const guest of guests) expect(output).toContain(`${guest}: running`);
+    expect(output).toMatch(/as h1 sees it:\n(.+\n)*.*\b3\b/);
   }, 90_000);
 
   it("pauses the guests of a partitioned node and fails them over without overlap", async () => {
@@ -116,8 +116,8 @@ describe("the nodes' image", () => {
   const build = (file: string) =>
     promisify(execFile)(script, ["build"], { env: { ...environment, BERTH_IMAGE: image, BERTH_PACKAGE: file } });
   const runIn = (name: string, program: string, ...args: readonly string[]) => {
-    const alone = ["--rm", "--network=none", "--security-opt=seccomp=unconfined", "--security-opt=apparmor=unconfined"];
-    return run("docker", "run", ...alone, `--entrypoint=${program}`, name, ...args);
+    const isolation = ["--rm", "--network=none", "--security-opt=seccomp=unconfined", "--security-opt=apparmor=unconfined"];
+    return run("docker", "run", ...isolation, `--entrypoint=${program}`, name, ...args);
   };
 
   it("contains the Debian package, either built from the checkout or given as a file", async () => {
@@ -199,20 +199,20 @@ function useFleet(
 
 /** Returns the QEMU accelerator of `web1` on a node. */
 async function accelerator(fleet: ComposeFleet, node: string): Promise<string | undefined> {
-  const words = await fleet.compose(
+  const commandLine = await fleet.compose(
     "exec",
     node,
     "sh",
     "-c",
     "tr '\\0' ' ' < /proc/$(cat /run/libvirt/qemu/web1.pid)/cmdline",
   );
-  return /-accel (\w+)/.exec(words)?.[1];
+  return /-accel (\w+)/.exec(commandLine)?.[1];
 }
 
 /** Returns the CPU registers of `web1`. A halted CPU shows that the guest executed its ROM to the end. */
 function registers(fleet: ComposeFleet, node: string): Promise<string> {
-  const words = ["virsh", "-q", "-c", "qemu:///system", "qemu-monitor-command", "web1", "--hmp", "info registers"];
-  return fleet.compose("exec", node, ...words);
+  const commandLine = ["virsh", "-q", "-c", "qemu:///system", "qemu-monitor-command", "web1", "--hmp", "info registers"];
+  return fleet.compose("exec", node, ...commandLine);
 }
 
 /** Whether `count` voters responded to h1's last lease renewal. */

@@ -16,7 +16,7 @@ const script = fileURLToPath(new URL("engine-room.sh", import.meta.url));
 export type EngineNetwork = "machine" | "own";
 
 /** Namespaces with at most one dockerd. Everything in them is killed by `close` or when this process exits. */
-export class EngineRoom {
+export class EngineSandbox {
   readonly environment: Readonly<Record<string, string>>;
   readonly #directory: string;
   readonly #images: string;
@@ -36,7 +36,7 @@ export class EngineRoom {
   }
 
   /** @throws Error with the script's stderr if the namespaces cannot be created */
-  static async open(images: string): Promise<EngineRoom> {
+  static async open(images: string): Promise<EngineSandbox> {
     const unshare = ["-m", "-p", "--fork", "--kill-child", "--propagation", "private", script, images];
     const init = spawn("unshare", unshare, { stdio: ["pipe", "pipe", "pipe"] });
     const gone = new Promise((resolve) => init.once("close", resolve));
@@ -49,7 +49,7 @@ export class EngineRoom {
       init.stdout.once("data", (chunk) => resolve(Number.parseInt(String(chunk), 10)));
       init.once("close", () => reject(new Error(problem.trim())));
     });
-    return new EngineRoom(init, gone, pid, images);
+    return new EngineSandbox(init, gone, pid, images);
   }
 
   /** Starts dockerd. @throws Error with its last log line if it does not start */
@@ -67,11 +67,11 @@ export class EngineRoom {
       ip6tables: "false",
       "ip-forward": "false",
     };
-    const words = ["dockerd", ...Object.entries(options).map(([name, value]) => `--${name}=${value}`)];
-    const secluded = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
+    const command = ["dockerd", ...Object.entries(options).map(([name, value]) => `--${name}=${value}`)];
+    const isolated = ["unshare", "-n", "sh", "-c", 'ip link set lo up && exec "$0" "$@"'];
     const logFile = join(this.#directory, "log");
     const log = openSync(logFile, "a");
-    const [file, ...args] = this.#inside(...(network === "own" ? secluded : []), ...words);
+    const [file, ...args] = this.#inside(...(network === "own" ? isolated : []), ...command);
     const daemon = spawn(file, args, { stdio: ["ignore", log, log] });
     closeSync(log);
     daemon.on("error", () => {});
@@ -106,12 +106,12 @@ export class EngineRoom {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  #inside(...words: readonly string[]): readonly [string, ...string[]] {
-    return ["nsenter", "-t", String(this.#pid), "-m", "-p", "--", ...words];
+  #inside(...command: readonly string[]): readonly [string, ...string[]] {
+    return ["nsenter", "-t", String(this.#pid), "-m", "-p", "--", ...command];
   }
 
-  async #run(...words: readonly string[]): Promise<void> {
-    const [file, ...args] = this.#inside(...words);
+  async #run(...command: readonly string[]): Promise<void> {
+    const [file, ...args] = this.#inside(...command);
     await promisify(execFile)(file, args);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { EngineRoom } from "./engine-room.ts";
+import { EngineSandbox } from "./engine-room.ts";
 
 const run = promisify(execFile);
 const images = "/var/cache/berth-compose/engine";
@@ -13,30 +13,30 @@ export interface Engine {
   /** Environment variables for docker and docker-compose. */
   readonly environment: Readonly<Record<string, string>>;
   /** Restarts the engine in an isolated network. Call it after all builds, which need the machine's network. */
-  seclude(): Promise<void>;
+  isolate(): Promise<void>;
   stop(): Promise<void>;
 }
 
 /** @throws Error if the kernel or the engine cannot run containers */
 export async function startEngine(): Promise<Engine> {
-  const room = await EngineRoom.open(images);
+  const sandbox = await EngineSandbox.open(images);
   try {
-    await room.start("machine");
-    const refusal = await containerRefusal(room.environment);
+    await sandbox.start("machine");
+    const refusal = await containerRefusal(sandbox.environment);
     if (refusal !== undefined) throw new Error(`the engine starts on this machine, but no container in it: ${refusal}`);
-    return ownEngine(room);
+    return engineOf(sandbox);
   } catch (error) {
-    await room.close();
+    await sandbox.close();
     throw error;
   }
 }
 
-function ownEngine(room: EngineRoom): Engine {
-  const seclude = async () => {
-    await room.end();
-    await room.start("own");
+function engineOf(sandbox: EngineSandbox): Engine {
+  const isolate = async () => {
+    await sandbox.end();
+    await sandbox.start("own");
   };
-  return { environment: room.environment, seclude, stop: () => room.close() };
+  return { environment: sandbox.environment, isolate, stop: () => sandbox.close() };
 }
 
 /**
@@ -47,12 +47,12 @@ function ownEngine(room: EngineRoom): Engine {
 async function containerRefusal(engineEnvironment: Readonly<Record<string, string>>): Promise<string | undefined> {
   const probe = "berth-test-probe";
   const env = { ...process.env, ...engineEnvironment };
-  const rights = ["NET_ADMIN", "SYS_ADMIN", "SYS_NICE", "IPC_LOCK", "SYS_PTRACE"].flatMap((name) => [
+  const capabilities = ["NET_ADMIN", "SYS_ADMIN", "SYS_NICE", "IPC_LOCK", "SYS_PTRACE"].flatMap((name) => [
     "--cap-add",
     name,
   ]);
-  const open = ["seccomp", "apparmor"].flatMap((name) => ["--security-opt", `${name}=unconfined`]);
-  const args = ["run", "--rm", "--network=none", "--tmpfs=/run:exec", ...rights, ...open, probe];
+  const unconfined = ["seccomp", "apparmor"].flatMap((name) => ["--security-opt", `${name}=unconfined`]);
+  const args = ["run", "--rm", "--network=none", "--tmpfs=/run:exec", ...capabilities, ...unconfined, probe];
   try {
     await run("sh", ["-c", 'tar -C / -c usr/bin/tini-static | docker import - "$0"', probe], { env });
     await run("docker", [...args, "/usr/bin/tini-static", "--version"], { env });

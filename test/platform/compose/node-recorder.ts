@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import type { Span } from "../../support/fleet/run-record.ts";
 
 /** A lifecycle event of one guest on one node. */
-export interface LifeEvent {
+export interface LifecycleEvent {
   readonly host: string;
   readonly guest: string;
   /** libvirt's event name, such as Started, Suspended, Resumed or Stopped. */
@@ -15,15 +15,15 @@ const line = /^(\S+ \S+?)\+0000: event 'lifecycle' for domain '([^']+)': (\w+)/;
 
 /** Collects lifecycle events from nodes until `close` is called. */
 export class NodeRecorder {
-  readonly events: LifeEvent[] = [];
+  readonly events: LifecycleEvent[] = [];
   readonly #listeners = new Map<string, ChildProcess>();
 
   /** Starts listening on a node. `command` is the prefix that runs a command on that node. */
   listen(host: string, command: readonly [string, ...string[]], env: NodeJS.ProcessEnv): void {
     this.#listeners.get(host)?.kill("SIGKILL");
     const [file, ...args] = command;
-    const words = ["virsh", "-q", "-c", "qemu:///system", "event", "--event", "lifecycle", "--loop", "--timestamp"];
-    const child = spawn(file, [...args, ...words], { env, stdio: ["ignore", "pipe", "ignore"] });
+    const virsh = ["virsh", "-q", "-c", "qemu:///system", "event", "--event", "lifecycle", "--loop", "--timestamp"];
+    const child = spawn(file, [...args, ...virsh], { env, stdio: ["ignore", "pipe", "ignore"] });
     child.on("error", () => {});
     this.#listeners.set(host, child);
     let rest = "";
@@ -31,18 +31,18 @@ export class NodeRecorder {
     child.stdout.on("data", (chunk: string) => {
       const lines = (rest + chunk).split("\n");
       rest = lines.pop() ?? "";
-      for (const text of lines) this.#take(host, text);
+      for (const text of lines) this.#parseLine(host, text);
     });
   }
 
-  #take(host: string, text: string): void {
+  #parseLine(host: string, text: string): void {
     const [, time, guest, event] = line.exec(text) ?? [];
     if (time === undefined || guest === undefined || event === undefined) return;
     this.events.push({ host, guest, event, atMs: Date.parse(`${time.replace(" ", "T")}Z`) });
   }
 
   /** Records that all guests stopped on a node that lost power, since the node cannot report that itself. */
-  cutOff(host: string, guests: readonly string[], atMs: number): void {
+  recordPowerCut(host: string, guests: readonly string[], atMs: number): void {
     for (const guest of guests) this.events.push({ host, guest, event: "Stopped", atMs });
   }
 
@@ -58,24 +58,24 @@ export class NodeRecorder {
 const pausedWithinMs = 20;
 
 /** Events that change whether a guest executes. Others, such as Defined, are ignored. */
-const tellsOfExecution = new Set(["Started", "Resumed", "Suspended", "PMSuspended", "Stopped", "Crashed"]);
+const executionEvents = new Set(["Started", "Resumed", "Suspended", "PMSuspended", "Stopped", "Crashed"]);
 
 /**
  * Returns the intervals in which guests executed. A guest that is started paused emits Started and immediately
  * Suspended, and does not count as having executed.
  */
-export function spansOf(events: readonly LifeEvent[], nowMs: number): readonly Span[] {
+export function spansOf(events: readonly LifecycleEvent[], nowMs: number): readonly Span[] {
   const keys = [...new Set(events.map(({ host, guest }) => JSON.stringify([host, guest])))];
   return keys.flatMap((key) => {
     const [host, guest] = JSON.parse(key) as [string, string];
     const own = events
-      .filter((one) => one.host === host && one.guest === guest && tellsOfExecution.has(one.event))
+      .filter((entry) => entry.host === host && entry.guest === guest && executionEvents.has(entry.event))
       .sort((a, b) => a.atMs - b.atMs);
-    return own.flatMap((one, index): Span[] => {
+    return own.flatMap((entry, index): Span[] => {
       const next = own[index + 1];
-      const isPaused = next?.event === "Suspended" && next.atMs - one.atMs <= pausedWithinMs;
-      if (one.event !== "Resumed" && !(one.event === "Started" && !isPaused)) return [];
-      return [{ host, guest, fromMs: one.atMs, toMs: next?.atMs ?? nowMs, ticks: 0, open: next === undefined }];
+      const isPaused = next?.event === "Suspended" && next.atMs - entry.atMs <= pausedWithinMs;
+      if (entry.event !== "Resumed" && !(entry.event === "Started" && !isPaused)) return [];
+      return [{ host, guest, fromMs: entry.atMs, toMs: next?.atMs ?? nowMs, ticks: 0, open: next === undefined }];
     });
   });
 }

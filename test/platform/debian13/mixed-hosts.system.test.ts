@@ -11,10 +11,10 @@ import { MachineRoom } from "../../support/transcript/machine-room.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 
-const patience = { timeout: 240_000, interval: 500 };
-const room = new MachineRoom((name) => (name === "h2" ? debian13Root() : "/"));
-const on = (host: string, command: string) => room.host(host).must(command);
-const succeeds = (host: string, command: string) => vi.waitFor(() => on(host, command), patience);
+const waitOptions = { timeout: 240_000, interval: 500 };
+const machines = new MachineRoom((name) => (name === "h2" ? debian13Root() : "/"));
+const on = (host: string, command: string) => machines.host(host).must(command);
+const succeeds = (host: string, command: string) => vi.waitFor(() => on(host, command), waitOptions);
 const runs = (host: string, guest: string) => succeeds(host, `virsh domstate ${guest} | grep running`);
 
 /** libvirt 11 adds a watchdog and its choice of firmware to this definition, and libvirt 9.0 refuses both. */
@@ -23,8 +23,8 @@ const web1 = `<domain type='qemu'><name>web1</name><memory unit='MiB'>128</memor
   <disk type='file'><driver type='qcow2'/><source file='/srv/guests/web1.qcow2'/><target dev='vda'/></disk></devices></domain>`;
 
 beforeAll(async () => {
-  await room.open(["h1", "h2", "nas"]);
-  const guests = join(room.host("h1").share, "guests");
+  await machines.open(["h1", "h2", "nas"]);
+  const guests = join(machines.host("h1").share, "guests");
   cpSync(agentGuestFiles(), join(guests, "db1"), { recursive: true });
   writeFileSync(join(guests, "db1.xml"), agentGuestXml("db1", "/srv/guests/db1"));
   writeFileSync(join(guests, "web1.xml"), web1);
@@ -44,7 +44,7 @@ beforeAll(async () => {
   await succeeds("h2", "[ $(berth get guests | grep -cE ' h1 +running +create +h1') = 2 ]");
 }, 900_000);
 
-afterAll(() => room.close());
+afterAll(() => machines.close());
 
 const secondsBehind = () => Date.now() / 1e3 - Number(/\d+/.exec(on("h1", "virsh domtime db1"))?.[0]);
 
@@ -53,12 +53,12 @@ it("advances the clock of a guest that is behind when it resumes", async () => {
   expect(secondsBehind()).toBeGreaterThan(3000);
   // Shortly after its start, the agent treats a pause as its own and may resume the guest first.
   on("h1", "virsh suspend db1 && { virsh resume db1 || true; }");
-  await expect.poll(secondsBehind, patience).toBeLessThan(30);
+  await expect.poll(secondsBehind, waitOptions).toBeLessThan(30);
 });
 
 it("suspends a guest while libvirt waits for its hung guest agent", async () => {
   const stop = { execute: "guest-exec", arguments: { path: "/bin/sh", arg: ["-c", "kill -STOP $PPID"] } };
-  room.host("h1").run(`timeout 20 virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
+  machines.host("h1").run(`timeout 20 virsh qemu-agent-command db1 --timeout 5 '${JSON.stringify(stop)}'`);
   await succeeds("h1", "! timeout 20 virsh domtime db1");
   // Each resume makes Berth call the guest agent, for which libvirt waits 5 s. If the suspends queued behind those
   // calls, they would take 50 s.

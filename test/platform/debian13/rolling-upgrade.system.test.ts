@@ -13,20 +13,20 @@ vi.setConfig({ testTimeout: 600_000, hookTimeout: 600_000 });
 
 const hosts = ["h1", "h2", "h3"] as const;
 /** Debian 13's libvirt adds a watchdog to the definition of a q35 guest, which must not count as a change. */
-const machines = { web1: "pc", db1: "q35", mail1: "pc" } as const;
-const guests = Object.keys(machines);
-const patience = { timeout: 180_000, interval: 1_000 };
+const machineTypes = { web1: "pc", db1: "q35", mail1: "pc" } as const;
+const guests = Object.keys(machineTypes);
+const waitOptions = { timeout: 180_000, interval: 1_000 };
 /** Paths that a distribution upgrade preserves. */
 const kept = "etc/berth var/lib/berth etc/libvirt/qemu etc/machine-id";
 
-const room = new MachineRoom();
+const lab = new MachineRoom();
 let recorder: Recorder;
-let obstacle =
+let skipReason =
   debianRelease() === "12" ? undefined : "the fleet begins with this machine's release, which is not Debian 12";
 
-const on = (host: string, command: string) => room.host(host).must(command);
-const eventually = (host: string, command: string) => vi.waitFor(() => on(host, command), patience);
-const placesOfGuests = async () => {
+const on = (host: string, command: string) => lab.host(host).must(command);
+const eventually = (host: string, command: string) => vi.waitFor(() => on(host, command), waitOptions);
+const hostsOfGuests = async () => {
   const record = await recorder.look();
   return guests.map((guest) => executingOn(record, guest).join("+"));
 };
@@ -35,7 +35,7 @@ async function install(host: string): Promise<void> {
   // The shared directory stands in for NFS, where libvirt cannot count a disk's users in extended attributes.
   on(host, `echo 'remember_owner = 0' >> /etc/libvirt/qemu.conf && systemctl restart libvirtd`);
   on(host, `mkdir ${ticksFolder} && mount --bind /share/ticks/${host} ${ticksFolder} && dpkg -i /root/berth_*.deb`);
-  await recorder.watch(host, `qemu+unix:///system?socket=/proc/${room.host(host).pid}/root/run/libvirt/libvirt-sock`);
+  await recorder.watch(host, `qemu+unix:///system?socket=/proc/${lab.host(host).pid}/root/run/libvirt/libvirt-sock`);
 }
 
 function startGuest(name: string, machine: string): void {
@@ -45,27 +45,27 @@ function startGuest(name: string, machine: string): void {
     .replace("type='kvm'", "type='qemu'")
     .replace("machine='pc'", `machine='${machine}'`)
     .replace(/[^>]*(?=<\/loader>)/, "/srv/guests/ticking.rom");
-  writeFileSync(join(room.host("h1").share, `${name}.xml`), xml);
+  writeFileSync(join(lab.host("h1").share, `${name}.xml`), xml);
   on("h1", `truncate -s 1M ${disk} && virsh define /share/${name}.xml && virsh start ${name}`);
 }
 
 async function upgrade(host: string): Promise<void> {
   on(host, `systemctl stop berth-agent.path berth-agent berth-dead-man && tar -C / -cf /share/${host}.tar ${kept}`);
   await recorder.unwatch(host);
-  await room.replace(host, debian13Root());
+  await lab.replace(host, debian13Root());
   on(host, `tar -C / -xf /share/${host}.tar`);
   await install(host);
   on(host, "systemctl start berth-dead-man berth-agent");
 }
 
 beforeAll(async () => {
-  if (obstacle !== undefined) return;
-  await room.open(hosts);
-  const { share } = room.host("h1");
+  if (skipReason !== undefined) return;
+  await lab.open(hosts);
+  const { share } = lab.host("h1");
   writeFileSync(join(share, "guests/ticking.rom"), tickingRom("qemu"));
   recorder = await Recorder.start({ folder: join(share, "ticks"), hosts, guests });
   for (const host of hosts) await install(host);
-  for (const [name, machine] of Object.entries(machines)) startGuest(name, machine);
+  for (const [name, machine] of Object.entries(machineTypes)) startGuest(name, machine);
 
   // Use a long lease: while one host is down, a slow response from another on a busy machine would pause the guests.
   const tokens = on("h1", "berth fleet init --profile standard --tokens 2").match(/^\S{40,}$/gm) ?? [];
@@ -74,33 +74,33 @@ beforeAll(async () => {
   on("h1", "berth import --all --host any > /root/site.cf && berth policy push /root/site.cf --wait");
   await eventually("h1", "berth move db1 --to h2");
   await eventually("h1", "berth move mail1 --to h3");
-  await vi.waitFor(async () => expect(await placesOfGuests()).toEqual(hosts), patience);
+  await vi.waitFor(async () => expect(await hostsOfGuests()).toEqual(hosts), waitOptions);
 });
 
 beforeEach(({ skip, task, onTestFailed }) => {
-  if (obstacle !== undefined) skip(obstacle);
+  if (skipReason !== undefined) skip(skipReason);
   onTestFailed(() => {
-    obstacle = `"${task.name}" failed`;
-    for (const host of hosts) console.log(room.host(host).run("berth status; journalctl -u 'berth-*' -n 40").output);
+    skipReason = `"${task.name}" failed`;
+    for (const host of hosts) console.log(lab.host(host).run("berth status; journalctl -u 'berth-*' -n 40").output);
   });
 });
 
 afterAll(async () => {
-  await room.close();
+  await lab.close();
   await recorder?.close();
 });
 
 it.each(hosts)("drains %s, brings it back as Debian 13, and undrains it", async (host) => {
   expect(on(host, "cat /etc/debian_version")).toMatch(/^12\./);
   const howGuestsMove = () => new Set(on(host, "berth drain --dry-run").match(/(?<=^\w+ +h\d +\S+ +)\w+/gm));
-  await vi.waitFor(() => expect(howGuestsMove()).toEqual(new Set(["live"])), patience);
+  await vi.waitFor(() => expect(howGuestsMove()).toEqual(new Set(["live"])), waitOptions);
   on(host, "berth drain --wait");
-  expect(await placesOfGuests()).not.toContain(host);
+  expect(await hostsOfGuests()).not.toContain(host);
 
   await upgrade(host);
   expect(on(host, "cat /etc/debian_version")).toMatch(/^13\./);
   await expect
-    .poll(() => room.host(host).run("berth get hosts").output, patience)
+    .poll(() => lab.host(host).run("berth get hosts").output, waitOptions)
     .toMatch(new RegExp(`^${host} .*drain`, "m"));
   await eventually(host, "berth undrain");
 });
@@ -108,7 +108,7 @@ it.each(hosts)("drains %s, brings it back as Debian 13, and undrains it", async 
 it("migrates a guest that booted on Debian 12 between two hosts with Debian 13", async () => {
   await eventually("h1", "berth move db1 --to h3");
   await expect
-    .poll(placesOfGuests, patience)
+    .poll(hostsOfGuests, waitOptions)
     .toEqual([expect.stringMatching(/^h[12]$/), "h3", expect.stringMatching(/^h[12]$/)]);
 });
 

@@ -4,13 +4,13 @@ import { debian13Root } from "../../repo/setup/prerequisites.ts";
 import { MachineRoom } from "../../support/transcript/machine-room.ts";
 import { replayPage } from "../../support/transcript/replay.ts";
 
-const room = new MachineRoom(debian13Root);
+const machines = new MachineRoom(debian13Root);
 
-beforeAll(() => openShop(room), 600_000);
-afterAll(() => room.close());
+beforeAll(() => openShop(machines), 600_000);
+afterAll(() => machines.close());
 
 it.each(["h1", "h2", "nas"])("%s runs Debian 13", (name) => {
-  expect(room.host(name).must("cat /etc/debian_version")).toMatch(/^13\./);
+  expect(machines.host(name).must("cat /etc/debian_version")).toMatch(/^13\./);
 });
 
-replayPage("docs/tutorial.md", room);
+replayPage("docs/tutorial.md", machines);

@@ -28,15 +28,15 @@ beforeAll(async () => {
   for (const [index, host] of hosts.entries())
     host.must(`ip addr add 10.79.1.${index + 1}/24 dev wire && ip link set wire up`);
   // A replacement for ssh. Its last two arguments are the host and the command.
-  const door = join(directory, "enter");
+  const fakeSsh = join(directory, "enter");
   writeFileSync(
-    door,
+    fakeSsh,
     `#!/bin/bash\nexport PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root\nexec nsenter --target "\${@: -2:1}" --all sh -c "\${@: -1}"\n`,
   );
-  chmodSync(door, 0o755);
+  chmodSync(fakeSsh, 0o755);
   const lines = hosts.map(({ pid }, index) => `h${index + 1} ansible_host=${pid}`);
   const settings = [
-    `ansible_ssh_executable=${door}`,
+    `ansible_ssh_executable=${fakeSsh}`,
     "ansible_user=root",
     "ansible_ssh_transfer_method=piped",
     "ansible_python_interpreter=/usr/bin/python3",
@@ -52,7 +52,7 @@ afterAll(async () => {
 
 /** Runs the playbook and returns its recap, which has one line per host. */
 async function play(...variables: readonly string[]): Promise<string> {
-  const args = ["-i", join(directory, "hosts"), playbook, ...variables.flatMap((one) => ["-e", one])];
+  const args = ["-i", join(directory, "hosts"), playbook, ...variables.flatMap((variable) => ["-e", variable])];
   const env = { ...process.env, HOME: directory, ANSIBLE_SSH_ARGS: "", ANSIBLE_NOCOLOR: "1" };
   const { stdout } = await promisify(execFile)("ansible-playbook", args, { env, maxBuffer: 16 << 20 }).catch(
     (error: { stdout?: string }) => {

@@ -110,9 +110,9 @@ describe("the bundle", () => {
     const policy = join(copy, "cloud.cf");
     const resources = { env_baseline: "ami-01234560", env_cpus: "2", env_memory: "1048576" };
     writeFileSync(policy, fleetPolicy([{ name: "web1", type: "ec2", state: "create", resources }]));
-    const places = { BERTH_URIS: `ec2=${cloud.endpoint}`, BERTH_STATE_DIR: join(copy, "state"), NODE_PATH: "" };
+    const environment = { BERTH_URIS: `ec2=${cloud.endpoint}`, BERTH_STATE_DIR: join(copy, "state"), NODE_PATH: "" };
     const converge = () =>
-      promisify(execFile)(launcher, ["converge", "-K", policy], { env: { ...process.env, ...places } });
+      promisify(execFile)(launcher, ["converge", "-K", policy], { env: { ...process.env, ...environment } });
     await converge();
     await converge();
     expect(cloud.account.named("web1")).toHaveLength(1);

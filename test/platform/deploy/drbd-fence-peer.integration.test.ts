@@ -8,11 +8,11 @@ import type { RunningAgent } from "@berth/agent/api/running-agent";
 import { startApi } from "@berth/agent/api/start-api";
 import { expect, onTestFinished, test } from "vitest";
 
-type Answer = Awaited<ReturnType<NonNullable<RunningAgent["fencePeer"]>>>;
+type FenceResponse = Awaited<ReturnType<NonNullable<RunningAgent["fencePeer"]>>>;
 
 const handler = fileURLToPath(new URL("../../../deploy/drbd-fence-peer", import.meta.url));
 const silent = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
-const pending: Answer = { kind: "pending", why: "no quorum" };
+const pending: FenceResponse = { kind: "pending", why: "no quorum" };
 
 function host({ isMember = true } = {}) {
   const directory = mkdtempSync(join(tmpdir(), "berth-fence-peer-"));
@@ -32,8 +32,8 @@ function host({ isMember = true } = {}) {
       const [stderr, [code]] = await Promise.all([child.stderr.toArray(), once(child, "close")]);
       return { code, stderr: stderr.join("") };
     },
-    async serve(answer: (resource: string) => Answer) {
-      const agent = { fencePeer: async (resource: string) => answer(resource), onEvent: () => () => {} };
+    async serve(respond: (resource: string) => FenceResponse) {
+      const agent = { fencePeer: async (resource: string) => respond(resource), onEvent: () => () => {} };
       const config = { socketPath: join(directory, "agent.sock"), socketGroup: "", httpListen: "", httpNames: [] };
       const api = await startApi({ agent: agent as unknown as RunningAgent, config, log: silent });
       onTestFinished(() => api.close());
@@ -45,9 +45,9 @@ function host({ isMember = true } = {}) {
 test("the fence-peer handler exits 4 once the peer is recorded as outdated, and keeps waiting across an agent restart", async () => {
   const { run, serve } = host();
   const waiting = Promise.withResolvers<void>();
-  let asked = 0;
+  let requests = 0;
   const first = await serve(() => {
-    if (++asked === 3) waiting.resolve();
+    if (++requests === 3) waiting.resolve();
     return pending;
   });
   const ended = run("r0");

@@ -14,14 +14,14 @@ beforeEach(() => {
   for (const sub of ["deploy", "packages/cli/bin", "state", "path"])
     mkdirSync(join(directory, sub), { recursive: true });
   copyFileSync(script, join(directory, "deploy/host-shutdown.sh"));
-  standIn("path/virsh", 'case "$*" in *qemu*list*) printf "web1\\nother\\n" ;; esac');
+  stub("path/virsh", 'case "$*" in *qemu*list*) printf "web1\\nother\\n" ;; esac');
   writeFileSync(join(directory, "state/owned-guests"), '["web1","web2"] 12345678\n');
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
 /** Creates a stub command that appends its command line to the file `asked` and then runs `body`. */
-function standIn(path: string, does: string): void {
-  writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${does}\n`, {
+function stub(path: string, body: string): void {
+  writeFileSync(join(directory, path), `#!/bin/sh\necho "\${0##*/} $*" >> "${directory}/asked"\n${body}\n`, {
     mode: 0o755,
   });
 }
@@ -32,8 +32,8 @@ function standIn(path: string, does: string): void {
  */
 function run(verb: string, state: string, berth: string): string[] {
   writeFileSync(join(directory, "asked"), "");
-  standIn("path/systemctl", `echo ${state}`);
-  standIn("packages/cli/bin/berth.js", berth);
+  stub("path/systemctl", `echo ${state}`);
+  stub("packages/cli/bin/berth.js", berth);
   const env = {
     PATH: `${join(directory, "path")}:${process.env.PATH}`,
     BERTH_STATE_DIR: join(directory, "state"),
@@ -92,9 +92,9 @@ describe("host-shutdown.sh, which the agent's unit runs when it stops", () => {
   });
 
   test("destroys the remaining guests that the host owns, and no others", () => {
-    const asked = run("leave", "stopping", "case $1 in drain) exit 1 ;; hold) exit 4 ;; esac").filter((line) =>
+    const calls = run("leave", "stopping", "case $1 in drain) exit 1 ;; hold) exit 4 ;; esac").filter((line) =>
       line.includes("destroy"),
     );
-    expect(asked).toEqual(["virsh -q -c qemu:///system destroy --graceful -- web1"]);
+    expect(calls).toEqual(["virsh -q -c qemu:///system destroy --graceful -- web1"]);
   });
 });

@@ -7,14 +7,14 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 const script = fileURLToPath(new URL("../../../deploy/libvirt-hook.sh", import.meta.url));
 /** Distinctive exit code of the `berth hook` stub, which shows that the script called it. */
-const asked = 7;
+const stubExitCode = 7;
 
 let directory = "";
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "berth-libvirt-hook-"));
   const bin = join(directory, "packages/cli/bin");
   mkdirSync(bin, { recursive: true });
-  writeFileSync(join(bin, "berth.js"), `#!/bin/sh\nexit ${asked}\n`);
+  writeFileSync(join(bin, "berth.js"), `#!/bin/sh\nexit ${stubExitCode}\n`);
   chmodSync(join(bin, "berth.js"), 0o755);
   writeFileSync(join(directory, "hook"), readFileSync(script, "utf8").replaceAll("@BERTH@", directory));
   writeFileSync(join(directory, "fleet.json"), "{}");
@@ -35,44 +35,44 @@ function ownStarts(pid: number, guest: string, ageSeconds = 0): void {
 
 describe("libvirt's hook script", () => {
   test("calls Berth only before a guest starts", () => {
-    expect(hook("web1")).toBe(asked);
+    expect(hook("web1")).toBe(stubExitCode);
     expect(hook("web1", "stopped")).toBe(0);
   });
 
   test("allows a start that the agent is making itself, matching the exact guest name", () => {
     ownStarts(process.pid, "web1");
-    expect([hook("web1"), hook("web"), hook("web11"), hook(".*")]).toEqual([0, asked, asked, asked]);
+    expect([hook("web1"), hook("web"), hook("web11"), hook(".*")]).toEqual([0, stubExitCode, stubExitCode, stubExitCode]);
   });
 
   test("ignores the agent's list of its own starts if that agent has exited", () => {
     const { pid } = spawnSync("true");
     ownStarts(pid, "web1");
-    expect(hook("web1")).toBe(asked);
+    expect(hook("web1")).toBe(stubExitCode);
   });
 
   test("ignores an old list of own starts, because the agent may be frozen or its pid reused", () => {
     ownStarts(process.pid, "web1", 10);
-    expect(hook("web1")).toBe(asked);
+    expect(hook("web1")).toBe(stubExitCode);
   });
 });
 
 describe("libvirt's hook script, for a guest that Berth does not list as promised or owned", () => {
-  const answer = (script: string) =>
+  const stubBerth = (script: string) =>
     writeFileSync(join(directory, "packages/cli/bin/berth.js"), `#!/bin/sh\n${script}\n`);
 
   test("allows the start if Berth hangs, fails or is broken", () => {
     writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
     for (const script of ["exec sleep 20", "exit 127", "kill -9 $$", "echo SyntaxError >&2; exit 1", "exit 64"]) {
-      answer(script);
+      stubBerth(script);
       expect([script, hook("stray")]).toEqual([script, 0]);
     }
   });
 
   test("honors an explicit refusal by Berth, and waits longer for a listed guest", () => {
-    answer("cat > /dev/null; echo 'berth: stray has the disk of web1' >&2; exit 1");
+    stubBerth("cat > /dev/null; echo 'berth: stray has the disk of web1' >&2; exit 1");
     expect(hook("stray")).toBe(1);
     writeFileSync(join(directory, "promised-guests"), '00000000 ["web1"]\n');
-    answer("sleep 1.2; exit 1");
+    stubBerth("sleep 1.2; exit 1");
     expect(hook("web1")).toBe(1);
   });
 });
@@ -93,8 +93,8 @@ exec /bin/sh "$@"`;
 describe("libvirt's hook script, when only system programs may be executed", () => {
   const confined = (...args: readonly string[]) => {
     const env = { PATH: "/usr/sbin:/usr/bin:/sbin:/bin", BERTH_RUN_DIR: directory, BERTH_STATE_DIR: directory };
-    const words = ["--mount", "sh", "-c", asConfined, "sh", directory, ...args];
-    return spawnSync("unshare", words, { env, encoding: "utf8" });
+    const unshareArgs = ["--mount", "sh", "-c", asConfined, "sh", directory, ...args];
+    return spawnSync("unshare", unshareArgs, { env, encoding: "utf8" });
   };
 
   test("still consults Berth, for listed and unlisted guests", () => {
@@ -103,8 +103,8 @@ describe("libvirt's hook script, when only system programs may be executed", () 
     expect(confined("-c", join(directory, "packages/cli/bin/berth.js")).status).toBe(126);
     for (const list of ["[]", '["web1"]']) {
       writeFileSync(join(directory, "promised-guests"), `00000000 ${list}`);
-      const said = confined(join(directory, "hook"), "web1", "prepare", "begin", "-");
-      expect([list, said]).toEqual([list, expect.objectContaining({ status: 1, stderr: "berth: it runs on h2\n" })]);
+      const result = confined(join(directory, "hook"), "web1", "prepare", "begin", "-");
+      expect([list, result]).toEqual([list, expect.objectContaining({ status: 1, stderr: "berth: it runs on h2\n" })]);
     }
     ownStarts(process.pid, "web1");
     expect(confined(join(directory, "hook"), "web1", "prepare", "begin", "-")).toMatchObject({ status: 0, stderr: "" });

@@ -12,7 +12,7 @@ import { tickingRom } from "../../support/fleet/ticking-guest.ts";
 import { releasedPackage } from "../../support/released-checkout.ts";
 import { SystemdHost } from "../../support/systemd-host.ts";
 
-const patient = { timeout: 120_000, interval: 250 };
+const waitOptions = { timeout: 120_000, interval: 250 };
 const directory = mkdtempSync(join(tmpdir(), "berth-package-life-"));
 let host: SystemdHost;
 
@@ -74,26 +74,26 @@ const pauses = () =>
 /** Waits until both guests have ticked again. */
 async function executing(): Promise<void> {
   const before = ticks();
-  await expect.poll(() => ticks().every((count, index) => count > (before[index] ?? 0)), patient).toBe(true);
+  await expect.poll(() => ticks().every((count, index) => count > (before[index] ?? 0)), waitOptions).toBe(true);
 }
 
 /**
  * Runs `action` and checks that no guest is restarted or paused, and that the libvirt hook and the `berth` command work
  * throughout.
  */
-async function undisturbed(act: () => void): Promise<void> {
+async function undisturbed(action: () => void): Promise<void> {
   const [before, paused] = [processes(), pauses()];
-  const asking = host.start(`rm -f /run/enough /run/answers; while [ ! -e /run/enough ]; do
+  const probe = host.start(`rm -f /run/enough /run/answers; while [ ! -e /run/enough ]; do
     /etc/libvirt/hooks/qemu.d/50-berth other prepare begin - < /dev/null && berth --version > /dev/null; echo $? >> /run/answers; sleep 0.2
   done`);
-  const asked = new Promise((resolve) => asking.once("exit", resolve));
+  const probeExited = new Promise((resolve) => probe.once("exit", resolve));
   try {
-    act();
+    action();
     await executing();
-    await expect.poll(() => host.run("cat /run/answers").output, patient).toMatch(/^0$/m);
+    await expect.poll(() => host.run("cat /run/answers").output, waitOptions).toMatch(/^0$/m);
   } finally {
     host.run("touch /run/enough");
-    await asked;
+    await probeExited;
   }
   expect(host.must("sort -u /run/answers")).toBe("0\n");
   expect([processes(), pauses()]).toEqual([before, paused]);
@@ -120,7 +120,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(host.must("systemctl is-enabled berth-agent berth-dead-man")).toBe("enabled\nenabled\n");
     host.must("cp /share/promises.cf /etc/berth/policy/promises.cf");
     host.must("berth fleet init --host h1 --profile standard --listen /ip4/127.0.0.1/tcp/7946");
-    await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");
+    await expect.poll(() => host.run("virsh domstate web1").output, waitOptions).toContain("running");
     await executing();
   }, 300_000);
 
@@ -136,7 +136,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
       await undisturbed(() => host.must("systemctl restart berth-agent berth-dead-man"));
       await undisturbed(() => host.must("dpkg -i --force-downgrade /share/first.deb"));
     });
-    await expect.poll(leaseSeconds, patient).toBeLessThanOrEqual(leaseOfProfile);
+    await expect.poll(leaseSeconds, waitOptions).toBeLessThanOrEqual(leaseOfProfile);
   }, 400_000);
 
   it("sets a hold while upgrading from an agent that does not extend its lease, and ends only that hold", async () => {
@@ -188,13 +188,13 @@ describe("the Debian package on a host with systemd and running guests", () => {
     expect(host.must("systemctl is-active berth-agent berth-dead-man")).toBe("active\nactive\n");
 
     await undisturbed(() => host.must("dpkg -i /share/second.deb"));
-    await expect.poll(() => host.run("berth cordon --anyway").status, patient).toBe(0);
+    await expect.poll(() => host.run("berth cordon --anyway").status, waitOptions).toBe(0);
     await undisturbed(() => expect(host.must(back)).toMatch(/ignores stops and cordons[\s\S]*is now active/));
     expect(release()).toMatch(released);
     expect(host.must("berth get guests")).toMatch(/web1 +running/);
 
     await undisturbed(() => host.must(back));
-    await expect.poll(() => host.run("berth uncordon").status, patient).toBe(0);
+    await expect.poll(() => host.run("berth uncordon").status, waitOptions).toBe(0);
   }, 600_000);
 
   it("refuses removal while it owns guests; after the last host leaves its fleet, guests keep running without Berth", async () => {
@@ -212,7 +212,7 @@ describe("the Debian package on a host with systemd and running guests", () => {
   it("on forced removal, stops every guest that another host may start", async () => {
     host.must("virsh destroy web1; dpkg -i /share/first.deb");
     host.must("berth fleet init --host h1 --listen /ip4/127.0.0.1/tcp/7946 --tokens 1 > /run/token");
-    await expect.poll(() => host.run("virsh domstate web1").output, patient).toContain("running");
+    await expect.poll(() => host.run("virsh domstate web1").output, waitOptions).toContain("running");
     const witness = "--witness --host w --state-dir /var/lib/witness --listen /ip4/127.0.0.2/tcp/7946";
     host.must(`berth fleet join $(cat /run/token) ${witness}`);
     expect(host.must("/usr/lib/berth/current/deploy/set-up.sh uninstall --force")).toContain("powering off web1");

@@ -90,8 +90,8 @@ describe("the Debian package", { tags: "dpkg" }, () => {
   });
 
   it("builds reproducibly, regardless of the time zone", () => {
-    const sum = (path: string) => createHash("sha256").update(readFileSync(path)).digest("hex");
-    expect(sum(build({ TZ: "Asia/Tokyo" }))).toBe(sum(file));
+    const checksum = (path: string) => createHash("sha256").update(readFileSync(path)).digest("hex");
+    expect(checksum(build({ TZ: "Asia/Tokyo" }))).toBe(checksum(file));
   });
 
   it("has an SBOM that lists Node and the bundled libraries at their locked versions, but no development tools", () => {
@@ -106,8 +106,8 @@ describe("the Debian package", { tags: "dpkg" }, () => {
   });
 
   it("installs everything including Node, keeps state on removal, and deletes it on purge", () => {
-    const into = dpkg("-i", file);
-    expect(into, into.output).toMatchObject({ status: 0 });
+    const installation = dpkg("-i", file);
+    expect(installation, installation.output).toMatchObject({ status: 0 });
     const berth = join(root, "usr/lib/berth/current/packages/cli/bin/berth.js");
     expect(
       spawnSync(berth, ["--version"], { encoding: "utf8", env: { HOME: directory, PATH: "/usr/bin:/bin" } }).status,

@@ -193,9 +193,9 @@ describe("the systemd units", () => {
 describe("libvirt's hook", () => {
   it("calls Berth only before a guest starts, and only on a fleet member", () => {
     const state = join(root, "state");
-    const place = join(root, "berth");
+    const installDirectory = join(root, "berth");
     write("/berth/packages/cli/bin/berth.js", '#!/bin/sh\necho "asked: $*"; cat\nexit 1\n', 0o755);
-    const text = readFileSync(`${checkout}/deploy/libvirt-hook.sh`, "utf8").replaceAll("@BERTH@", place);
+    const text = readFileSync(`${checkout}/deploy/libvirt-hook.sh`, "utf8").replaceAll("@BERTH@", installDirectory);
     write("/hook", text, 0o755);
     const hook = (operation: string) =>
       spawnSync(join(root, "hook"), ["web1", operation, "begin", "-"], {
@@ -218,7 +218,7 @@ describe("libvirt's hook", () => {
     expect(hook("prepare").status).toBe(1);
     write("/run/own-starts", "4194305\nweb1\n");
     expect(hook("prepare").status).toBe(1);
-    rmSync(place, { recursive: true });
+    rmSync(installDirectory, { recursive: true });
     expect(hook("prepare").status).toBe(0);
   });
 });

@@ -47,7 +47,7 @@ function filter(host: SystemdHost, ...rules: readonly string[]): Disposable {
   return { [Symbol.dispose]: () => void host.must("nft delete table inet wall") };
 }
 
-const said = (host: SystemdHost, command: string) => host.run(`berth ${command}`).output.replaceAll(/\s+/g, " ");
+const outputOf = (host: SystemdHost, command: string) => host.run(`berth ${command}`).output.replaceAll(/\s+/g, " ");
 const prohibited = "reject with icmpx admin-prohibited";
 
 function doctor(host: SystemdHost, part: string): string {
@@ -78,7 +78,7 @@ it.each([
   ["tcp dport 7946-7949 drop", /the host or its network is down, or a firewall drops/],
   ["tcp dport 7947 reject with tcp reset", /: no token is open there, or a firewall rejects/],
 ])("a join that is blocked by `%s` reports the likely cause", (rule, expected) => {
-  using _wall = filter(h1, rule);
+  using _firewall = filter(h1, rule);
   const { status, output } = h2.run("berth fleet join - --wait 1s < /share/token");
   expect(output).toMatch(expected);
   expect(status).toBe(1);
@@ -116,13 +116,13 @@ it("doctor finds a hook that libvirt has not loaded, a Node that cannot start, a
 it.each([prohibited, "reject with tcp reset", "drop"])(
   "`%s` in one direction is reported as a firewall",
   async (verdict) => {
-    using _wall = filter(h2, `tcp dport { 7946, 7949 } ${verdict}`);
+    using _firewall = filter(h2, `tcp dport { 7946, 7949 } ${verdict}`);
     const found = doctor(h2, "port");
     expect(found).toMatch(/^error: from h1: a firewall blocks port 7946\/tcp \(peers\) of h2.*ufw allow berth/m);
     expect(found).toMatch(/^warning: from h1: a firewall blocks port 7949\/tcp \(migration\) of h2/m);
     const how = verdict === "drop" ? "dropped" : verdict === prohibited ? "rejected" : "refused";
     const line = new RegExp(`a firewall blocks port 7946/tcp \\(peers\\) of h2: \\w+ are ${how}.*ufw allow berth`);
-    await expect.poll(() => said(h1, "status"), soon).toMatch(line);
+    await expect.poll(() => outputOf(h1, "status"), soon).toMatch(line);
   },
 );
 
@@ -131,15 +131,15 @@ it("probes are not logged as failed connections", () => {
 });
 
 it("a blocked lease port is reported", async () => {
-  using _wall = filter(h1, "udp dport 7946 drop");
-  await expect.poll(() => said(h2, "status"), soon).toMatch(/7946\/udp \(lease\) of h1 .*firewall.*ufw allow berth/);
+  using _firewall = filter(h1, "udp dport 7946 drop");
+  await expect.poll(() => outputOf(h2, "status"), soon).toMatch(/7946\/udp \(lease\) of h1 .*firewall.*ufw allow berth/);
   expect(doctor(h1, "port")).toMatch(/^warning: from h2: port 7946\/udp/);
 });
 
 it("a stopped agent is not reported as a definite firewall block", async () => {
   h2.must("systemctl stop berth-agent.path berth-agent");
-  await expect.poll(() => said(h1, "status"), soon).toMatch(/its agent is not running, or a firewall/);
-  expect(said(h1, "status")).not.toContain("firewall blocks");
+  await expect.poll(() => outputOf(h1, "status"), soon).toMatch(/its agent is not running, or a firewall/);
+  expect(outputOf(h1, "status")).not.toContain("firewall blocks");
   h2.must("systemctl start berth-agent");
 });
 

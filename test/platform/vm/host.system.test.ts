@@ -14,7 +14,7 @@ const guests = ["web1", "web2"];
 const watchdogSeconds = 60;
 const minutes = (count: number) => count * 60_000;
 /** Very generous, because the machine is emulated and shares its CPU with other work. */
-const patient = { timeout: minutes(20), interval: 500 };
+const waitOptions = { timeout: minutes(20), interval: 500 };
 
 let lab: Lab | undefined;
 let host: Machine;
@@ -34,7 +34,7 @@ async function executing(): Promise<void> {
   const since = performance.now();
   const late = () => guests.filter((guest) => (host.ticks.get(guest)?.at(-1) ?? 0) <= since);
   await vi
-    .waitFor(() => expect(late()).toEqual([]), patient)
+    .waitFor(() => expect(late()).toEqual([]), waitOptions)
     .catch(async (error: unknown) => {
       throw new Error((await host.run("berth status; journalctl -n 60 --no-pager -u 'berth-*'")).out, { cause: error });
     });
@@ -67,7 +67,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await host.must("virsh destroy stray");
     await host.must("sed -i '0,/running/s//down/' /etc/berth/policy/promises.cf && berth reload");
     const down = async () => expect((await host.run("virsh domstate web1")).out).toContain("shut off");
-    await vi.waitFor(down, patient);
+    await vi.waitFor(down, waitOptions);
     expect(await host.run("virsh start web1")).toMatchObject({ status: 1, out: expect.stringContaining("berth: ") });
     await host.must("cp /var/tmp/promises.cf /etc/berth/policy/promises.cf && berth reload");
     await executing();
@@ -81,7 +81,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
         expect(await show(unit, "ActiveState")).toBe("active");
         expect(await show(unit, "MainPID")).not.toBe(before);
       };
-      await vi.waitFor(again, patient);
+      await vi.waitFor(again, waitOptions);
     }
     await executing();
   });
@@ -90,7 +90,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     const before = host.events.length;
     const atMs = performance.now();
     await host.run("systemctl --no-block reboot");
-    await vi.waitFor(() => expect(host.events.slice(before).map(({ event }) => event)).toContain("RESET"), patient);
+    await vi.waitFor(() => expect(host.events.slice(before).map(({ event }) => event)).toContain("RESET"), waitOptions);
     console.log(`shutdown took ${((performance.now() - atMs) / 1000).toFixed(0)} s`);
     // The reset came from the reboot and not from the watchdog device.
     expect(host.events.slice(before).map(({ event }) => event)).not.toContain("WATCHDOG");
@@ -115,9 +115,9 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     await executing();
     const ended = await show("berth-dead-man", "NRestarts");
     await host.must(`kill -STOP ${await show("berth-agent", "MainPID")} ${await show("berth-dead-man", "MainPID")}`);
-    await vi.waitFor(async () => expect(await show("berth-dead-man", "NRestarts")).not.toBe(ended), patient);
+    await vi.waitFor(async () => expect(await show("berth-dead-man", "NRestarts")).not.toBe(ended), waitOptions);
     const passed = "journalctl -b -q --no-pager -u berth-dead-man --since -2min | grep 'DEADLINE_PASSED.* 2 protected'";
-    await vi.waitFor(async () => expect((await host.run(passed)).status).toBe(0), patient);
+    await vi.waitFor(async () => expect((await host.run(passed)).status).toBe(0), waitOptions);
     await host.must(`rm -r ${directory} && systemctl daemon-reload && systemctl kill -s KILL berth-agent`);
     await executing();
   });
@@ -127,7 +127,7 @@ describe("a Debian host", { timeout: minutes(60) }, () => {
     const before = host.events.length;
     const atMs = performance.now();
     await host.must(`kill -STOP ${await show("berth-agent", "MainPID")} ${await show("berth-dead-man", "MainPID")}`);
-    await vi.waitFor(() => expect(host.events.slice(before).map(({ event }) => event)).toContain("WATCHDOG"), patient);
+    await vi.waitFor(() => expect(host.events.slice(before).map(({ event }) => event)).toContain("WATCHDOG"), waitOptions);
     const event = host.events.slice(before).find((one) => one.event === "WATCHDOG");
     console.log(`reset ${(((event?.atMs ?? 0) - atMs) / 1000).toFixed(1)} s after the two were stopped`);
     await host.booted();

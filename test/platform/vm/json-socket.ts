@@ -19,15 +19,15 @@ export class JsonSocket {
   readonly #socket: Socket;
   readonly #onEvent: (message: Message, atMs: number) => void;
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>();
-  #asked = 0;
+  #lastId = 0;
 
   private constructor(socket: Socket, onEvent: (message: Message, atMs: number) => void) {
     this.#socket = socket;
     this.#onEvent = onEvent;
     const lines = createInterface({ input: socket, crlfDelay: Number.POSITIVE_INFINITY });
-    lines.on("line", (line) => this.#take(line)).on("error", () => {});
+    lines.on("line", (line) => this.#receive(line)).on("error", () => {});
     socket.on("error", () => {});
-    socket.on("close", () => this.forget("the machine is gone"));
+    socket.on("close", () => this.rejectPending("the machine is gone"));
   }
 
   /** @throws the socket's error if no process is listening yet */
@@ -38,18 +38,18 @@ export class JsonSocket {
   }
 
   /** Sends a command and resolves with its result. @throws Error with the error description from the other end */
-  ask(execute: string, args: object = {}): Promise<unknown> {
-    const answer = Promise.withResolvers<unknown>();
-    answer.promise.catch(() => {});
-    this.#asked += 1;
-    this.#waiting.set(this.#asked, answer);
-    this.#socket.write(`${JSON.stringify({ execute, arguments: args, id: this.#asked })}\n`);
-    return answer.promise;
+  request(execute: string, args: object = {}): Promise<unknown> {
+    const response = Promise.withResolvers<unknown>();
+    response.promise.catch(() => {});
+    this.#lastId += 1;
+    this.#waiting.set(this.#lastId, response);
+    this.#socket.write(`${JSON.stringify({ execute, arguments: args, id: this.#lastId })}\n`);
+    return response.promise;
   }
 
   /** Rejects all pending requests. */
-  forget(why: string): void {
-    for (const { reject } of this.#waiting.values()) reject(new Error(why));
+  rejectPending(reason: string): void {
+    for (const { reject } of this.#waiting.values()) reject(new Error(reason));
     this.#waiting.clear();
   }
 
@@ -57,15 +57,15 @@ export class JsonSocket {
     this.#socket.destroy();
   }
 
-  #take(line: string): void {
+  #receive(line: string): void {
     const atMs = performance.now();
     const message = parsed(line);
     if (message === undefined) return;
     if (message.event !== undefined) this.#onEvent(message, atMs);
-    const answer = this.#waiting.get(message.id ?? 0);
+    const response = this.#waiting.get(message.id ?? 0);
     this.#waiting.delete(message.id ?? 0);
-    if (message.error !== undefined) answer?.reject(new Error(message.error.desc));
-    else answer?.resolve(message.return);
+    if (message.error !== undefined) response?.reject(new Error(message.error.desc));
+    else response?.resolve(message.return);
   }
 }
 

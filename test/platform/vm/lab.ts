@@ -11,27 +11,27 @@ import { Machine, type MachineInit } from "./machine.ts";
 
 /** The machines of one test, on one shared network. */
 export class Lab {
-  readonly folder = mkdtempSync(join(tmpdir(), "berth-vm-"));
+  readonly directory = mkdtempSync(join(tmpdir(), "berth-vm-"));
   readonly guests: readonly string[];
   readonly #machines: Machine[] = [];
   // The UDP multicast port of the network. It depends on the pid, so that concurrent runs do not receive each other's
   // frames.
-  readonly #wire = 20_000 + (process.pid % 20_000);
+  readonly #multicastPort = 20_000 + (process.pid % 20_000);
 
   constructor(init: { readonly guests: readonly string[] }) {
     this.guests = init.guests;
-    this.#packLoad();
+    this.#packPayload();
   }
 
   /** Boots a machine with its own disk. Berth's package is in /var/tmp, but is not installed. */
   async machine(name: string, more: Partial<MachineInit> = {}): Promise<Machine> {
-    const directory = join(this.folder, name);
+    const directory = join(this.directory, name);
     const image = debianImage("kvm");
     mkdirSync(directory);
     execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     const number = this.#machines.length + 1;
-    const places = { name, number, image, folder: directory, load: join(this.folder, "load.tar"), wire: this.#wire };
-    const machine = new Machine({ watchdog: false, guests: this.guests, ...places, ...more });
+    const options = { name, number, image, folder: directory, load: join(this.directory, "load.tar"), wire: this.#multicastPort };
+    const machine = new Machine({ watchdog: false, guests: this.guests, ...options, ...more });
     this.#machines.push(machine);
     await machine.powerOn();
     const network = `[Match]\\nName=e*\\n[Network]\\nAddress=10.79.0.${number}/24\\n`;
@@ -48,21 +48,21 @@ export class Lab {
 
   async close(): Promise<void> {
     await Promise.all(this.#machines.map((machine) => machine.powerOff()));
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 
   /**
    * Packs the files that each machine gets: the package, the guests' ROM, the policy, and a definition for manual
    * starts.
    */
-  #packLoad(): void {
-    const tree = join(this.folder, "load");
+  #packPayload(): void {
+    const tree = join(this.directory, "load");
     mkdirSync(tree);
     renameSync(buildDebianPackage(tree), join(tree, "berth.deb"));
     writeFileSync(join(tree, "ticking.rom"), tickingRom("qemu"));
     writeFileSync(join(tree, "promises.cf"), guestPolicy(this.guests));
     writeFileSync(join(tree, "stray.xml"), guestXml("stray", "/dev/null"));
-    execFileSync("tar", ["-C", tree, "-cf", join(this.folder, "load.tar"), "."]);
+    execFileSync("tar", ["-C", tree, "-cf", join(this.directory, "load.tar"), "."]);
     rmSync(tree, { recursive: true });
   }
 }

@@ -36,21 +36,21 @@ export interface MachineInit {
 }
 
 /** A QMP event of the machine, such as `RESET`, `WATCHDOG` or `SHUTDOWN`. */
-export interface BoardEvent {
+export interface MachineEvent {
   readonly event: string;
   readonly atMs: number;
   readonly data: Readonly<Record<string, unknown>>;
 }
 
 /** The exit status of a command and its merged stdout and stderr. */
-export interface Said {
+export interface CommandResult {
   readonly status: number;
   readonly out: string;
 }
 
 /** An emulated machine, off until `powerOn`. All times are `performance.now()` of this process. */
 export class Machine {
-  readonly events: BoardEvent[] = [];
+  readonly events: MachineEvent[] = [];
   /** Arrival times of each guest's ticks from this machine. */
   readonly ticks = new Map<string, number[]>();
   readonly #init: MachineInit;
@@ -84,17 +84,17 @@ export class Machine {
       ...inside,
       "qemu-system-x86_64",
       ...this.#boot(),
-      ...this.#board(),
+      ...this.#hardware(),
       ...this.#ports(),
     ];
     this.#qemu = spawn("setpriv", args, { stdio: ["ignore", log, log] });
     this.#qemu.on("error", () => {});
-    const seen = ({ event = "", data = {} }: Message, atMs: number) => {
+    const onEvent = ({ event = "", data = {} }: Message, atMs: number) => {
       this.events.push({ event, atMs, data });
-      if (event === "RESET") this.#agent?.forget("the machine was reset");
+      if (event === "RESET") this.#agent?.rejectPending("the machine was reset");
     };
-    this.#monitor = await this.#opened("monitor", seen);
-    await this.#monitor.ask("qmp_capabilities");
+    this.#monitor = await this.#opened("monitor", onEvent);
+    await this.#monitor.request("qmp_capabilities");
     this.#agent = await this.#opened("agent", () => {});
     for (const guest of guests) this.#listen(guest);
     await this.booted();
@@ -104,22 +104,22 @@ export class Machine {
   async booted(withinMs = 3_600_000): Promise<void> {
     const endMs = performance.now() + withinMs;
     for (;;) {
-      const asked = this.#agent?.ask("guest-ping").then(() => true);
-      if (await Promise.race([asked?.catch(() => delay(100, false)), delay(2_000, false)])) return;
+      const ping = this.#agent?.request("guest-ping").then(() => true);
+      if (await Promise.race([ping?.catch(() => delay(100, false)), delay(2_000, false)])) return;
       if (performance.now() > endMs) throw new Error(`${this.name} does not boot:\n${this.console.slice(-2_000)}`);
     }
   }
 
   /** Runs a shell command as root. */
-  async run(line: string, withinMs = 1_800_000): Promise<Said> {
+  async run(line: string, withinMs = 1_800_000): Promise<CommandResult> {
     const agent = this.#agent;
     if (agent === undefined) throw new Error(`${this.name} is off`);
-    const words = { path: "/bin/sh", arg: ["-c", `exec 2>&1\n${line}`], "capture-output": true };
-    const { pid } = (await agent.ask("guest-exec", words)) as { pid: number };
+    const args = { path: "/bin/sh", arg: ["-c", `exec 2>&1\n${line}`], "capture-output": true };
+    const { pid } = (await agent.request("guest-exec", args)) as { pid: number };
     const beganMs = performance.now();
     const endMs = beganMs + withinMs;
     while (performance.now() < endMs) {
-      const status = (await agent.ask("guest-exec-status", { pid })) as ExecStatus;
+      const status = (await agent.request("guest-exec-status", { pid })) as ExecStatus;
       if (status.exited) {
         const out = Buffer.from(status["out-data"] ?? "", "base64").toString("utf8");
         return { status: status.exitcode ?? 128 + (status.signal ?? 0), out };
@@ -139,7 +139,7 @@ export class Machine {
 
   /** Sets the machine's network link up or down. */
   async link(up: boolean): Promise<void> {
-    await this.#monitor?.ask("set_link", { name: "wire", up });
+    await this.#monitor?.request("set_link", { name: "wire", up });
   }
 
   async powerOff(): Promise<void> {
@@ -157,9 +157,9 @@ export class Machine {
   #boot(): string[] {
     const { name, image, dom0Mib } = this.#init;
     const [kernel, initrd] = [join(image, "vmlinuz"), join(image, "initrd.img")];
-    const words = `root=/dev/vda rw mitigations=off systemd.hostname=${name}`;
+    const args = `root=/dev/vda rw mitigations=off systemd.hostname=${name}`;
     if (dom0Mib === undefined) {
-      return ["-cpu", "max", "-kernel", kernel, "-initrd", initrd, "-append", `${words} console=ttyS0`];
+      return ["-cpu", "max", "-kernel", kernel, "-initrd", initrd, "-append", `${args} console=ttyS0`];
     }
     return [
       // Enable few CPU features, because Xen 4.17 does not start with QEMU's emulation of SMAP.
@@ -169,19 +169,19 @@ export class Machine {
         "-kernel",
         join(image, "xen"),
         "-initrd",
-        `${kernel} ${words} console=hvc0 quiet,${initrd}`,
+        `${kernel} ${args} console=hvc0 quiet,${initrd}`,
       ],
       ...["-append", `console=com1 dom0_mem=${dom0Mib}M,max:${dom0Mib}M spec-ctrl=no xpti=no bootscrub=0`],
     ];
   }
 
-  #board(): string[] {
+  #hardware(): string[] {
     const { name, number, folder, load, wire, watchdog, memoryMib = 1024 } = this.#init;
     const mac = `52:54:00:aa:00:${number.toString(16).padStart(2, "0")}`;
     // Even with cache=unsafe, killing QEMU loses only what the machine itself had not yet written, as in a real power
     // cut.
     const disk = `file=${folder}/disk.img,format=raw,if=virtio,cache=unsafe`;
-    const cable =
+    const netdev =
       typeof wire === "number"
         ? `socket,mcast=230.0.0.79:${wire},localaddr=127.0.0.1`
         : `tap,ifname=${name},script=no,downscript=no`;
@@ -192,7 +192,7 @@ export class Machine {
       ...["-icount", "shift=0,sleep=on"],
       ...["-display", "none", "-nodefaults", "-no-user-config", "-serial", `file:${folder}/console.log`],
       ...["-drive", disk, "-drive", `file=${load},format=raw,if=virtio,readonly=on`],
-      ...["-netdev", `${cable},id=wire`],
+      ...["-netdev", `${netdev},id=wire`],
       ...["-device", `virtio-net-pci,netdev=wire,mac=${mac},romfile=`, "-device", "virtio-rng-pci"],
       ...(watchdog ? ["-device", "i6300esb", "-action", "watchdog=reset"] : []),
     ];

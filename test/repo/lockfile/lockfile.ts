@@ -41,9 +41,9 @@ export interface MissingPackage {
 /** Optional dependencies that have no entry anywhere in the lockfile. */
 export function missingPackages({ packages }: Lockfile): readonly MissingPackage[] {
   const locked = new Set(Object.keys(packages).map((path) => path.slice(path.lastIndexOf("node_modules/") + 13)));
-  return Object.values(packages).flatMap((asking) =>
-    Object.entries(asking.optionalDependencies ?? {}).flatMap(([name, range]) =>
-      locked.has(name) ? [] : [{ name, version: range.replace(/^[\^~]/, ""), dev: asking.dev === true }],
+  return Object.values(packages).flatMap((dependent) =>
+    Object.entries(dependent.optionalDependencies ?? {}).flatMap(([name, range]) =>
+      locked.has(name) ? [] : [{ name, version: range.replace(/^[\^~]/, ""), dev: dependent.dev === true }],
     ),
   );
 }

@@ -10,7 +10,7 @@ export function checkErrors(files: readonly SourceFile[]): Finding[] {
     const findings: Finding[] = [];
     walk(file.ast, (node) => {
       const bare = (node.type === "NewExpression" || node.type === "CallExpression") && nameOf(node.callee) === "Error";
-      const text = node.type === "ThrowStatement" && isText(node.argument);
+      const text = node.type === "ThrowStatement" && isString(node.argument);
       if (!bare && !text) return;
       const remedy =
         "throw the error class of the package with a code and its cause, TypeError for misuse, or return a value";
@@ -36,7 +36,7 @@ export function checkUnboundedReads(files: readonly SourceFile[]): Finding[] {
     });
 }
 
-function isText(node: unknown): boolean {
+function isString(node: unknown): boolean {
   return (
     isNode(node) && (node.type === "TemplateLiteral" || (node.type === "Literal" && typeof node.value === "string"))
   );
@@ -55,7 +55,7 @@ export function checkSleeps(files: readonly SourceFile[]): Finding[] {
     .flatMap((file) => {
       const findings: Finding[] = [];
       walk(file.ast, (node, ancestors) => {
-        if (!isPause(node) || isInLoop(ancestors)) return;
+        if (!isSleep(node) || isInLoop(ancestors)) return;
         const remedy = "wait for the condition: vi.waitFor, expect.poll, an event, or a virtual clock";
         findings.push(findingAt(file, node.start, "a test that sleeps", remedy));
       });
@@ -67,7 +67,7 @@ function isTestFile(path: string): boolean {
   return path.startsWith("test/") || /^packages\/[^/]+\/test\//.test(path);
 }
 
-function isPause(node: SyntaxNode): boolean {
+function isSleep(node: SyntaxNode): boolean {
   if (node.type === "AwaitExpression") {
     const call = node.argument;
     return (
@@ -80,12 +80,12 @@ function isPause(node: SyntaxNode): boolean {
   const executor = (node.arguments as SyntaxNode[])[0];
   const resolve = nameOf((executor?.params as SyntaxNode[] | undefined)?.[0]);
   if (executor === undefined || resolve === undefined || !isNode(executor.body)) return false;
-  let pauses = false;
+  let sleeps = false;
   walk(executor.body, (inner) => {
     if (inner.type !== "CallExpression" || nameOf(inner.callee) !== "setTimeout") return;
-    if (nameOf((inner.arguments as SyntaxNode[])[0]) === resolve) pauses = true;
+    if (nameOf((inner.arguments as SyntaxNode[])[0]) === resolve) sleeps = true;
   });
-  return pauses;
+  return sleeps;
 }
 
 const loops = new Set(["ForStatement", "ForOfStatement", "WhileStatement", "DoWhileStatement"]);

@@ -10,11 +10,11 @@ export function checkLinks(files: readonly TextFile[], paths: readonly string[])
   const pages = new Map(
     files.filter(({ path }) => path.endsWith(".md")).map((file) => [file.path, anchorsOf(file.text)]),
   );
-  const isThere = (path: string) => paths.some((each) => each === path || each.startsWith(`${path}/`));
+  const exists = (path: string) => paths.some((each) => each === path || each.startsWith(`${path}/`));
   return files.flatMap((file) =>
     targetsOf(file).flatMap(({ path, anchor, offset }) => {
       const at = `${file.path}:${lineOf(file.text, offset)}`;
-      if (!isThere(path)) return [{ at, problem: `${path} is not there`, remedy: "name the page that has it now" }];
+      if (!exists(path)) return [{ at, problem: `${path} is not there`, remedy: "name the page that has it now" }];
       if (anchor === undefined || (pages.get(path)?.has(anchor) ?? true)) return [];
       return [{ at, problem: `${path} has no heading #${anchor}`, remedy: "name one of its headings" }];
     }),

@@ -58,7 +58,7 @@ function bannedNames(file: SourceFile): Finding[] {
       );
     }
     const name = nameOf(node);
-    if (name === undefined || own.has(name) || !Object.hasOwn(remedies, name) || isLabel(node, parent)) return;
+    if (name === undefined || own.has(name) || !Object.hasOwn(remedies, name) || isPropertyName(node, parent)) return;
     findings.push(findingAt(file, node.start, `${name} in a pure package`, remedies[name] ?? ""));
   });
   return findings;
@@ -81,7 +81,7 @@ function isMathRandom(node: SyntaxNode): boolean {
 }
 
 /** Whether the identifier is a property name, as in `x.process` or `{ process: 1 }`, rather than the global. */
-function isLabel(node: SyntaxNode, parent: SyntaxNode | undefined): boolean {
+function isPropertyName(node: SyntaxNode, parent: SyntaxNode | undefined): boolean {
   if (parent === undefined || parent.computed === true) return false;
   if (parent.type === "MemberExpression") return parent.property === node;
   return "key" in parent && parent.key === node;

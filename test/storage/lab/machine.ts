@@ -128,11 +128,11 @@ export class Machine {
     // Retry the connection, because the command server may not be listening yet right after boot.
     const client = `for _ in {1..100}; do exec 3<>/dev/tcp/${this.address}/23 && break; sleep 0.1; done; echo "$0" >&3; read -r status <&3; echo $status`;
     const [file, ...args] = this.#fabric.enter("bash", "-c", client, job);
-    const answer = await execute(file, args, { timeout: timeoutMs, signal: this.#power.cut.signal }).then(
+    const response = await execute(file, args, { timeout: timeoutMs, signal: this.#power.cut.signal }).then(
       ({ stdout }) => stdout.trim(),
       () => "",
     );
-    if (answer !== "") return { status: Number(answer), stdout: read(".out"), stderr: read(".err") };
+    if (response !== "") return { status: Number(response), stdout: read(".out"), stderr: read(".err") };
     const reason = this.isOn ? `no answer within ${timeoutMs} ms` : "power cut";
     throw new Error(`${this.name}: ${reason} during: ${script}\n${read(".out")}${read(".err")}`);
   }

@@ -131,11 +131,11 @@ export async function pathLoss(bed: Testbed, outcome: NonNullable<Storage["onPat
   // Wait 3 s, so that the acknowledgment cannot belong to a write from before the cut.
   if (outcome === "continues") await nextWrite(bed, owner, cutMs + 3_000);
   if (outcome === "waits") {
-    const saysWhy = async () =>
+    const reportsReason = async () =>
       (await clientOf(bed, owner).list("guests")).items.some(
         ({ condition, condition_reason: why }) => condition === "storage-lost" && why?.includes("writes in flight"),
       );
-    await until("the guest has lost its storage, and says why it stays", saysWhy, { everyMs: 2_000 });
+    await until("the guest has lost its storage, and says why it stays", reportsReason, { everyMs: 2_000 });
     // Allow time for the failover delay and for one more storage probe by the standby.
     const endMs = performance.now() + (storageFailoverAfter + 15) * 1_000;
     await until("the time for a failover has passed", () => performance.now() > endMs);
@@ -162,10 +162,10 @@ async function bootOf(bed: Testbed, owner: Host): Promise<number> {
 
 /** Returns the status, the guest's explanation and the tails of the logs, for failure reports. */
 export async function diagnose(bed: Testbed): Promise<string> {
-  const questions = hostNames.flatMap((host) =>
+  const outputs = hostNames.flatMap((host) =>
     [["status"], ["explain", guestName]].map(async (args) => {
-      const answer = await berth(bed, host, ...args).catch((error) => `${error.stdout}${error.stderr}`);
-      return `--- ${host}: berth ${args.join(" ")}\n${answer}`;
+      const output = await berth(bed, host, ...args).catch((error) => `${error.stdout}${error.stderr}`);
+      return `--- ${host}: berth ${args.join(" ")}\n${output}`;
     }),
   );
   const tail = (text: string, lines: number) => text.trimEnd().split("\n").slice(-lines).join("\n");
@@ -174,5 +174,5 @@ export async function diagnose(bed: Testbed): Promise<string> {
   );
   const last = bed.guest.acknowledged.at(-1);
   const writes = last && `${last.number} on ${last.host}, ${Math.round(performance.now() - last.atMs)} ms ago`;
-  return [`--- last acknowledged write: ${writes}`, ...(await Promise.all(questions)), ...logs].join("\n");
+  return [`--- last acknowledged write: ${writes}`, ...(await Promise.all(outputs)), ...logs].join("\n");
 }

@@ -24,7 +24,7 @@ export interface ViewOptions {
   readonly dark?: boolean;
 }
 
-interface Answer {
+interface DevToolsMessage {
   readonly id?: number;
   readonly method?: string;
   readonly params?: Readonly<Record<string, unknown>>;
@@ -41,63 +41,63 @@ const switches = [
 /** One browser with one page. */
 export class Browser {
   readonly #process: ChildProcess;
-  readonly #folder: string;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
-  readonly #listeners = new Set<(answer: Answer) => void>();
+  readonly #profileDirectory: string;
+  readonly #waiting = new Map<number, (message: DevToolsMessage) => void>();
+  readonly #listeners = new Set<(message: DevToolsMessage) => void>();
   #lastId = 0;
   #session: string | undefined;
   /** Page errors: script exceptions and Content Security Policy violations. */
   readonly complaints: string[] = [];
 
   private constructor() {
-    this.#folder = mkdtempSync(join(tmpdir(), "berth-chromium-"));
+    this.#profileDirectory = mkdtempSync(join(tmpdir(), "berth-chromium-"));
     // Chromium refuses to run its sandbox as root. The only page that it loads is the test's own.
     const asRoot = process.getuid?.() === 0 ? ["--no-sandbox"] : [];
-    const all = [...switches, ...asRoot, `--user-data-dir=${this.#folder}`, "about:blank"];
+    const all = [...switches, ...asRoot, `--user-data-dir=${this.#profileDirectory}`, "about:blank"];
     this.#process = spawn(chromium, all, { stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"] });
     let rest = "";
     (this.#process.stdio[4] as Readable).setEncoding("utf8").on("data", (text: string) => {
       const messages = `${rest}${text}`.split("\0");
       rest = messages.pop() ?? "";
-      for (const message of messages) this.#take(JSON.parse(message) as Answer);
+      for (const message of messages) this.#receive(JSON.parse(message) as DevToolsMessage);
     });
   }
 
   static async open(options: ViewOptions = {}): Promise<Browser> {
     const browser = new Browser();
-    const { targetId } = await browser.#ask("Target.createTarget", { url: "about:blank" });
-    const { sessionId } = await browser.#ask("Target.attachToTarget", { targetId, flatten: true });
+    const { targetId } = await browser.#send("Target.createTarget", { url: "about:blank" });
+    const { sessionId } = await browser.#send("Target.attachToTarget", { targetId, flatten: true });
     browser.#session = String(sessionId);
-    for (const domain of ["Page", "Runtime", "Log"]) await browser.#ask(`${domain}.enable`);
+    for (const domain of ["Page", "Runtime", "Log"]) await browser.#send(`${domain}.enable`);
     await browser.view(options);
     return browser;
   }
 
   /** Sets the viewport size, the color scheme and whether scripts run. */
   async view({ width = 1440, height = 900, scripts = true, dark = false }: ViewOptions): Promise<void> {
-    await this.#ask("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
-    await this.#ask("Emulation.setScriptExecutionDisabled", { value: !scripts });
+    await this.#send("Emulation.setDeviceMetricsOverride", { width, height, deviceScaleFactor: 1, mobile: false });
+    await this.#send("Emulation.setScriptExecutionDisabled", { value: !scripts });
     const features = [{ name: "prefers-color-scheme", value: dark ? "dark" : "light" }];
-    await this.#ask("Emulation.setEmulatedMedia", { features });
+    await this.#send("Emulation.setEmulatedMedia", { features });
   }
 
   /** Navigates to `url` and resolves on the page's load event. */
   async go(url: string): Promise<void> {
     const loaded = new Promise<void>((resolve) => {
-      const listener = ({ method }: Answer) => {
+      const listener = ({ method }: DevToolsMessage) => {
         if (method !== "Page.loadEventFired") return;
         this.#listeners.delete(listener);
         resolve();
       };
       this.#listeners.add(listener);
     });
-    await this.#ask("Page.navigate", { url });
+    await this.#send("Page.navigate", { url });
     await loaded;
   }
 
   /** Evaluates an expression in the page, even if page scripts are disabled. */
   async value<T>(expression: string): Promise<T> {
-    const { result, exceptionDetails } = await this.#ask("Runtime.evaluate", {
+    const { result, exceptionDetails } = await this.#send("Runtime.evaluate", {
       ...{ expression, returnByValue: true, awaitPromise: true },
     });
     if (exceptionDetails !== undefined) throw new TypeError(`${expression}: ${JSON.stringify(exceptionDetails)}`);
@@ -106,13 +106,13 @@ export class Browser {
 
   /** Resolves once an expression is true in the page. */
   async until(expression: string): Promise<void> {
-    const look = "(done) => { const look = () => ((EXPRESSION) ? done(true) : setTimeout(look, 100)); look(); }";
-    await this.value(`new Promise(${look.replace("EXPRESSION", () => expression)})`);
+    const pollScript = "(done) => { const look = () => ((EXPRESSION) ? done(true) : setTimeout(look, 100)); look(); }";
+    await this.value(`new Promise(${pollScript.replace("EXPRESSION", () => expression)})`);
   }
 
   /** Takes a PNG screenshot of the viewport. */
   async picture(): Promise<Buffer> {
-    const { data } = await this.#ask("Page.captureScreenshot", { format: "png" });
+    const { data } = await this.#send("Page.captureScreenshot", { format: "png" });
     return Buffer.from(String(data), "base64");
   }
 
@@ -120,13 +120,13 @@ export class Browser {
     const gone = this.#process.exitCode === null ? once(this.#process, "exit") : undefined;
     this.#process.kill("SIGKILL");
     await gone;
-    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
+    rmSync(this.#profileDirectory, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
   }
 
-  async #ask(method: string, params: object = {}): Promise<Readonly<Record<string, unknown>>> {
+  async #send(method: string, params: object = {}): Promise<Readonly<Record<string, unknown>>> {
     this.#lastId += 1;
     const id = this.#lastId;
-    const { promise, resolve } = Promise.withResolvers<Answer>();
+    const { promise, resolve } = Promise.withResolvers<DevToolsMessage>();
     this.#waiting.set(id, resolve);
     const session = this.#session === undefined ? {} : { sessionId: this.#session };
     (this.#process.stdio[3] as Writable).write(`${JSON.stringify({ id, method, params, ...session })}\0`);
@@ -135,15 +135,15 @@ export class Browser {
     return result;
   }
 
-  #take(answer: Answer): void {
-    const { id, method, params } = answer;
+  #receive(message: DevToolsMessage): void {
+    const { id, method, params } = message;
     if (id !== undefined) {
-      this.#waiting.get(id)?.(answer);
+      this.#waiting.get(id)?.(message);
       this.#waiting.delete(id);
       return;
     }
     if (method === "Runtime.exceptionThrown" || method === "Log.entryAdded")
       this.complaints.push(JSON.stringify(params));
-    for (const listener of this.#listeners) listener(answer);
+    for (const listener of this.#listeners) listener(message);
   }
 }

@@ -146,14 +146,14 @@ export class ContractGround {
   }
 
   /** Performs the step and returns the resulting state, or the error code if the step is refused. */
-  async outcomeOf(step: StepInit, look: () => Promise<string>): Promise<string> {
+  async outcomeOf(step: StepInit, observe: () => Promise<string>): Promise<string> {
     try {
       await this.perform(step);
     } catch (error) {
       if (error instanceof AgentError) return error.code;
       throw error;
     }
-    return look();
+    return observe();
   }
 
   /** Destroys and undefines a guest in any state. */

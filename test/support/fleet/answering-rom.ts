@@ -41,7 +41,7 @@ const swap = (one: number, other: number) => [
   ...word(frame + one),
 ];
 /** Sets up the NIC's remote DMA at `page` and `offset`; then mov dx, data port; mov cx, frameBytes. */
-const reach = (page: number, offset: number) => [
+const remoteDma = (page: number, offset: number) => [
   ...[...set(8, offset), ...set(9, page), ...set(10, frameBytes), ...set(11, 0)],
   ...[0xba, ...word(ports + 0x10), 0xb9, ...word(frameBytes)],
 ];
@@ -55,11 +55,11 @@ const setUp = [
 ];
 
 const reply = [
-  ...[...reach(0x47, 4), 0xbf, ...word(frame), 0xf3, 0x6c], // mov di, frame; rep insb
+  ...[...remoteDma(0x47, 4), 0xbf, ...word(frame), 0xf3, 0x6c], // mov di, frame; rep insb
   ...[...swap(0, 6), ...swap(2, 8), ...swap(4, 10), ...swap(26, 30), ...swap(28, 32), ...swap(34, 36)], // swap addresses and ports
   ...[0xc7, 0x06, ...word(frame + 40), 0, 0], // no checksum
   ...[0xa1, ...word(lastNumber), 0xa3, ...word(frame + 42)],
-  ...[...reach(0x40, 0), 0xbe, ...word(frame), 0xf3, 0x6e], // mov si, frame; rep outsb
+  ...[...remoteDma(0x40, 0), 0xbe, ...word(frame), 0xf3, 0x6e], // mov si, frame; rep outsb
   ...[...set(4, 0x40), ...set(5, frameBytes), ...set(6, 0), ...set(0, 0x26), ...rewind], // send
 ];
 

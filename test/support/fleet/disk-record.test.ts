@@ -7,12 +7,12 @@ import { diskRecordOf } from "./disk-record.ts";
  */
 function disk(writes: readonly (readonly [number, number, number, number?])[]): Buffer {
   const image = Buffer.alloc(32 * 512);
-  for (const [number, host, first, strange = 0] of writes) {
+  for (const [number, host, first, foreignWrites = 0] of writes) {
     for (const at of [number * 512, 0]) {
       image.writeUInt32LE(number, at);
       image.writeUInt8(host, at + 4);
       image.writeUInt32LE(first, at + 8);
-      image.writeUInt32LE(strange, at + 12);
+      image.writeUInt32LE(foreignWrites, at + 12);
     }
   }
   return image;

@@ -58,7 +58,7 @@ export function diskRecordOf(
 ): DiskRecord {
   const boots: { host: string; first: number; last: number }[] = [];
   const faults: string[] = [];
-  let strange = 0;
+  let foreignWrites = 0;
   for (let number = 1; number * sectorBytes < image.length; number += 1) {
     const at = number * sectorBytes;
     const host = `h${image.readUInt8(at + 4)}`;
@@ -75,11 +75,11 @@ export function diskRecordOf(
       if (first !== number)
         faults.push(`write ${number} is ${host}'s, whose boot began at ${first}: another boot came between`);
       boots.push({ host, first, last: number });
-      strange = 0;
+      foreignWrites = 0;
     }
-    if (image.readUInt32LE(at + 12) > strange) {
-      strange = image.readUInt32LE(at + 12);
-      if (strange === 1)
+    if (image.readUInt32LE(at + 12) > foreignWrites) {
+      foreignWrites = image.readUInt32LE(at + 12);
+      if (foreignWrites === 1)
         faults.push(`before write ${number} ${host} found that another copy had written since its last one`);
     }
   }

@@ -52,12 +52,12 @@ describe("a fleet of private hosts without Berth", () => {
     const [h1, h2] = [fleet.host("h1"), fleet.host("h2")];
     // ping is avoided because its file capabilities may exceed those of a sandbox. A refused connection also proves a
     // round trip.
-    const knock = `const door = require("node:net").connect({ host: "${h2.address}", port: 9 });
+    const probe = `const door = require("node:net").connect({ host: "${h2.address}", port: 9 });
       door.setTimeout(Number(process.argv[1]), () => process.exit(1));
       door.on("connect", () => process.exit(0));
       door.on("error", ({ code }) => process.exit(code === "ECONNREFUSED" ? 0 : 1));`;
     const reaches = async (withinMs = 20_000) => {
-      const answer = await h1.libvirtd.run(process.execPath, "-e", knock, String(withinMs)).catch(() => undefined);
+      const answer = await h1.libvirtd.run(process.execPath, "-e", probe, String(withinMs)).catch(() => undefined);
       return answer !== undefined;
     };
     expect(await reaches()).toBe(true);
@@ -88,17 +88,17 @@ describe("a fleet of private hosts without Berth", () => {
       stdio: ["ignore", "pipe", "inherit"],
     });
     await once(victim.stdout, "data");
-    const family = await familyOf(victim.pid ?? 0);
+    const descendants = await descendantsOf(victim.pid ?? 0);
     // The bridge's process, the recorder, and for each of two hosts unshare, tini, cat and libvirtd.
-    expect(family.length).toBeGreaterThanOrEqual(8);
+    expect(descendants.length).toBeGreaterThanOrEqual(8);
     victim.kill("SIGKILL");
-    const alive = async () => (await Promise.all(family.map(isThere))).filter((there) => there).length;
+    const alive = async () => (await Promise.all(descendants.map(isAlive))).filter((isLive) => isLive).length;
     await vi.waitFor(async () => expect(await alive()).toBe(0), { timeout: 30_000 });
   });
 });
 
 /** Lists the descendants of `root`, including all processes in their pid namespaces, each as `pid/start time`. */
-async function familyOf(root: number): Promise<readonly string[]> {
+async function descendantsOf(root: number): Promise<readonly string[]> {
   const all = await Promise.all((await readdir("/proc")).filter((name) => /^\d+$/.test(name)).map(statOf));
   const found = new Set([String(root)]);
   const namespaces = new Set<string>();
@@ -125,7 +125,7 @@ async function statOf(pid: string) {
   return { pid, parent: fields[1] ?? "", start: fields[19] ?? "", namespace };
 }
 
-async function isThere(name: string): Promise<boolean> {
+async function isAlive(name: string): Promise<boolean> {
   const [pid = "", start] = name.split("/");
   return (await statOf(pid))?.start === start;
 }

@@ -70,7 +70,7 @@ export class Fleet {
   }
 
   static async start(init: FleetInit): Promise<Fleet> {
-    removeLeftFolders();
+    removeStaleDirectories();
     const folder = mkdtempSync(join(tmpdir(), prefix));
     chmodSync(folder, 0o755);
     const names = Array.from({ length: init.hosts ?? 3 }, (_, index) => `h${index + 1}`);
@@ -97,7 +97,7 @@ export class Fleet {
     const profile = profiles[init.profile ?? "fast"];
     const fleet = new Fleet({ folder, fabric, recorder, profile, hosts }, init);
     try {
-      await fleet.#found(init);
+      await fleet.#bootstrap(init);
     } catch (cause) {
       await fleet.stop();
       throw cause;
@@ -105,7 +105,7 @@ export class Fleet {
     return fleet;
   }
 
-  async #found(init: FleetInit): Promise<void> {
+  async #bootstrap(init: FleetInit): Promise<void> {
     const plans = this.hosts.map(({ name, stateDir }, index) => {
       return { stateDir, host: name, listen: [`/ip4/${addressOf(index + 1)}/tcp/7946`] };
     });
@@ -237,7 +237,7 @@ export class Fleet {
         return host !== undefined && others.length === 0 && present.length === 1 && (on ?? [host]).includes(host);
       });
     let sinceMs = Number.POSITIVE_INFINITY;
-    let whole: RunRecord | undefined;
+    let fullRecord: RunRecord | undefined;
     const last = await this.until(
       `${guests.join(", ")} on exactly one host${on === undefined ? "" : ` of ${on.join(", ")}`}`,
       async (record) => {
@@ -245,12 +245,12 @@ export class Fleet {
         if (record.nowMs - sinceMs < steadyMs) return false;
         // Check the full record again before returning it: callers read the guests' hosts from it, and a guest that is
         // waiting for a CPU appears to execute nowhere.
-        whole = await this.recorder.look();
-        return isSettled(whole);
+        fullRecord = await this.recorder.look();
+        return isSettled(fullRecord);
       },
       { withinMs, sinceMs: nowMs() },
     );
-    return whole ?? last;
+    return fullRecord ?? last;
   }
 
   /** Waits until every awake agent reaches the other awake agents and holds a lease, and the guests are settled. */
@@ -319,18 +319,18 @@ export class Fleet {
 }
 
 /** Age at which a fleet directory is considered stale. No test runs this long. */
-const leftAfterMs = 24 * 3_600_000;
+const staleAfterMs = 24 * 3_600_000;
 
 /**
  * Removes the directories that killed tests left behind. Staleness is judged by age, because a pid says nothing about a
  * test in another pid namespace that shares the temporary directory.
  */
-function removeLeftFolders(): void {
+function removeStaleDirectories(): void {
   for (const name of readdirSync(tmpdir())) {
     if (!name.startsWith(prefix)) continue;
     const path = join(tmpdir(), name);
     const status = statSync(path, { throwIfNoEntry: false });
-    if (status !== undefined && Date.now() - status.mtimeMs > leftAfterMs)
+    if (status !== undefined && Date.now() - status.mtimeMs > staleAfterMs)
       rmSync(path, { recursive: true, force: true });
   }
 }

@@ -74,8 +74,8 @@ export class Incident {
   }
 
   /** Starts an incident once each guest in `steadyGuests` is on exactly one host and every running agent is ready. */
-  static async begin(fleet: Fleet, title: string, calm: readonly string[] = fleet.guests): Promise<Incident> {
-    await fleet.calm(calm);
+  static async begin(fleet: Fleet, title: string, steadyGuests: readonly string[] = fleet.guests): Promise<Incident> {
+    await fleet.calm(steadyGuests);
     return new Incident(fleet, title, await fleet.incarnations());
   }
 
@@ -94,7 +94,7 @@ export class Incident {
     const record = await this.#fleet.recorder.look(this.sinceMs);
     const figures = this.#figures(record, guests);
     const ended = endsOf(record, this.sinceMs);
-    const fenced = await this.#begunAnew();
+    const fenced = await this.#reincarnatedHosts();
     console.log(this.#line(figures, ended, fenced));
     this.#check(figures, outcome);
     this.#checkEnds(ended, fenced, outcome);
@@ -102,17 +102,17 @@ export class Incident {
   }
 
   /** Checks that the expected processes exited, and that no others did except on fenced or rebooted hosts. */
-  #checkEnds(ended: readonly string[], fenced: readonly string[], { ended: hadTo = [], mayEnd = [] }: Outcome): void {
-    expect(ended, `${this.#title}: hypervisor processes that ended`).toEqual(expect.arrayContaining([...hadTo]));
+  #checkEnds(ended: readonly string[], fenced: readonly string[], { ended: required = [], mayEnd = [] }: Outcome): void {
+    expect(ended, `${this.#title}: hypervisor processes that ended`).toEqual(expect.arrayContaining([...required]));
     const needless = ended.filter((text) => {
       const host = text.split(" ").at(-1) ?? "";
-      return !fenced.includes(host) && ![...hadTo, ...mayEnd].includes(text);
+      return !fenced.includes(host) && ![...required, ...mayEnd].includes(text);
     });
     expect(needless, `${this.#title}: destroyed without need`).toEqual([]);
   }
 
   /** Returns the hosts whose incarnation has changed, because they were fenced or rebooted. */
-  async #begunAnew(): Promise<readonly string[]> {
+  async #reincarnatedHosts(): Promise<readonly string[]> {
     const now = await this.#fleet.incarnations();
     const hosts = this.#fleet.hosts.map(({ name }) => name);
     return hosts.filter((name) => now.get(name) !== this.#incarnations.get(name));
@@ -160,7 +160,7 @@ export function disturbancesOf(record: RunRecord, guest: string, sinceMs: number
   return [
     ...record.events.filter(({ event }) => event === "suspended"),
     ...pausesOf(record.spans, sinceMs).filter(({ ms }) => ms >= starvedMs),
-  ].filter((one) => one.guest === guest && here.includes(one.host));
+  ].filter((entry) => entry.guest === guest && here.includes(entry.host));
 }
 
 /**
@@ -172,7 +172,7 @@ export function endsOf(record: RunRecord, sinceMs: number): readonly string[] {
     const own = record.spans.filter((span) => span.guest === guest && span.host === host);
     return openMs < sinceMs || own.some(({ fromMs, toMs }) => toMs >= openMs && fromMs <= closeMs);
   };
-  const ended = record.processes.filter((life) => (life.closeMs ?? 0) >= sinceMs && executed(life));
+  const ended = record.processes.filter((lifetime) => (lifetime.closeMs ?? 0) >= sinceMs && executed(lifetime));
   return ended.map(({ guest, host }) => `${guest} on ${host}`).sort();
 }
 

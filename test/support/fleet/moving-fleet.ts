@@ -32,7 +32,7 @@ export async function startMovingFleet(init: FleetInit): Promise<Fleet> {
 /** Runs a `berth` command on a host. */
 export function berth(host: FleetHost, line: string): Promise<{ code: number; stdout: string; stderr: string }> {
   return host.libvirtd.run(launcher, ...line.split(" ")).then(
-    (said) => ({ code: 0, ...said }),
+    (output) => ({ code: 0, ...output }),
     ({ code, stdout, stderr }) => ({ code, stdout, stderr }),
   );
 }

@@ -38,8 +38,8 @@ export function cardOf(number: number): { readonly mac: string; readonly address
 /** Makes a writing guest answer UDP datagrams on the bridge `br0`. */
 export function withAnswers(xml: string, number: number): string {
   const rom = /type='rom'>([^<]+)/.exec(xml)?.[1] ?? "";
-  const card = `<interface type='bridge'><mac address='${cardOf(number).mac}'/><source bridge='br0'/><model type='ne2k_pci'/><rom enabled='no'/><address type='pci' bus='0' slot='${cardSlot}'/></interface>`;
+  const nic = `<interface type='bridge'><mac address='${cardOf(number).mac}'/><source bridge='br0'/><model type='ne2k_pci'/><rom enabled='no'/><address type='pci' bus='0' slot='${cardSlot}'/></interface>`;
   return xml
     .replace(rom, romFile(`answering-${tinyGuestType()}`, answeringRom(readFileSync(rom))))
-    .replace("</devices>", `${card}</devices>`);
+    .replace("</devices>", `${nic}</devices>`);
 }

@@ -27,8 +27,8 @@ lag.enable();
 const nowMs = () => Number(process.hrtime.bigint()) / 1e6;
 
 function onGuest(host: string, guest: string, socket: Socket): void {
-  const life: (typeof processes)[number] = { host, guest, openMs: nowMs() };
-  processes.push(life);
+  const lifetime: (typeof processes)[number] = { host, guest, openMs: nowMs() };
+  processes.push(lifetime);
   // Send the host number, with which a guest that has a disk tags its writes.
   socket.write(Uint8Array.of(Number(host.slice(1))));
   let span: (typeof spans)[number] | undefined;
@@ -45,7 +45,7 @@ function onGuest(host: string, guest: string, socket: Socket): void {
   // A killed QEMU process's connection can end with an error.
   socket.on("error", () => socket.destroy());
   socket.on("close", () => {
-    life.closeMs = nowMs();
+    lifetime.closeMs = nowMs();
     if (span !== undefined) span.open = false;
   });
 }
@@ -79,7 +79,7 @@ async function watch(host: string, uri: string): Promise<void> {
     onConnected: (connection) => {
       // Fails only if the daemon is exiting. The next connection subscribes again.
       connection.domains
-        .onLifecycle(({ domain, event, detail }) => note(host, domain.name, event, detail))
+        .onLifecycle(({ domain, event, detail }) => recordEvent(host, domain.name, event, detail))
         .catch(() => {});
     },
   });
@@ -87,11 +87,11 @@ async function watch(host: string, uri: string): Promise<void> {
   await keeper.connection({ deadlineMs: 10_000 });
 }
 
-function note(host: string, guest: string, event: string, detail: string): void {
+function recordEvent(host: string, guest: string, event: string, detail: string): void {
   events.push({ host, guest, event, detail, atMs: nowMs() });
 }
 
-function look(sinceMs: number): RunRecord {
+function recordSince(sinceMs: number): RunRecord {
   const now = nowMs();
   for (const span of spans) if (span.open && now - span.toMs > gapMs) span.open = false;
   return {
@@ -103,7 +103,7 @@ function look(sinceMs: number): RunRecord {
   };
 }
 
-async function answer(request: RecorderRequest): Promise<{ record: RunRecord } | { done: true }> {
+async function handleRequest(request: RecorderRequest): Promise<{ record: RunRecord } | { done: true }> {
   switch (request.kind) {
     case "listen":
       await listen(request.folder, request.hosts, request.guests);
@@ -115,13 +115,13 @@ async function answer(request: RecorderRequest): Promise<{ record: RunRecord } |
       await unwatch(request.host);
       return { done: true };
     case "look":
-      return { record: look(request.sinceMs) };
+      return { record: recordSince(request.sinceMs) };
   }
 }
 
 process.on("message", ({ id, request }: { id: number; request: RecorderRequest }) => {
   const send = (text: RecorderAnswer) => process.send?.(text);
-  answer(request).then(
+  handleRequest(request).then(
     (result) => send({ id, ...result }),
     (error: unknown) => send({ id, problem: error instanceof Error ? error.message : String(error) }),
   );

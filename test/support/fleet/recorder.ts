@@ -14,14 +14,14 @@ export function nowMs(): number {
 
 export class Recorder {
   readonly #child: ChildProcess;
-  readonly #waiting = new Map<number, (answer: RecorderAnswer) => void>();
+  readonly #waiting = new Map<number, (response: RecorderAnswer) => void>();
   #requests = 0;
 
   private constructor(child: ChildProcess) {
     this.#child = child;
-    child.on("message", (answer: RecorderAnswer) => {
-      this.#waiting.get(answer.id)?.(answer);
-      this.#waiting.delete(answer.id);
+    child.on("message", (response: RecorderAnswer) => {
+      this.#waiting.get(response.id)?.(response);
+      this.#waiting.delete(response.id);
     });
     child.on("exit", (code) => {
       for (const [id, settle] of this.#waiting) settle({ id, problem: `the recorder ended with status ${code}` });
@@ -32,23 +32,23 @@ export class Recorder {
   /** Listens for all guests on all hosts, at `<folder>/<host>/<guest>`. */
   static async start(init: { folder: string; hosts: readonly string[]; guests: readonly string[] }): Promise<Recorder> {
     const recorder = new Recorder(fork(program, { stdio: ["ignore", "inherit", "inherit", "ipc"], execArgv: [] }));
-    await recorder.#ask({ kind: "listen", ...init });
+    await recorder.#request({ kind: "listen", ...init });
     return recorder;
   }
 
   /** Records a libvirtd's lifecycle events, across its restarts, until the host is watched at another URI. */
   async watch(host: string, uri: string): Promise<void> {
-    await this.#ask({ kind: "watch", host, uri });
+    await this.#request({ kind: "watch", host, uri });
   }
 
   async unwatch(host: string): Promise<void> {
-    await this.#ask({ kind: "unwatch", host });
+    await this.#request({ kind: "unwatch", host });
   }
 
   /** Returns the record of everything at or after `sinceMs`. */
   async look(sinceMs = 0): Promise<RunRecord> {
-    const answer = await this.#ask({ kind: "look", sinceMs });
-    if ("record" in answer) return answer.record;
+    const response = await this.#request({ kind: "look", sinceMs });
+    if ("record" in response) return response.record;
     throw new Error("the recorder sent no record");
   }
 
@@ -58,12 +58,12 @@ export class Recorder {
     await once(this.#child, "exit");
   }
 
-  #ask(request: RecorderRequest): Promise<RecorderAnswer> {
+  #request(request: RecorderRequest): Promise<RecorderAnswer> {
     const id = ++this.#requests;
     return new Promise((resolve, reject) => {
-      this.#waiting.set(id, (answer) => {
-        if ("problem" in answer) reject(new Error(`${request.kind}: ${answer.problem}`));
-        else resolve(answer);
+      this.#waiting.set(id, (response) => {
+        if ("problem" in response) reject(new Error(`${request.kind}: ${response.problem}`));
+        else resolve(response);
       });
       this.#child.send({ id, request });
     });

@@ -121,7 +121,7 @@ export function executingOn(record: RunRecord, guest: string): readonly string[]
 
 /** Hosts on which a guest has a hypervisor process at the end of the record, executing or not. */
 export function presentOn(record: RunRecord, guest: string): readonly string[] {
-  const living = record.processes.filter((life) => life.guest === guest && life.closeMs === undefined);
+  const living = record.processes.filter((lifetime) => lifetime.guest === guest && lifetime.closeMs === undefined);
   return [...new Set(living.map(({ host }) => host))].sort();
 }
 
@@ -135,12 +135,12 @@ export function timeToExactlyOne(record: RunRecord, guest: string, sinceMs: numb
   const executes = (atMs: number) =>
     new Set(own.filter((s) => s.fromMs <= atMs && (s.open || s.toMs >= atMs)).map(({ host }) => host)).size;
   const bounds = own.flatMap((s) => (s.open ? [s.fromMs] : [s.fromMs, s.toMs])).filter((ms) => ms > sinceMs);
-  const moments = [...new Set([sinceMs, ...bounds])].sort((a, b) => a - b);
+  const boundaries = [...new Set([sinceMs, ...bounds])].sort((a, b) => a - b);
   // Walk backward through the intervals between span boundaries for as long as exactly one copy executes.
-  let settledMs = moments.at(-1) ?? sinceMs;
-  for (let index = moments.length - 1; index >= 0; index -= 1) {
-    const at = moments[index] ?? sinceMs;
-    const next = moments[index + 1] ?? record.nowMs;
+  let settledMs = boundaries.at(-1) ?? sinceMs;
+  for (let index = boundaries.length - 1; index >= 0; index -= 1) {
+    const at = boundaries[index] ?? sinceMs;
+    const next = boundaries[index + 1] ?? record.nowMs;
     if (executes((at + next) / 2) !== 1) break;
     settledMs = at;
   }
@@ -149,16 +149,16 @@ export function timeToExactlyOne(record: RunRecord, guest: string, sinceMs: numb
 
 /** Returns the sorted delays, in milliseconds, between a guest's ticks stopping or resuming and libvirt's event. */
 export function eventLateness(record: RunRecord): { readonly suspended: number[]; readonly resumed: number[] } {
-  const near = (event: LifecycleRecord, moment: (span: Span) => number) => {
+  const near = (event: LifecycleRecord, timeOf: (span: Span) => number) => {
     const distances = record.spans
       .filter((span) => span.host === event.host && span.guest === event.guest)
-      .map((span) => event.atMs - moment(span));
+      .map((span) => event.atMs - timeOf(span));
     return distances.sort((a, b) => Math.abs(a) - Math.abs(b))[0];
   };
-  const lateness = (name: string, moment: (span: Span) => number) =>
+  const lateness = (name: string, timeOf: (span: Span) => number) =>
     record.events
       .filter(({ event }) => event === name)
-      .flatMap((event) => near(event, moment) ?? [])
+      .flatMap((event) => near(event, timeOf) ?? [])
       .filter((ms) => Math.abs(ms) < 1_000)
       .sort((a, b) => a - b);
   return {

@@ -11,7 +11,7 @@ const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 export async function typingFleet(init: DaemonFleetInit) {
   const fleet = await DaemonFleet.start({ profile: profiles.lan, ...init });
   onTestFinished(() => fleet[Symbol.asyncDispose]());
-  const type = async (host: string, line: string) => {
+  const runCli = async (host: string, line: string) => {
     const { agentConfig, config } = fleet.host(host);
     const api = await startApi({ agent: fleet.agent(host), config: { ...agentConfig, httpListen: "" }, log });
     const environment = { USER: "ops", BERTH_SOCKET: agentConfig.socketPath, BERTH_STATE_DIR: config.stateDir };
@@ -19,18 +19,18 @@ export async function typingFleet(init: DaemonFleetInit) {
   };
   /** Runs a command, checks its exit code, and returns its stdout and stderr. */
   const berth = async (host: string, line: string, exitCode = 0) => {
-    const said = await type(host, line);
-    expect(said.exitCode, `${line}: ${said.stderr}`).toBe(exitCode);
-    return said.stdout + said.stderr;
+    const result = await runCli(host, line);
+    expect(result.exitCode, `${line}: ${result.stderr}`).toBe(exitCode);
+    return result.stdout + result.stderr;
   };
   const items = async <Item = Record<string, unknown>>(host: string, line: string): Promise<Item[]> =>
-    JSON.parse((await type(host, `${line} -o json`)).stdout).items;
+    JSON.parse((await runCli(host, `${line} -o json`)).stdout).items;
   /**
    * Waits until each guest runs on one host, and every agent knows the guests' hosts and sees its peers up and holding
    * a lease.
    */
   const calm = async () => {
-    const places = await fleet.settled(
+    const hostOfGuest = await fleet.settled(
       init.guests.map(({ name }) => name),
       60_000,
     );
@@ -45,9 +45,9 @@ export async function typingFleet(init: DaemonFleetInit) {
       };
       await fleet.until(() => up.filter(isFit), up);
       const running = async () => (await items(host, "get guests")).filter(({ state }) => state === "running");
-      await fleet.until(async () => new Map((await running()).map((one) => [one.name, one.host])), new Map(places));
+      await fleet.until(async () => new Map((await running()).map((one) => [one.name, one.host])), new Map(hostOfGuest));
     }
-    return places;
+    return hostOfGuest;
   };
   return { fleet, berth, items, calm };
 }

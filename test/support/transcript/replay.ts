@@ -19,7 +19,7 @@ export interface Stage {
 export class Replay {
   readonly #page: string;
   readonly #stage: Stage;
-  readonly #words = new Map<string, string>();
+  readonly #captures = new Map<string, string>();
 
   constructor(page: string, stage: Stage) {
     this.#page = page;
@@ -34,23 +34,23 @@ export class Replay {
         await (step.isRepeated ? vi.waitFor(() => this.#type(step), { timeout, interval: 500 }) : this.#type(step));
         continue;
       }
-      const happen = meanwhile[step.what];
-      if (happen === undefined) throw new Error(`${this.#page}:${step.line}: the test does not know "${step.what}"`);
-      await happen();
+      const handler = meanwhile[step.what];
+      if (handler === undefined) throw new Error(`${this.#page}:${step.line}: the test does not know "${step.what}"`);
+      await handler();
     }
   }
 
   async #type({ line, host, command, shown, exitCode }: TypedStep): Promise<void> {
-    const typed = command.replace(placeholder, (name) => this.#words.get(name) ?? name);
+    const typed = command.replace(placeholder, (name) => this.#captures.get(name) ?? name);
     const { status, output } = await this.#stage.run(host, typed);
-    const words = status === exitCode ? matchShown(shown, output) : undefined;
-    if (words === undefined) {
+    const captures = status === exitCode ? matchShown(shown, output) : undefined;
+    if (captures === undefined) {
       const wanted = `the page says ${exitCode}, and\n${shown.join("\n")}`;
       throw new Error(
         `${this.#page}:${line}: ${host}# ${command}\nended with ${status}, and printed\n${output}\n${wanted}`,
       );
     }
-    for (const [name, word] of words) this.#words.set(name, word);
+    for (const [name, word] of captures) this.#captures.set(name, word);
   }
 }
 
@@ -63,14 +63,14 @@ export class Replay {
  */
 export function replayPage(page: string, stage: Stage, problem?: string): void {
   const replay = new Replay(page, stage);
-  let obstacle = problem;
+  let skipReason = problem;
   describe(page, () => {
     for (const { title, steps } of readTranscript(readFileSync(new URL(`../../../${page}`, import.meta.url), "utf8"))) {
       it(`"${title}" works as documented`, { timeout: 600_000 }, async (context) => {
-        if (obstacle !== undefined) context.skip(obstacle);
-        obstacle = `"${title}" has failed`;
+        if (skipReason !== undefined) context.skip(skipReason);
+        skipReason = `"${title}" has failed`;
         await replay.play(steps);
-        obstacle = undefined;
+        skipReason = undefined;
       });
     }
   });

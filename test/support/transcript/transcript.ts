@@ -71,6 +71,6 @@ function typedSteps(block: readonly string[], line: number): readonly TypedStep[
 
 /** Returns the number of lines in the first command, or 0 if the command is unterminated. */
 function commandLength(block: readonly string[]): number {
-  const lastWord = /(?<!<)<< ?'?(\w+)/.exec(block[0] ?? "")?.[1];
-  return 1 + block.findIndex((text) => (lastWord === undefined ? !text.endsWith("\\") : text === lastWord));
+  const terminator = /(?<!<)<< ?'?(\w+)/.exec(block[0] ?? "")?.[1];
+  return 1 + block.findIndex((text) => (terminator === undefined ? !text.endsWith("\\") : text === terminator));
 }

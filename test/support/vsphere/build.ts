@@ -15,7 +15,7 @@ const folder = join(tmpdir(), `berth-vsphere-simulator-${process.getuid?.()}`);
  * Patches that make govmomi's simulator refuse what a real host refuses. Each is an anchor in its source and the code
  * to insert before the anchor.
  */
-const strictness: readonly (readonly [before: string, added: string])[] = [
+const strictnessPatches: readonly (readonly [before: string, added: string])[] = [
   [
     "	runner := &powerVMTask{vm, types.VirtualMachinePowerStatePoweredOff, ctx}\n",
     `	if vm.Runtime.PowerState == types.VirtualMachinePowerStateSuspended {
@@ -46,11 +46,11 @@ export function buildSimulator(): string {
   const main = readFileSync(join(import.meta.dirname, "main.go"), "utf8");
   const source = readFileSync(library, "utf8");
   const go = execFileSync("/usr/bin/go", ["version"], { encoding: "utf8" });
-  const sum = createHash("sha256")
-    .update(JSON.stringify([main, source, go, strictness]))
+  const checksum = createHash("sha256")
+    .update(JSON.stringify([main, source, go, strictnessPatches]))
     .digest("hex")
     .slice(0, 16);
-  const built = join(folder, sum);
+  const built = join(folder, checksum);
   if (existsSync(built)) return built;
   mkdirSync(folder, { recursive: true });
   const work = mkdtempSync(join(folder, "build-"));
@@ -58,7 +58,7 @@ export function buildSimulator(): string {
     const program = join(work, "src/simulator");
     mkdirSync(program, { recursive: true });
     writeFileSync(join(program, "main.go"), main);
-    writeFileSync(join(work, "virtual_machine.go"), strictly(source));
+    writeFileSync(join(work, "virtual_machine.go"), applyPatches(source));
     const overlay = { Replace: { [library]: join(work, "virtual_machine.go") } };
     writeFileSync(join(work, "overlay.json"), JSON.stringify(overlay));
     const flags = ["-ldflags=-s", `-overlay=${join(work, "overlay.json")}`, "-o", join(work, "simulator")];
@@ -74,8 +74,8 @@ export function buildSimulator(): string {
   return built;
 }
 
-function strictly(source: string): string {
-  return strictness.reduce((text, [before, added]) => {
+function applyPatches(source: string): string {
+  return strictnessPatches.reduce((text, [before, added]) => {
     if (!text.includes(before)) throw new Error(`the simulator's source has changed: no ${before.trim()}`);
     return text.replace(before, () => added + before);
   }, source);

@@ -20,7 +20,7 @@ export const eventsQuery = z
 export type EventsQuery = z.infer<typeof eventsQuery>;
 
 /** Whether an event matches the query. The event log has already applied `sinceMs`. */
-export function isAskedFor({ guest, id }: AgentEvent, query: EventsQuery): boolean {
+export function matchesQuery({ guest, id }: AgentEvent, query: EventsQuery): boolean {
   return id > query.sinceId && (query.guest === undefined || guest === query.guest);
 }
 

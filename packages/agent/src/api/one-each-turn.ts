@@ -1,17 +1,17 @@
 /** Throttles API reads so that they cannot starve lease renewal: the event loop runs between any two responses. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
-export type Answering = (request: IncomingMessage, response: ServerResponse) => void;
+export type RequestHandler = (request: IncomingMessage, response: ServerResponse) => void;
 
 /**
  * Returns a wrapper for request handlers. All wrapped handlers together serve one read request per event loop
  * iteration. POST requests skip the queue, so that libvirt's hook and operator commands never wait for a page.
  */
-export function oneEachTurn(): (answering: Answering) => Answering {
+export function createReadThrottle(): (handler: RequestHandler) => RequestHandler {
   let last: Promise<unknown> = Promise.resolve();
-  return (answering) => (request, response) => {
-    if (request.method === "POST") return answering(request, response);
+  return (handler) => (request, response) => {
+    if (request.method === "POST") return handler(request, response);
     last = last.then(() => new Promise(setImmediate));
-    void last.then(() => answering(request, response));
+    void last.then(() => handler(request, response));
   };
 }

@@ -18,17 +18,17 @@ import { claimItems, hostItems, peerItems } from "../status/views/fleet-hosts.ts
 import { holdItems, holdList } from "../status/views/holds.ts";
 import { networkItems, networksElsewhere } from "../status/views/host-things.ts";
 import { promiseItems } from "../status/views/promise-items.ts";
-import { reachabilityByHost, unheard } from "../status/views/reachability.ts";
+import { reachabilityByHost, unreachableItems } from "../status/views/reachability.ts";
 import { policyItem } from "../status/views/status-item.ts";
 import { agentStatus } from "./agent-status.ts";
 import { RefusedRequest } from "./api-failure.ts";
 import { consoleRoutes } from "./console-routes.ts";
-import { eventsQuery, isAskedFor, withPeerEvents } from "./event-query.ts";
+import { eventsQuery, matchesQuery, withPeerEvents } from "./event-query.ts";
 import { followEvents } from "./follow-events.ts";
 import { send } from "./http-connection.ts";
 import { assetNames, sendPage } from "./page/serve-page.ts";
 import { type Route, type RouteContext, route } from "./route.ts";
-import { encodeBooks, encodeSnapshot } from "./snapshot-wire.ts";
+import { encodePlacementSnapshot, encodeSnapshot } from "./snapshot-wire.ts";
 import { knownName } from "./typed-name.ts";
 
 /** Maximum length of the domain XML that the hook sends, in characters. A real definition has a few thousand. */
@@ -110,14 +110,14 @@ export const routes: readonly Route[] = [
     handle({ agent, response }, query) {
       if (query.follow) return followEvents(agent, query, response);
       const snapshot = agent.snapshot();
-      const own = agent.events(query.sinceId, query.sinceMs).filter((event) => isAskedFor(event, query));
+      const own = agent.events(query.sinceId, query.sinceMs).filter((event) => matchesQuery(event, query));
       return envelope("EventList", snapshot.self, withPeerEvents(own, query, snapshot));
     },
   }),
   // Not for observers: guest definitions may contain passwords.
   get("/v1/snapshot", "admin", "the agent's whole state", encodeSnapshot),
   get("/v1/books", "admin", "the placement input of `berth plan` and `berth balance`", ({ books }) =>
-    encodeBooks(books?.() ?? { hosts: [], guests: [] }),
+    encodePlacementSnapshot(books?.() ?? { hosts: [], guests: [] }),
   ),
 
   post("/v1/operate", "an operator command; 202 once accepted, not once complete", operateBody, operate),
@@ -196,7 +196,7 @@ function post<Input>(path: string, summary: string, schema: z.ZodType<Input>, ha
 }
 
 function list(kind: string, snapshot: AgentSnapshot, items: readonly object[]): object {
-  return envelope(kind, snapshot.self, items, unheard(reachabilityByHost(snapshot)));
+  return envelope(kind, snapshot.self, items, unreachableItems(reachabilityByHost(snapshot)));
 }
 
 function describe(kind: DescribedKind, listKind: string): View {

@@ -14,7 +14,7 @@ export interface SocketTarget {
 /** The agent responds from memory, so an agent that takes this long is treated as unreachable. */
 const defaultDeadlineMs = 5_000;
 /** Response size limit. A snapshot of 10,000 guests is about 20 MB. */
-const answerBytesMax = 268_435_456;
+const responseBytesMax = 268_435_456;
 
 /** Returns the body of a successful response. @throws AgentError see {@link toAgentError} */
 export async function textRequest(target: SocketTarget, path: string): Promise<string> {
@@ -25,7 +25,7 @@ export async function textRequest(target: SocketTarget, path: string): Promise<s
     if ((response.statusCode ?? 500) >= 300) throw refusal(response.statusCode ?? 500, text, target);
     return text;
   } catch (error) {
-    throw signal.aborted ? tooSlow(target) : failure(error, target);
+    throw signal.aborted ? timeoutError(target) : toAgentError(error, target);
   } finally {
     done();
   }
@@ -39,7 +39,7 @@ export async function* lineRequest(target: SocketTarget, path: string, signal: A
     response = await open(target, path, AbortSignal.any([signal, first.signal]));
   } catch (error) {
     if (signal.aborted) return;
-    throw first.signal.aborted ? tooSlow(target) : failure(error, target);
+    throw first.signal.aborted ? timeoutError(target) : toAgentError(error, target);
   } finally {
     first.done();
   }
@@ -47,7 +47,7 @@ export async function* lineRequest(target: SocketTarget, path: string, signal: A
   try {
     yield* linesOf(response, signal);
   } catch (error) {
-    if (!signal.aborted) throw failure(error, target);
+    if (!signal.aborted) throw toAgentError(error, target);
   }
 }
 
@@ -79,10 +79,10 @@ function open({ socketPath, body }: SocketTarget, path: string, signal: AbortSig
     const method = text === undefined ? "GET" : "POST";
     // Bypass Node's HTTP agent, which would try to derive a server name that a socket path does not have.
     const createConnection = () => connect(socketPath);
-    const asked: ClientRequest = request({ createConnection, path, method, headers, signal });
-    asked.once("response", resolve);
-    asked.on("error", reject);
-    asked.end(text);
+    const clientRequest: ClientRequest = request({ createConnection, path, method, headers, signal });
+    clientRequest.once("response", resolve);
+    clientRequest.on("error", reject);
+    clientRequest.end(text);
   });
 }
 
@@ -91,13 +91,13 @@ async function read(response: IncomingMessage): Promise<string> {
   let size = 0;
   for await (const chunk of response as AsyncIterable<Buffer>) {
     size += chunk.length;
-    if (size > answerBytesMax) throw new AgentError("OPERATION_FAILED", "the agent's response is too large");
+    if (size > responseBytesMax) throw new AgentError("OPERATION_FAILED", "the agent's response is too large");
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");
 }
 
-function tooSlow({ socketPath, deadlineMs = defaultDeadlineMs }: SocketTarget): AgentError {
+function timeoutError({ socketPath, deadlineMs = defaultDeadlineMs }: SocketTarget): AgentError {
   return new AgentError(
     "AGENT_UNREACHABLE",
     `the agent at ${socketPath} did not respond within ${deadlineMs / 1000} s`,
@@ -116,7 +116,7 @@ const unreachable: Readonly<Record<string, string>> = {
 };
 
 /** Maps a system error to NOT_AUTHORISED (permission denied) or AGENT_UNREACHABLE. */
-function failure(error: unknown, { socketPath }: SocketTarget): Error {
+function toAgentError(error: unknown, { socketPath }: SocketTarget): Error {
   if (error instanceof AgentError) return error;
   const { code = "" } = error as NodeJS.ErrnoException;
   if (code === "EACCES" || code === "EPERM") {
@@ -143,7 +143,7 @@ const codes: Readonly<Record<number, AgentErrorCode>> = {
 };
 
 /** Error codes that are taken over from the response body. For any other code, the HTTP status decides. */
-const carried: readonly AgentErrorCode[] = [
+const preservedCodes: readonly AgentErrorCode[] = [
   "NOT_FOUND",
   "OPERATION_INVALID",
   "NOT_AUTHORISED",
@@ -153,13 +153,13 @@ const carried: readonly AgentErrorCode[] = [
 ];
 
 function refusal(status: number, text: string, { socketPath }: SocketTarget): AgentError {
-  const said = refusalText(text);
-  const code = carried.find((one) => one === said?.code) ?? codes[status] ?? "OPERATION_FAILED";
-  const message = said?.message ?? `the agent at ${socketPath} responded with status ${status}`;
-  return new AgentError(code, message, said?.remedy === undefined ? {} : { remedy: said.remedy });
+  const body = parseErrorBody(text);
+  const code = preservedCodes.find((candidate) => candidate === body?.code) ?? codes[status] ?? "OPERATION_FAILED";
+  const message = body?.message ?? `the agent at ${socketPath} responded with status ${status}`;
+  return new AgentError(code, message, body?.remedy === undefined ? {} : { remedy: body.remedy });
 }
 
-function refusalText(
+function parseErrorBody(
   text: string,
 ): { readonly code?: string; readonly message?: string; readonly remedy?: string } | undefined {
   try {

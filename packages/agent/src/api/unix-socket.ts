@@ -61,7 +61,7 @@ function groupId(group: string): number | undefined {
   if (/^\d+$/.test(group)) return Number(group);
   const line = readUtf8("/etc/group", "state")
     .split("\n")
-    .find((one) => one.startsWith(`${group}:`));
+    .find((candidate) => candidate.startsWith(`${group}:`));
   // The group may come from a directory service such as LDAP. Its server may be a guest that waits for this agent,
   // hence the timeout.
   const entry = line ?? spawnSync("getent", ["group", "--", group], { encoding: "utf8", timeout: 1_000 }).stdout;
@@ -73,7 +73,7 @@ async function clearPath(path: string): Promise<void> {
   if (found === undefined) return;
   if (!found.isSocket())
     throw new AgentError("CONFIG_INVALID", `${path} exists and is not a socket; it was not changed`);
-  if (await answers(path)) {
+  if (await isListening(path)) {
     throw new AgentError("STATE_FILE_LOCKED", `another agent is listening at ${path}`, {
       remedy: "stop it first: systemctl stop berth-agent",
     });
@@ -82,7 +82,7 @@ async function clearPath(path: string): Promise<void> {
 }
 
 /** Whether a process accepts connections on the socket. A refused connection means that the listener is gone. */
-function answers(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
     socket.once("connect", () => {

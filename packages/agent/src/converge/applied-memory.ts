@@ -7,7 +7,7 @@ import { isActive, type Observation, type ObservedDomain, type ObservedNetwork }
 import {
   type AppliedDefinition,
   appliedAfter,
-  type DefinitionKnowledge,
+  type DefinitionRecords,
   type PromisePlan,
   withSync,
 } from "@berth/planner";
@@ -22,7 +22,7 @@ export interface AppliedRequest {
   /** Guests whose passwords the hypervisor withheld, so that the definitions read are incomplete. */
   readonly redacted: ReadonlySet<string>;
   readonly observation: Observation;
-  readonly definitions: { readonly domains: DefinitionKnowledge; readonly networks: DefinitionKnowledge };
+  readonly definitions: { readonly domains: DefinitionRecords; readonly networks: DefinitionRecords };
   /** `guest` and `network` hold the inactive definitions from before the convergence run, by name. */
   readonly guest: ReadonlyMap<string, string>;
   readonly network: ReadonlyMap<string, string>;
@@ -33,26 +33,26 @@ export async function rememberApplied(request: AppliedRequest): Promise<void> {
   const { applied, items, observation } = request;
   const domains = new Map(observation.domains.map((domain) => [domain.name, domain]));
   const networks = new Map(observation.networks.map((network) => [network.name, network]));
-  const restless = items.filter((item) => !isQuiet(item, request));
-  for (const { goal, promise } of restless) {
+  const changed = items.filter((item) => !isUnchanged(item, request));
+  for (const { goal, promise } of changed) {
     const gone = goal === "deleted" ? (promise.kind === "guest" ? domains : networks).get(promise.name) : undefined;
     if (gone !== undefined) applied.forget(gone.uuid);
   }
-  const settled = restless.filter((item) => isSettled(item, request));
-  for (let first = 0; first < settled.length; first += atOnce) {
-    await rememberSome(request, settled.slice(first, first + atOnce), { domains, networks });
+  const settled = changed.filter((item) => isSettled(item, request));
+  for (let first = 0; first < settled.length; first += batchSize) {
+    await rememberBatch(request, settled.slice(first, first + batchSize), { domains, networks });
   }
 }
 
 /** Definitions read back per batch, so that those of a whole new fleet are never in memory at once. */
-const atOnce = 256;
+const batchSize = 256;
 
 interface Observed {
   readonly domains: ReadonlyMap<string, ObservedDomain>;
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
 }
 
-async function rememberSome(
+async function rememberBatch(
   request: AppliedRequest,
   settled: readonly PromisePlan[],
   { domains, networks }: Observed,
@@ -79,7 +79,7 @@ async function rememberSome(
  * Whether nothing needs storing, the common case: no step was planned, and both the policy text and the definition
  * match the stored ones.
  */
-function isQuiet(item: PromisePlan, request: AppliedRequest): boolean {
+function isUnchanged(item: PromisePlan, request: AppliedRequest): boolean {
   if (item.steps.length > 0) return false;
   if (item.inForce === undefined) return true;
   const known = knownOf(request, item);

@@ -9,8 +9,8 @@ export class ConnectionCaches {
   readonly applied: AppliedDefinitions;
   readonly #byUri = new Map<string, ComparisonCache>();
 
-  constructor(components: { readonly stateDir: string }) {
-    this.applied = new AppliedDefinitions(components);
+  constructor(deps: { readonly stateDir: string }) {
+    this.applied = new AppliedDefinitions(deps);
   }
 
   of(uri: string): ComparisonCache {

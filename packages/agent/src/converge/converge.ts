@@ -49,11 +49,11 @@ export class BerthHost implements AsyncDisposable {
   readonly #caches: ConnectionCaches;
   readonly #memo = new PolicyMemo();
 
-  constructor(components: { readonly config: BerthConfig; readonly openHypervisor?: HypervisorOpener }) {
-    this.#config = components.config;
-    this.#caches = new ConnectionCaches(components.config);
-    const open = components.openHypervisor;
-    this.#connections = new HypervisorConnections({ config: components.config, ...(open !== undefined && { open }) });
+  constructor(deps: { readonly config: BerthConfig; readonly openHypervisor?: HypervisorOpener }) {
+    this.#config = deps.config;
+    this.#caches = new ConnectionCaches(deps.config);
+    const open = deps.openHypervisor;
+    this.#connections = new HypervisorConnections({ config: deps.config, ...(open !== undefined && { open }) });
   }
 
   /**

@@ -119,10 +119,10 @@ export class FleetPass {
   #awaited({ promises }: PolicyInForce): (promise: EnvironmentPromise) => readonly string[] {
     const isOurs = ({ kind, type, name }: EnvironmentPromise) =>
       kind === "network" || (isManagedType(type) && this.#deps.ownership.owns(name));
-    const heeded = dependenciesOf(promises).filter(
+    const relevant = dependenciesOf(promises).filter(
       ({ on, isCircle }) => !isCircle && on.length > 0 && on.every(isOurs),
     );
-    const byPromise = Map.groupBy(heeded, ({ promise }) => promise);
+    const byPromise = Map.groupBy(relevant, ({ promise }) => promise);
     return (promise) => byPromise.get(promise)?.map(({ handle }) => handle) ?? [];
   }
 
@@ -205,7 +205,7 @@ export class FleetPass {
         dryRun: false,
         explain: false,
         onEvent: () => {},
-        look: { skipMonitor: true },
+        pollOptions: { skipMonitor: true },
         ownership: (promises) => new Map(promises.filter(isGuest).map(({ name }) => [name, ownership(name)])),
         restrict,
       },

@@ -18,7 +18,7 @@ import type { BerthHost, HostObservation } from "./converge.ts";
 import { canBePromised, type Existing, importedPolicy } from "./imported-policy.ts";
 
 export interface ImportRequest {
-  readonly answers: readonly HostObservation[];
+  readonly observations: readonly HostObservation[];
   readonly isWanted: (domain: ObservedDomain) => boolean;
   readonly hostname: string;
   /** The class of the hosts that may run the guests. @default the class of this host's name */
@@ -35,8 +35,8 @@ export interface ImportedGuests {
 
 /** Generates the policy without changing anything on the host. */
 export async function importGuests(host: BerthHost, request: ImportRequest): Promise<ImportedGuests> {
-  const { answers, isWanted, hostname, bundle } = request;
-  const found = await Promise.all(answers.map((answer) => readPlace(host, answer, isWanted)));
+  const { observations, isWanted, hostname, bundle } = request;
+  const found = await Promise.all(observations.map((observed) => readHypervisor(host, observed, isWanted)));
   const all = found.flatMap((one) => one.existing);
   const existing = all.filter(({ name }) => canBePromised(name));
   const environmentHost = request.environmentHost ?? canonify(hostname.split(".")[0] ?? hostname);
@@ -57,24 +57,24 @@ export async function importGuests(host: BerthHost, request: ImportRequest): Pro
   return { existing, policy: importedPolicy({ existing, environmentHost, bundle }), notes: [...notes, usage] };
 }
 
-type Found = Pick<ImportedGuests, "existing" | "notes">;
+type HypervisorImport = Pick<ImportedGuests, "existing" | "notes">;
 
 /** Reads the selected guests of one hypervisor and the networks that they use. */
-async function readPlace(
+async function readHypervisor(
   host: BerthHost,
-  answer: HostObservation,
+  observed: HostObservation,
   isWanted: ImportRequest["isWanted"],
-): Promise<Found> {
-  const { type, uri } = answer;
-  if (uri === undefined || !("observation" in answer)) return { existing: [], notes: [] };
-  const wanted = answer.observation.domains.filter(isWanted).sort((a, b) => (a.name < b.name ? -1 : 1));
+): Promise<HypervisorImport> {
+  const { type, uri } = observed;
+  if (uri === undefined || !("observation" in observed)) return { existing: [], notes: [] };
+  const wanted = observed.observation.domains.filter(isWanted).sort((a, b) => (a.name < b.name ? -1 : 1));
   const { domains = [], unknown = [] } = Object.groupBy(wanted, ({ state }) =>
     state === "unknown" ? state : "domains",
   );
   const guests = await host.guestDefinitions(uri, namesOf(domains));
   const used = new Set([...guests.texts.values()].flatMap(networksIn));
   // A promised network is active and set to autostart, so importing any other network would change it.
-  const needed = answer.observation.networks.filter(({ name }) => used.has(name));
+  const needed = observed.observation.networks.filter(({ name }) => used.has(name));
   const kept = needed.filter(({ active, autostart }) => active && autostart);
   const networks = await host.networkDefinitions(uri, namesOf(kept));
   const refused = [...guests.refused, ...networks.refused];

@@ -32,21 +32,21 @@ export function importedPolicy({ existing, environmentHost, bundle }: ImportInit
   const bodies = new Map<Existing, string>();
   // CFEngine treats any body named `control` as a control body.
   const taken = new Set([...blockWords, "control"]);
-  const mark = shortDigest(JSON.stringify([existing, environmentHost]));
-  for (const one of existing) {
+  const suffix = shortDigest(JSON.stringify([existing, environmentHost]));
+  for (const item of existing) {
     // Another import may have the same network, or a guest whose name differs only in punctuation, so those get a
     // suffix.
-    const mayRecur = one.type.endsWith("_net") || canonify(one.name) !== one.name;
-    const own = mayRecur ? `${one.name}_${mark}` : one.name;
-    bodies.set(one, freeName(canonify(bundle === undefined ? own : `${bundle}_${one.name}`), taken));
+    const mayRecur = item.type.endsWith("_net") || canonify(item.name) !== item.name;
+    const own = mayRecur ? `${item.name}_${suffix}` : item.name;
+    bodies.set(item, freeName(canonify(bundle === undefined ? own : `${bundle}_${item.name}`), taken));
   }
-  const promises = existing.map((one) => promiseOf(one, bodies.get(one) ?? "", environmentHost));
-  const definitions = existing.map((one) => {
-    return `body environment_resources ${bodies.get(one)}\n{\n  env_spec => ${quoted(one.xml.trimEnd())};\n}\n`;
+  const promises = existing.map((item) => promiseOf(item, bodies.get(item) ?? "", environmentHost));
+  const definitions = existing.map((item) => {
+    return `body environment_resources ${bodies.get(item)}\n{\n  env_spec => ${quoted(item.xml.trimEnd())};\n}\n`;
   });
   return [
-    ...(bundle === undefined ? [selfStarting("import", `imported_${mark}`)] : []),
-    `bundle agent ${bundle ?? `imported_${mark}`}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
+    ...(bundle === undefined ? [selfStarting("import", `imported_${suffix}`)] : []),
+    `bundle agent ${bundle ?? `imported_${suffix}`}\n{\nguest_environments:\n${promises.join("\n")}}\n`,
     ...definitions,
   ].join("\n");
 }

@@ -36,7 +36,7 @@ interface Dependencies extends Pick<HostContext, "config" | "home" | "ownership"
 }
 
 /** How long a convergence run waits for the clouds. Most observations take less than 1 s. */
-const patienceMs = 5_000;
+const waitMs = 5_000;
 
 type Reports = ReadonlyMap<EnvironmentPromise, PromiseReport>;
 
@@ -50,7 +50,7 @@ export class ManagedPass {
   /** The epoch of the claim under which this host last managed each cloud guest. */
   readonly #epochs = new Map<GuestId, number>();
   #running: Promise<void> | undefined;
-  #underWay: ReadonlySet<EnvironmentPromise> = new Set();
+  #inProgress: ReadonlySet<EnvironmentPromise> = new Set();
   #next: readonly EnvironmentPromise[] | undefined;
   /** The reports of the last run, keyed by kind and name. */
   #last: ReadonlyMap<string, PromiseReport> = new Map();
@@ -82,11 +82,11 @@ export class ManagedPass {
     ]);
     const own = managed.flatMap(([promise, { here }]) => (here ? [promise] : []));
     if (own.length > 0 && !this.#end.signal.aborted) {
-      if (this.#running !== undefined && own.some((promise) => !this.#underWay.has(promise))) this.#next = own;
+      if (this.#running !== undefined && own.some((promise) => !this.#inProgress.has(promise))) this.#next = own;
       this.#running ??= this.#runAll(own).finally(() => {
         this.#running = undefined;
       });
-      await settledWithin(patienceMs, this.#running);
+      await settledWithin(waitMs, this.#running);
     }
     return new Map(managed.map(([promise, management]) => [promise, this.#report(promise, management)]));
   }
@@ -106,7 +106,7 @@ export class ManagedPass {
     let promises: readonly EnvironmentPromise[] | undefined = first;
     while (promises !== undefined && !this.#end.signal.aborted) {
       this.#next = undefined;
-      this.#underWay = new Set(promises);
+      this.#inProgress = new Set(promises);
       await this.#runNow(promises);
       promises = this.#next;
     }

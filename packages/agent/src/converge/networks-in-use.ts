@@ -18,16 +18,16 @@ export async function networksInUse(
   promises: readonly EnvironmentPromise[],
   connections: HypervisorConnections,
 ): Promise<ReadonlyMap<EnvironmentPromise, string>> {
-  const going = promises.filter(({ kind, type, state }) => {
+  const removed = promises.filter(({ kind, type, state }) => {
     // vSphere itself refuses to remove a port group that is in use.
     return kind === "network" && (state === "down" || state === "delete") && !isManagedType(hypervisorOf(type));
   });
-  const looks = going.map(async (promise) => [promise, await whatIsOn(promise, connections)] as const);
-  const looked = await Promise.all(looks);
-  return new Map(looked.flatMap(([promise, what]) => (what === undefined ? [] : [[promise, what]])));
+  const checks = removed.map(async (promise) => [promise, await describeUsage(promise, connections)] as const);
+  const results = await Promise.all(checks);
+  return new Map(results.flatMap(([promise, what]) => (what === undefined ? [] : [[promise, what]])));
 }
 
-async function whatIsOn(
+async function describeUsage(
   { name, type }: EnvironmentPromise,
   connections: HypervisorConnections,
 ): Promise<string | undefined> {

@@ -1,7 +1,7 @@
 import type { Hypervisor, PollOptions, XmlResults } from "@berth/drivers/hypervisor";
 import type { HypervisorConnections } from "@berth/drivers/hypervisor-connections";
 import { type EnvironmentPromise, type GuestType, hypervisorOf, type Ownership } from "@berth/model";
-import { checkPlan, neededXml, type OwnershipMap, type PromisePlan, planInTurns, type XmlTexts } from "@berth/planner";
+import { checkPlan, neededXml, type OwnershipMap, type PromisePlan, planIncrementally, type XmlTexts } from "@berth/planner";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { runInSlices } from "@berth/runtime/process/time-slices";
 import { readDefinitions } from "../guests/definitions/current-definitions.ts";
@@ -28,7 +28,7 @@ export interface PassInit {
   /** Determines the ownership of the guests. @default a standalone host, which owns whatever its classes match */
   readonly ownership?: (promises: readonly EnvironmentPromise[]) => OwnershipMap;
   /** Options for observing the hypervisor. @default a full observation */
-  readonly look?: PollOptions;
+  readonly pollOptions?: PollOptions;
   /** See {@link ExecutionInit.mayBegin}. */
   readonly mayBegin?: ExecutionInit["mayBegin"];
   /**
@@ -117,7 +117,7 @@ export class Pass {
     const { planned, violations, redacted, found } = await this.#plan(hypervisor, promises);
     const willPerform = !this.#init.dryRun && violations.length === 0;
     const { restrict = (item: PromisePlan) => item } = this.#init;
-    const items = planned.items.map(restrict).map((item) => (willPerform ? withoutLoss(item, redacted) : item));
+    const items = planned.items.map(restrict).map((item) => (willPerform ? failIfRedacted(item, redacted) : item));
     const performable = { items: items.filter((item) => item.withheld === undefined) };
     const results = willPerform
       ? await performPlan(performable, hypervisor, {
@@ -155,7 +155,7 @@ export class Pass {
   }
 
   async #plan(hypervisor: Hypervisor, promises: readonly EnvironmentPromise[]) {
-    const observation = await hypervisor.observe(this.#init.look);
+    const observation = await hypervisor.observe(this.#init.pollOptions);
     const ownership = (this.#init.ownership ?? soleOwnership)(promises);
     const settings = plannerSettings(this.#deps.config);
     const texts = { hypervisor, applied: this.#deps.caches.applied, promises, observation };
@@ -175,11 +175,11 @@ export class Pass {
       ...texts,
       inactive: { guest: inactive.texts, network: networksInactive.texts },
       identitySeed: settings.identitySeed,
-      mayAsk: !this.#init.dryRun,
+      mayNormalize: !this.#init.dryRun,
     });
-    const restless = needed.domains.active.filter((name) => !definitions.quiet.has(name));
-    const active = await hypervisor.domainXml(restless, "active", { fresh: inactive.changing });
-    const work = planInTurns({
+    const changed = needed.domains.active.filter((name) => !definitions.unchanged.has(name));
+    const active = await hypervisor.domainXml(changed, "active", { fresh: inactive.changing });
+    const work = planIncrementally({
       promises,
       ownership,
       observation,
@@ -234,7 +234,7 @@ function xmlTexts(inactive: XmlResults, active: XmlResults): XmlTexts {
  * Fails an item that would redefine a guest from XML without its passwords. That would remove the passwords and open
  * the guest's display to every user.
  */
-function withoutLoss(item: PromisePlan, redacted: ReadonlySet<string>): PromisePlan {
+function failIfRedacted(item: PromisePlan, redacted: ReadonlySet<string>): PromisePlan {
   const { name } = item.promise;
   if (!redacted.has(name) || item.steps.every(({ kind }) => kind !== "define-domain")) return item;
   const message = `The passwords in the definition of ${name} could not be read, so it was not defined. The next convergence run tries again.`;

@@ -1,5 +1,5 @@
 import type { Hypervisor } from "@berth/drivers/hypervisor";
-import { needsConsent, type PendingChange, type Plan, type PromisePlan, type Step } from "@berth/planner";
+import { needsGuestCooperation, type PendingChange, type Plan, type PromisePlan, type Step } from "@berth/planner";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { FailureReport, StepReport } from "./pass-report.ts";
@@ -36,7 +36,7 @@ export async function performPlan(
   init: ExecutionInit = {},
 ): Promise<ReadonlyMap<PromisePlan, ItemResult>> {
   const results = new Map<PromisePlan, ItemResult>();
-  const lanes = {
+  const limiters = {
     changes: new Semaphore(hypervisor.concurrency.changes),
     stops: new Semaphore(hypervisor.concurrency.stops),
   };
@@ -44,14 +44,14 @@ export async function performPlan(
     const items = plan.items.filter((item) => item.stage === stage && item.steps.length > 0);
     await Promise.all(
       items.map(async (item) => {
-        results.set(item, await performItem(item, hypervisor, lanes, init));
+        results.set(item, await performItem(item, hypervisor, limiters, init));
       }),
     );
   }
   return results;
 }
 
-interface Lanes {
+interface Limiters {
   readonly changes: Semaphore;
   readonly stops: Semaphore;
 }
@@ -59,7 +59,7 @@ interface Lanes {
 async function performItem(
   item: PromisePlan,
   hypervisor: Hypervisor,
-  lanes: Lanes,
+  limiters: Limiters,
   init: ExecutionInit,
 ): Promise<ItemResult> {
   const steps: StepReport[] = [];
@@ -72,7 +72,7 @@ async function performItem(
       steps.push({ step, result: "not-run" });
       continue;
     }
-    const report = await laneOf(step, lanes).run(() => performStep(item, step, hypervisor, init));
+    const report = await limiterOf(step, limiters).run(() => performStep(item, step, hypervisor, init));
     if (step.asks !== undefined && report.error !== undefined) {
       const why = report.error.message;
       asked[step.asks] = why;
@@ -87,7 +87,7 @@ async function performItem(
       });
       continue;
     }
-    if (step.asks !== undefined && needsConsent(step))
+    if (step.asks !== undefined && needsGuestCooperation(step))
       asked[step.asks] = "it was requested, but has not taken effect yet";
     steps.push(report);
     failure = report.error;
@@ -116,8 +116,8 @@ async function performStep(
 }
 
 /** Stops spend most of their time waiting, so they have their own concurrency limit and do not delay starts. */
-function laneOf(step: Step, lanes: Lanes): Semaphore {
-  return ["shutdown-domain", "destroy-domain", "stop-network"].includes(step.kind) ? lanes.stops : lanes.changes;
+function limiterOf(step: Step, limiters: Limiters): Semaphore {
+  return ["shutdown-domain", "destroy-domain", "stop-network"].includes(step.kind) ? limiters.stops : limiters.changes;
 }
 
 /** Converts a driver's error to a report. Anything but an {@link AgentError} is a bug and is rethrown. */

@@ -18,7 +18,7 @@ import { isMovable } from "../migration/context.ts";
 import { identityFindingCodes, identityFindings } from "../policy/identity-findings.ts";
 import { promisedDefinition } from "../policy/promised-definition.ts";
 import { promisedGuests } from "../policy/promised-guests.ts";
-import { type MeansContext, startResources } from "../policy/start-resources.ts";
+import { type StartResourcesContext, startResources } from "../policy/start-resources.ts";
 import { storageFindingCodes, storageFindings } from "../policy/storage-findings.ts";
 import type { StateRecordStore } from "../storage/records/state-record-store.ts";
 import { writePromisedGuests } from "../store/promised-guests-file.ts";
@@ -194,13 +194,13 @@ export class PolicyService implements Service {
     await mapInSlices([...steps, () => this.#conflictsOf(promises)], (step) => step());
   }
 
-  #context(): MeansContext {
+  #context(): StartResourcesContext {
     const { config, home, domains, records } = this.#deps;
     return {
       hypervisorUp: home.hypervisor && domains.isReachable,
-      looked: !home.hypervisor || domains.observation !== undefined,
+      isPolled: !home.hypervisor || domains.observation !== undefined,
       domains: domains.byName,
-      travelled: (guest) => records.get(guest),
+      recordOf: (guest) => records.get(guest),
       disks: diskHost(this.#pools.resolver),
       identitySeed: config.identitySeed,
       managedUuid: (guest) => managedGuestUuid(guest, config),

@@ -53,7 +53,7 @@ export class PromiseLocks {
   }
 
   /** Releases the locks, and records the current time for the promises in `evaluated`. */
-  async giveBack(taken: readonly EnvironmentPromise[], evaluated: ReadonlySet<EnvironmentPromise>): Promise<void> {
+  async release(taken: readonly EnvironmentPromise[], evaluated: ReadonlySet<EnvironmentPromise>): Promise<void> {
     const now = this.#nowSeconds();
     const lockable = taken.filter(isLockable);
     if (lockable.length === 0) return;

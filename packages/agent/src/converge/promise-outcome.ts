@@ -20,7 +20,7 @@ export interface OutcomeInput {
 export function reportItem({ item, result, violation, explain }: OutcomeInput): PromiseReport {
   const { outcome, reason, failure } = judge(item, result, violation);
   return {
-    ...aboutPromise(item.promise, outcome, reason, failure),
+    ...baseReport(item.promise, outcome, reason, failure),
     here: item.here,
     steps: (result?.steps ?? item.steps.map((step): StepReport => ({ step, result: "planned" }))).map(withoutPasswords),
     pending: [...item.pending, ...(result?.waiting ?? [])].map(({ what, why, tag }) => ({ what, why, tag })),
@@ -54,7 +54,7 @@ export function reportUnplanned(
   reason: string,
   failure?: FailureReport,
 ): PromiseReport {
-  return { ...aboutPromise(promise, outcome, reason, failure), here: "", steps: [], pending: [], warnings: [] };
+  return { ...baseReport(promise, outcome, reason, failure), here: "", steps: [], pending: [], warnings: [] };
 }
 
 interface Judgement {
@@ -89,7 +89,7 @@ function judge(item: PromisePlan, result: ItemResult | undefined, violation: Pla
   return { outcome: "repaired", reason: [...new Set(item.steps.map(({ reason }) => reason))].join("; ") };
 }
 
-function aboutPromise(promise: EnvironmentPromise, outcome: Outcome, reason: string, failure?: FailureReport) {
+function baseReport(promise: EnvironmentPromise, outcome: Outcome, reason: string, failure?: FailureReport) {
   return {
     name: promise.name,
     kind: promise.kind,

@@ -49,7 +49,7 @@ export class PromiseRounds {
       await this.#runInOrder(free);
     } finally {
       const evaluated = free.filter((promise) => this.#wasEvaluated(promise));
-      await this.#locks.giveBack(free, new Set(evaluated));
+      await this.#locks.release(free, new Set(evaluated));
     }
   }
 

@@ -21,7 +21,7 @@ export class Ownership {
 
   /** Returns the configuration, lease and holds. Cheaper than `view` because it omits the guests. */
   standing() {
-    return this.#machine.standing(this.#clock.now());
+    return this.#machine.summary(this.#clock.now());
   }
 
   view() {

@@ -22,7 +22,7 @@ export interface LoopDependencies extends Pick<HostContext, "clock" | "events"> 
   readonly machine: Host;
   readonly store: Pick<RecordStore, "put">;
   readonly link: Pick<DeadManLink, "writeFeed">;
-  readonly keeper: Pick<LeaseWorker, "order" | "takeReports" | "stop">;
+  readonly extender: Pick<LeaseWorker, "send" | "takeReports" | "stop">;
   readonly network: Pick<PeerNetwork, "self" | "send" | "broadcast" | "members">;
 }
 
@@ -42,12 +42,12 @@ export class ProtocolLoop {
   readonly #loop: HostLoop;
   readonly #writes = new Set<Promise<void>>();
   #timer: NodeJS.Timeout | undefined;
-  #common: WallTicks | undefined;
+  #commonTicks: WallTicks | undefined;
   #steppedAt: Now | undefined;
-  #beganMs = 0;
+  #stepStartedMs = 0;
 
   constructor(dependencies: LoopDependencies) {
-    const { machine, clock, link, keeper, network, events } = dependencies;
+    const { machine, clock, link, extender, network, events } = dependencies;
     this.#deps = dependencies;
     this.#gossip = new GossipBatcher(
       (push) => network.broadcast(push),
@@ -59,7 +59,7 @@ export class ProtocolLoop {
       ports: {
         now: () => {
           this.#steppedAt = clock.now();
-          this.#beganMs = performance.now();
+          this.#stepStartedMs = performance.now();
           return this.#steppedAt;
         },
         wakeAt: (bootMs, now) => this.#schedule(bootMs, now),
@@ -67,10 +67,10 @@ export class ProtocolLoop {
         stored: (records) => events.emit("persisted", records),
         feed: (feed) => link.writeFeed(feed),
         send: (send) => this.#send(send),
-        act: (act) => events.emit("action", act),
-        note: (note) => events.emit("protocol-note", note),
-        order: (order) => keeper.order(order),
-        takeReports: () => keeper.takeReports(),
+        beginAction: (action) => events.emit("action", action),
+        log: (note) => events.emit("protocol-note", note),
+        commandExtender: (command) => extender.send(command),
+        takeReports: () => extender.takeReports(),
         failed: (error) => this.#failed(error),
       },
     });
@@ -83,7 +83,7 @@ export class ProtocolLoop {
   /** The current configuration. It does not depend on the time, so the last clock reading is reused. */
   get config(): Configuration {
     const { machine, clock } = this.#deps;
-    return machine.standing(this.#steppedAt ?? clock.now()).config;
+    return machine.summary(this.#steppedAt ?? clock.now()).config;
   }
 
   /** Handles the start event and schedules the fleet-wide wake-ups. */
@@ -104,16 +104,16 @@ export class ProtocolLoop {
   async freeze(): Promise<void> {
     this.#loop.end();
     this.#stopTimers();
-    await Promise.allSettled([...this.#writes, this.#deps.keeper.stop()]);
+    await Promise.allSettled([...this.#writes, this.#deps.extender.stop()]);
     this.#gossip.flush();
   }
 
   #scheduleCommonWake(renewMs: number): void {
-    this.#common?.stop();
-    this.#common = new WallTicks(renewMs, () => {
+    this.#commonTicks?.stop();
+    this.#commonTicks = new WallTicks(renewMs, () => {
       this.handle(commonWake(renewMs));
       // Send pending gossip together with the renewal.
-      this.#gossip.flushIfCalm();
+      this.#gossip.flushUnlessOverloaded();
       const wantedMs = this.ended ? renewMs : this.config.profile.renewMs;
       if (wantedMs !== renewMs) this.#scheduleCommonWake(wantedMs);
     });
@@ -127,7 +127,7 @@ export class ProtocolLoop {
 
   #send({ to, message }: Send): void {
     const { network } = this.#deps;
-    if (to === "*" && message.kind === "gossip-push") this.#gossip.take(message);
+    if (to === "*" && message.kind === "gossip-push") this.#gossip.add(message);
     else if (to === "*") network.broadcast(message);
     else if (to === network.self) this.#toSelf(message);
     else network.send(to, message);
@@ -145,14 +145,14 @@ export class ProtocolLoop {
   #schedule(nextWakeMs: number, now: Now): void {
     clearTimeout(this.#timer);
     const visible = Math.ceil(nextWakeMs / tickMs) * tickMs;
-    const leftMs = visible - now.bootMs - (performance.now() - this.#beganMs);
-    const waitMs = Math.min(timerMaxMs, Math.max(1, leftMs));
+    const remainingMs = visible - now.bootMs - (performance.now() - this.#stepStartedMs);
+    const waitMs = Math.min(timerMaxMs, Math.max(1, remainingMs));
     this.#timer = setTimeout(() => this.handle({ kind: "wake" }), waitMs);
   }
 
   #stopTimers(): void {
     clearTimeout(this.#timer);
-    this.#common?.stop();
+    this.#commonTicks?.stop();
   }
 
   #failed(error: unknown): void {

@@ -64,9 +64,9 @@ export class ReplicatedValue<Kind extends AgentNotice["kind"]> implements Servic
     const { bootMs } = this.#context.clock.now();
     const significant = JSON.stringify(this.#significant(value));
     if (significant === last.significant && bootMs - last.bootMs < refreshMs) return;
-    const whole = JSON.stringify(value);
-    if (whole === last.whole) return;
-    this.#published = { whole, significant, bootMs };
+    const serialized = JSON.stringify(value);
+    if (serialized === last.whole) return;
+    this.#published = { whole: serialized, significant, bootMs };
     this.#context.network.broadcastNotice(value);
   }
 

@@ -25,7 +25,7 @@ import { deadManPaths } from "../dead-man/file-link.ts";
 import { Consoles } from "../guests/console/consoles.ts";
 import { HostGuests } from "../guests/host-guests.ts";
 import { HostHypervisors } from "../guests/host-hypervisors.ts";
-import { mendKnownTypes } from "../guests/known-types.ts";
+import { repairKnownTypes } from "../guests/known-types.ts";
 import { OwnStarts } from "../guests/own-starts.ts";
 import { MembershipManager } from "../membership/membership-manager.ts";
 import { MigrationService } from "../migration/migration-service.ts";
@@ -127,7 +127,7 @@ function withState(resources: Resources) {
     { fleet: home.fleet, self: home.self, signer: key.signer },
     deadManPaths(agent.runDir).lease,
   );
-  return { ...base, keeper, protocol: new ProtocolLoop({ ...base, keeper }) };
+  return { ...base, keeper, protocol: new ProtocolLoop({ ...base, extender: keeper }) };
 }
 
 function withFleet(base: ReturnType<typeof withState>) {
@@ -144,7 +144,7 @@ function withFleet(base: ReturnType<typeof withState>) {
 
 function withGuests(base: ReturnType<typeof withFleet>) {
   const { config, agent, eventLog } = base;
-  const repair = mendKnownTypes(config.stateDir);
+  const repair = repairKnownTypes(config.stateDir);
   if (repair !== undefined) eventLog.write({ level: "warning", code: "STATE_FILE_CORRUPT", text: repair });
   const ownStarts = new OwnStarts(agent);
   const records = new StateRecordStore(config);
@@ -192,10 +192,10 @@ function withStatus(base: ReturnType<typeof withGuests>) {
 function subscribe(services: ReturnType<typeof withStatus> & { readonly operations: Operations }): void {
   const { events, eventLog, network, policy, policyService, reconciler, recorder, guests, moves, readiness } = services;
   services.keeper.on("report", () => services.protocol.handle({ kind: "wake" }));
-  events.on("action", (action) => guests.act(action));
+  events.on("action", (action) => guests.execute(action));
   events.on("protocol-note", (note) => {
     eventLog.write(note);
-    moves.noted(note);
+    moves.onProtocolEvent(note);
   });
   events.on("persisted", (records) => {
     for (const record of records) if (record.kind === "config") network.setFenceMs(record.value.profile.fenceMs);

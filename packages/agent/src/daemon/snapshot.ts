@@ -39,7 +39,7 @@ export function takeSnapshot(services: Services, startedMs: number): AgentSnapsh
     ...(observation && { observation: { what: observation.what, ageMs: age(observation.bootMs) } }),
     ...(problem !== undefined && { hypervisorProblem: problem }),
     ...(lastReport && { lastPass: lastReport }),
-    acts: [...guests.acts].map(([act, bootMs]) => ({ what: act, ageMs: age(bootMs) })),
+    acts: [...guests.actions].map(([act, bootMs]) => ({ what: act, ageMs: age(bootMs) })),
     draining: services.operations.draining,
     places: managedPlaces(services.config),
     troubles: peerStatus.problems.values(),

@@ -6,13 +6,13 @@
 import type { Writable } from "node:stream";
 
 /** Limit on buffered bytes. @default 256 KiB: thousands of lines */
-const waitingMax = 256 * 1024;
+const bufferedBytesMax = 256 * 1024;
 
 export function boundedLog(stream: Writable): (line: string) => void {
   let dropped = 0;
   stream.on("error", () => {});
   return (line) => {
-    if (stream.writableLength > waitingMax) {
+    if (stream.writableLength > bufferedBytesMax) {
       dropped += 1;
       return;
     }

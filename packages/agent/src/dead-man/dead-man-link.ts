@@ -36,7 +36,7 @@ export interface DeadManHeartbeat {
   readonly frozen?: readonly FrozenGuest[];
 }
 
-export type DeadManSign =
+export type DeadManLiveness =
   /** A new heartbeat that is recent by this process's clocks. Results in one `dead-man-alive` event. */
   | { readonly kind: "alive"; readonly heartbeat: DeadManHeartbeat }
   /** No new heartbeat since the last call, or only a stale one. */
@@ -58,5 +58,5 @@ export interface DeadManLink {
    * Reads the heartbeat and then the clock. In the opposite order, preemption between the two reads would look like a
    * clock mismatch. Call every 100 to 500 ms.
    */
-  sign(clock: () => Now): DeadManSign;
+  checkLiveness(clock: () => Now): DeadManLiveness;
 }

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type DeadManFeed, type ExtendedLease, type Now, withExtension } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "./dead-man-link.ts";
+import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "./dead-man-link.ts";
 import { readTmpfsFile, replaceTmpfsFile } from "./tmpfs-file.ts";
 
 /** The agent's main thread replaces `feed`, its lease thread `lease`, and the dead-man `heartbeat`. */
@@ -44,12 +44,12 @@ class FileLink implements DeadManLink {
   readonly #bootId: string;
   #seen = "";
 
-  constructor(components: {
+  constructor(options: {
     readonly paths: DeadManPaths;
     readonly bootId: string;
   }) {
-    this.#paths = components.paths;
-    this.#bootId = components.bootId;
+    this.#paths = options.paths;
+    this.#bootId = options.bootId;
   }
 
   readFeed(): DeadManFeed | undefined {
@@ -65,7 +65,7 @@ class FileLink implements DeadManLink {
     }
   }
 
-  sign(clock: () => Now): DeadManSign {
+  checkLiveness(clock: () => Now): DeadManLiveness {
     const heartbeat = readTmpfsFile(this.#paths.heartbeat) as DeadManHeartbeat | undefined;
     const now = clock();
     if (heartbeat === undefined || heartbeat.bootId !== this.#bootId) return { kind: "absent" };

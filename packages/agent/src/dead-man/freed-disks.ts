@@ -1,15 +1,15 @@
 import type { CallOutcome, FeedGuest, FrozenGuest, GuestId, LogEvent } from "@berth/claims";
 
-type TakeDisks = (guest: GuestId, staysPaused: boolean) => Promise<CallOutcome>;
+type ReacquireDisks = (guest: GuestId, staysPaused: boolean) => Promise<CallOutcome>;
 
 /** Tracks guests that released their disks while the host had no lease, until they have reacquired the disks. */
 export class FreedDisks {
   readonly #guests: Set<GuestId>;
-  readonly #asked = new Set<GuestId>();
-  readonly #take: TakeDisks;
+  readonly #pending = new Set<GuestId>();
+  readonly #reacquireDisks: ReacquireDisks;
 
-  constructor(components: { readonly take: TakeDisks }, init: { readonly guests: readonly GuestId[] }) {
-    this.#take = components.take;
+  constructor(deps: { readonly take: ReacquireDisks }, init: { readonly guests: readonly GuestId[] }) {
+    this.#reacquireDisks = deps.take;
     this.#guests = new Set(init.guests);
   }
 
@@ -17,7 +17,7 @@ export class FreedDisks {
     return [...this.#guests];
   }
 
-  hear({ code, guest }: LogEvent): void {
+  onEvent({ code, guest }: LogEvent): void {
     if (guest === undefined) return;
     if (code === "DISK_LET_GO") this.#guests.add(guest);
     else if (code === "KILLED") this.#guests.delete(guest);
@@ -32,18 +32,18 @@ export class FreedDisks {
    * Reacquires the guests' disks. Call only while the lease is valid. A guest that is no longer listed is forgotten: it
    * is off, or was handed back to libvirt long after it resumed.
    */
-  leased(listed: readonly FeedGuest[], frozen: readonly FrozenGuest[]): void {
+  reacquireAll(listed: readonly FeedGuest[], frozen: readonly FrozenGuest[]): void {
     for (const guest of this.#guests) {
-      if (frozen.some((one) => one.guest === guest)) continue;
-      const found = listed.find((one) => one.guest === guest);
+      if (frozen.some((entry) => entry.guest === guest)) continue;
+      const found = listed.find((entry) => entry.guest === guest);
       if (found === undefined) this.#guests.delete(guest);
-      else if (!this.#asked.has(guest)) void this.#ask(found);
+      else if (!this.#pending.has(guest)) void this.#reacquire(found);
     }
   }
 
-  async #ask({ guest, staysPaused }: FeedGuest): Promise<void> {
-    this.#asked.add(guest);
-    if ((await this.#take(guest, staysPaused === true)) === "done") this.#guests.delete(guest);
-    this.#asked.delete(guest);
+  async #reacquire({ guest, staysPaused }: FeedGuest): Promise<void> {
+    this.#pending.add(guest);
+    if ((await this.#reacquireDisks(guest, staysPaused === true)) === "done") this.#guests.delete(guest);
+    this.#pending.delete(guest);
   }
 }

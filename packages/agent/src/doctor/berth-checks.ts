@@ -52,11 +52,11 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
     const { peers, fleet, release, hosts } = status;
     const others = hosts.filter((host) => host.release !== null && host.release !== release);
     const versions = others.map(({ name: host, release: other }) => `${host} ${other}`);
-    const heard = `fleet ${fleet}, ${peers.up} of ${peers.total} other hosts reachable, release ${release}`;
-    if (peers.up < peers.total) return warning(heard, "`berth status` lists the unreachable hosts");
-    if (versions.length === 0) return ok(heard);
+    const summary = `fleet ${fleet}, ${peers.up} of ${peers.total} other hosts reachable, release ${release}`;
+    if (peers.up < peers.total) return warning(summary, "`berth status` lists the unreachable hosts");
+    if (versions.length === 0) return ok(summary);
     return warning(
-      `${heard}; other releases: ${versions.join(", ")}`,
+      `${summary}; other releases: ${versions.join(", ")}`,
       "upgrade them when convenient: mixed releases are supported",
     );
   } catch (error) {
@@ -67,9 +67,9 @@ async function agent({ agent: { socketPath }, isMember }: CheckedHost): Promise<
 
 /** The checks in dependency order. */
 export const berthChecks: readonly HostCheck[] = [
-  { name: "state", look: state },
+  { name: "state", run: state },
   portCheck,
   ...libvirtChecks,
-  { name: "units", look: units },
-  { name: "agent", look: agent },
+  { name: "units", run: units },
+  { name: "agent", run: agent },
 ];

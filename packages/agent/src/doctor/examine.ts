@@ -44,7 +44,7 @@ export async function examine(given: CheckedHost): Promise<readonly Finding[]> {
   };
   const needed = checks.filter(({ forGuests }) => forGuests !== true || home?.hypervisor !== false);
   const found = await Promise.all(
-    needed.map(async ({ name, look }) => (await look(host)).map((result) => ({ part: name, ...result }))),
+    needed.map(async ({ name, run }) => (await run(host)).map((result) => ({ part: name, ...result }))),
   );
   return found.flat();
 }

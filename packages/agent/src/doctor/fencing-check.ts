@@ -9,14 +9,14 @@ import { listed } from "../status/findings/finding.ts";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Runs each fence agent with `metadata` and `status`, neither of which changes anything. */
-export const fencingCheck: HostCheck = { name: "fencing", look, forGuests: true };
+export const fencingCheck: HostCheck = { name: "fencing", run, forGuests: true };
 
 const timeoutMs = 30_000;
-const agentsAtOnce = 8;
+const agentConcurrency = 8;
 
-async function look({ agent, hypervisorMembers }: CheckedHost): Promise<readonly CheckResult[]> {
+async function run({ agent, hypervisorMembers }: CheckedHost): Promise<readonly CheckResult[]> {
   const devices = agent.fencing?.devices ?? [];
-  const agents = new Semaphore(agentsAtOnce);
+  const agents = new Semaphore(agentConcurrency);
   const tested = await Promise.all(devices.map((device) => testDevice(device, agents)));
   return [...tested.flat(), ...devices.flatMap(sharedParameters), ...hostsWithoutDevice(devices, hypervisorMembers)];
 }

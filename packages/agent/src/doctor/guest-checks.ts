@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { type Diagnostic, hypervisorOf, operands, shellWord } from "@berth/model";
-import { typesToAsk } from "@berth/runtime/config/berth-config";
+import { typesToQuery } from "@berth/runtime/config/berth-config";
 import { BerthHost } from "../converge/converge.ts";
 import { diskHostFor } from "../policy/disk-host.ts";
 import { identityFindings } from "../policy/identity-findings.ts";
@@ -18,15 +18,15 @@ import { storageAdvice } from "./storage-advice.ts";
 
 async function hypervisors({ config, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   await using host = new BerthHost({ config });
-  const answers = await host.observations(typesToAsk(config));
-  return answers.map((answer): CheckResult => {
-    const { type, uri = "" } = answer;
-    if ("observation" in answer) {
-      const { domains } = answer.observation;
+  const observations = await host.observations(typesToQuery(config));
+  return observations.map((observed): CheckResult => {
+    const { type, uri = "" } = observed;
+    if ("observation" in observed) {
+      const { domains } = observed.observation;
       return { health: "ok", text: `${type}: ${uri} responds, guests: ${domains.length}` };
     }
-    const remedy = answer.error.remedy ?? `check the connection with \`virsh -c ${shellWord(uri)} list\``;
-    const text = `${type}: ${answer.error.message}`;
+    const remedy = observed.error.remedy ?? `check the connection with \`virsh -c ${shellWord(uri)} list\``;
+    const text = `${type}: ${observed.error.message}`;
     return { health: "error", text, remedy: isMember ? remedy : `${remedy}; on a future witness, ignore this` };
   });
 }
@@ -71,6 +71,6 @@ function resultOf({ severity, position, message, hint }: Diagnostic, policyPath:
 }
 
 export const guestChecks: readonly HostCheck[] = [
-  { name: "hypervisor", look: hypervisors, forGuests: true },
-  { name: "policy", look: policy, forGuests: true },
+  { name: "hypervisor", run: hypervisors, forGuests: true },
+  { name: "policy", run: policy, forGuests: true },
 ];

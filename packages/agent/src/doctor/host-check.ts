@@ -38,7 +38,7 @@ export interface HostCheck {
   readonly name: string;
   /** Set if the check applies only to hosts that run guests; a witness skips it. */
   readonly forGuests?: true;
-  readonly look: (host: CheckedHost) => Promise<readonly CheckResult[]>;
+  readonly run: (host: CheckedHost) => Promise<readonly CheckResult[]>;
 }
 
 export function ok(text: string): readonly CheckResult[] {

@@ -70,6 +70,6 @@ async function migration(host: CheckedHost): Promise<readonly CheckResult[]> {
 }
 
 export const libvirtChecks: readonly HostCheck[] = [
-  { name: "hook", look: hook, forGuests: true },
-  { name: "migration", look: migration, forGuests: true },
+  { name: "hook", run: hook, forGuests: true },
+  { name: "migration", run: migration, forGuests: true },
 ];

@@ -6,7 +6,7 @@ import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Each of these files indicates a running time synchronization daemon. */
-const clockKeepers = [
+const timeSyncFiles = [
   "run/systemd/timesync/synchronized",
   "run/chrony/chronyd.pid",
   "run/chronyd.pid",
@@ -33,7 +33,7 @@ async function clock({ root }: CheckedHost): Promise<readonly CheckResult[]> {
       `the kernel's clock source is ${source}, which loses time under load: a lease could expire late`,
       "boot with another clocksource=, such as tsc or hpet",
     );
-  if (clockKeepers.some((keeper) => existsSync(join(root, keeper))))
+  if (timeSyncFiles.some((path) => existsSync(join(root, path))))
     return ok(`synchronized; the clock source is ${source}`);
   return warning(
     "no time synchronization detected: token expiry and event times depend on the wall clock, leases do not",
@@ -64,8 +64,8 @@ async function watchdog({ agent, root }: CheckedHost): Promise<readonly CheckRes
 
 /** The checks in the order in which a host is set up. */
 export const machineChecks: readonly HostCheck[] = [
-  { name: "name", look: name },
-  { name: "clock", look: clock },
-  { name: "virtualization", look: virtualization, forGuests: true },
-  { name: "watchdog", look: watchdog, forGuests: true },
+  { name: "name", run: name },
+  { name: "clock", run: clock },
+  { name: "virtualization", run: virtualization, forGuests: true },
+  { name: "watchdog", run: watchdog, forGuests: true },
 ];

@@ -12,9 +12,9 @@ const codes: readonly string[] = [
 ] satisfies FindingCode[];
 
 /** Reports the running agent's findings about the network between this host and its peers. */
-export const networkCheck: HostCheck = { name: "peers", look };
+export const networkCheck: HostCheck = { name: "peers", run };
 
-async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+async function run({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   if (!isMember) return [];
   try {
     const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).status();

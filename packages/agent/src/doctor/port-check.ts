@@ -12,9 +12,9 @@ import { type CheckedHost, type CheckResult, failure, type HostCheck, ok, warnin
  * Checks that this host and its peers reach each other's ports. Without a running agent, checks that the peer port is
  * free.
  */
-export const portCheck: HostCheck = { name: "port", look };
+export const portCheck: HostCheck = { name: "port", run };
 
-async function look({
+async function run({
   agent,
   isMember,
   memberName,

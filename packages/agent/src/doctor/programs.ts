@@ -54,12 +54,12 @@ export const programPackages: Readonly<Record<string, ProgramPackage>> = {
   "xen-utils-common": { programs: "xl", relation: "Suggests", neededBy: "/proc/xen/privcmd" },
 };
 
-export const programsCheck: HostCheck = { name: "programs", look };
+export const programsCheck: HostCheck = { name: "programs", run };
 
 /** The search path of systemd services. The caller's PATH may lack the sbin directories. */
 const directories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
-async function look({ root, config, isWitness }: CheckedHost): Promise<readonly CheckResult[]> {
+async function run({ root, config, isWitness }: CheckedHost): Promise<readonly CheckResult[]> {
   const runsGuests = isWitness !== true && !config.embedded;
   const searched = [...directories, ...(process.env.PATH?.split(":") ?? [])];
   const isInstalled = (file: string) => searched.some((path) => existsSync(join(root, path, file)));

@@ -6,9 +6,9 @@ import { blockedText, isBlocked } from "../status/views/failover-text.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Reports the running agent's readiness results: guests that could not fail over to this host, or away from it. */
-export const readinessCheck: HostCheck = { name: "failover", look, forGuests: true };
+export const readinessCheck: HostCheck = { name: "failover", run, forGuests: true };
 
-async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+async function run({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   if (!isMember) return [];
   try {
     const { items, asSeenBy } = await agentClient({ socketPath, deadlineMs: 5_000 }).list("guests");

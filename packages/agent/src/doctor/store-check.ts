@@ -4,7 +4,7 @@ import type { StoreItem } from "../status/items/status-items.ts";
 import { type CheckedHost, type CheckResult, type HostCheck, ok, warning } from "./host-check.ts";
 
 /** Reports the results of the running agent's store probes. */
-export const storeCheck: HostCheck = { name: "stores", look, forGuests: true };
+export const storeCheck: HostCheck = { name: "stores", run, forGuests: true };
 
 const remedies = {
   hangs: "restore this host's path to the storage",
@@ -12,7 +12,7 @@ const remedies = {
   unknown: "make the probe work; until then no guest fails over to or from this host for a loss of this store",
 };
 
-async function look({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
+async function run({ agent: { socketPath }, isMember }: CheckedHost): Promise<readonly CheckResult[]> {
   if (!isMember) return [];
   try {
     const { items } = await agentClient({ socketPath, deadlineMs: 5_000 }).list("hosts");

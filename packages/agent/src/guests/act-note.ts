@@ -1,7 +1,7 @@
 import type { Action, LogEvent } from "@berth/claims";
 import type { ActionResult } from "./action-executor.ts";
 
-const actCodes: Readonly<Record<Action["kind"], readonly [code: string, done: string]>> = {
+const actionCodes: Readonly<Record<Action["kind"], readonly [code: string, done: string]>> = {
   "start-paused": ["GUEST_STARTED", "started, paused until its claim is confirmed"],
   resume: ["GUEST_RESUMED", "resumed"],
   suspend: ["GUEST_SUSPENDED", "suspended"],
@@ -14,7 +14,7 @@ const actCodes: Readonly<Record<Action["kind"], readonly [code: string, done: st
 };
 
 /** Returns the log event for a completed action. The protocol logs failed actions itself. */
-export function actNote({ kind, guest, why }: Action, { outcome, reason }: ActionResult): LogEvent | undefined {
+export function actionEvent({ kind, guest, why }: Action, { outcome, reason }: ActionResult): LogEvent | undefined {
   if (outcome !== "done" || kind === "fence-disk") return undefined;
   if (kind === "shutdown" && reason !== undefined)
     return {
@@ -23,7 +23,7 @@ export function actNote({ kind, guest, why }: Action, { outcome, reason }: Actio
       guest,
       text: `${guest} was asked to shut down, but is still running: ${why}`,
     };
-  const [code, done] = actCodes[kind];
+  const [code, done] = actionCodes[kind];
   return {
     level: "info",
     code,

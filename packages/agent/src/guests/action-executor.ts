@@ -15,7 +15,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
 import { LoopBackpressure } from "@berth/runtime/process/loop-backpressure";
 import { classifyDisk, DiskAccessError, diskHost } from "@berth/storage";
-import { ActionLimiter, type LaneName, lanePlaces } from "./action-limiter.ts";
+import { ActionLimiter, type LaneName, laneSlots } from "./action-limiter.ts";
 import { withDeadline } from "./deadline.ts";
 import type { ConnectionName } from "./host-hypervisors.ts";
 
@@ -32,7 +32,7 @@ export interface ActionResult {
   readonly boots?: true;
 }
 
-export interface ActDependencies {
+export interface ActionDependencies {
   readonly clock: HostClock;
   readonly hypervisorOf: (guest: GuestId, which: ConnectionName) => Promise<Hypervisor>;
   readonly retire: (guest: GuestId, which: ConnectionName) => void;
@@ -51,7 +51,7 @@ export interface ActDependencies {
    */
   readonly fenceDisk: (target: { readonly host: HostId; readonly inc: number }, guest: GuestId) => Promise<string>;
   /** Concurrency limit per lane. @default the limits for libvirt */
-  readonly lanePlaces?: Readonly<Record<LaneName, number>>;
+  readonly laneSlots?: Readonly<Record<LaneName, number>>;
   /** Source of event loop backpressure. @default this process's event loop */
   readonly loop?: Pick<LoopBackpressure, "whenResponsive">;
 }
@@ -63,7 +63,7 @@ export interface ActDependencies {
 const deadlines = { "start-paused": 55_000, resume: 5_000, suspend: 5_000, destroy: 30_000, "clear-autostart": 5_000 };
 
 /** With more actions than this in progress, starts and resumes wait until the event loop is responsive. @default 4 */
-const fewActs = 4;
+const unpacedActionsMax = 4;
 
 /**
  * Fraction of the remaining lease for which a resume may wait for a responsive event loop. @default 1/8: after twenty
@@ -72,43 +72,43 @@ const fewActs = 4;
 const resumeShare = 1 / 8;
 
 /** Longest wait for a guest to shut down before the protocol repeats the request. @default 10 s, as in the protocol */
-const askedMaxMs = 10_000;
+const shutdownWaitMaxMs = 10_000;
 
-const why = { tag: "live" } as const;
+const liveTag = { tag: "live" } as const;
 
 /**
  * Executes the protocol's actions. Actions for different guests run concurrently. Each kind has its own concurrency
  * limit, so a suspend or destroy never waits behind a start.
  */
 export class ActionExecutor {
-  readonly #deps: ActDependencies;
+  readonly #deps: ActionDependencies;
   readonly #lanes: ActionLimiter;
   readonly #loop: Pick<LoopBackpressure, "whenResponsive">;
-  readonly #underWay = new Map<Action, number>();
-  readonly #forces = new Map<string, Promise<void>>();
+  readonly #inProgress = new Map<Action, number>();
+  readonly #forcedStops = new Map<string, Promise<void>>();
 
-  constructor(deps: ActDependencies) {
+  constructor(deps: ActionDependencies) {
     this.#deps = deps;
-    this.#lanes = new ActionLimiter(deps.lanePlaces ?? lanePlaces);
+    this.#lanes = new ActionLimiter(deps.laneSlots ?? laneSlots);
     this.#loop = deps.loop ?? new LoopBackpressure();
   }
 
   /** Actions that are running or queued, with the boot time at which each was requested. */
-  get underWay(): ReadonlyMap<Action, number> {
-    return this.#underWay;
+  get inProgress(): ReadonlyMap<Action, number> {
+    return this.#inProgress;
   }
 
   /** Never rejects, and never completes synchronously. */
-  async perform(act: Action): Promise<ActionResult> {
-    this.#underWay.set(act, this.#deps.clock.now().bootMs);
-    const repeat = this.#forces.has(forceKey(act)) && { isRepeat: true };
+  async perform(action: Action): Promise<ActionResult> {
+    this.#inProgress.set(action, this.#deps.clock.now().bootMs);
+    const repeat = this.#forcedStops.has(forceKey(action)) && { isRepeat: true };
     try {
-      if (act.kind === "fence-disk") return { outcome: "done", reason: await this.#fence(act) };
-      await this.#once(act);
+      if (action.kind === "fence-disk") return { outcome: "done", reason: await this.#fence(action) };
+      await this.#runDeduplicated(action);
       return { outcome: "done", ...repeat };
     } catch (error) {
-      const outcome = error instanceof NotYet ? "done" : error instanceof TooLate ? "too-late" : "failed";
-      const awaits = act.kind === "start-paused" ? awaitedBy(error) : undefined;
+      const outcome = error instanceof ShutdownPending ? "done" : error instanceof TooLate ? "too-late" : "failed";
+      const awaits = action.kind === "start-paused" ? awaitedBy(error) : undefined;
       const lockedDisk = awaits === "disk" ? lockedDiskOf(error) : undefined;
       return {
         outcome,
@@ -118,32 +118,32 @@ export class ActionExecutor {
         ...(lockedDisk && { lockedDisk }),
       };
     } finally {
-      this.#underWay.delete(act);
+      this.#inProgress.delete(action);
     }
   }
 
-  #fence(act: Extract<Action, { kind: "fence-disk" }>): Promise<string> {
-    return this.#lanes.run(laneOf(act), () => this.#deps.fenceDisk({ host: act.host, inc: act.inc }, act.guest));
+  #fence(action: Extract<Action, { kind: "fence-disk" }>): Promise<string> {
+    return this.#lanes.run(laneOf(action), () => this.#deps.fenceDisk({ host: action.host, inc: action.inc }, action.guest));
   }
 
   /**
    * Runs an action, merging duplicate suspends and destroys. The protocol repeats these every second until it sees
    * their effect, so one unresponsive guest would otherwise fill all slots.
    */
-  async #once(act: Action): Promise<void> {
+  async #runDeduplicated(action: Action): Promise<void> {
     const run = () =>
-      this.#lanes.run(laneOf(act), async () => {
-        if (isPaced(act) && this.#underWay.size > fewActs) await this.#loop.whenResponsive(this.#patienceMs(act));
-        return this.#carryOut(act);
+      this.#lanes.run(laneOf(action), async () => {
+        if (isPaced(action) && this.#inProgress.size > unpacedActionsMax) await this.#loop.whenResponsive(this.#backpressureTimeoutMs(action));
+        return this.#execute(action);
       });
-    if (act.kind !== "suspend" && act.kind !== "destroy") return run();
-    const key = forceKey(act);
-    const work = this.#forces.get(key) ?? run();
-    this.#forces.set(key, work);
+    if (action.kind !== "suspend" && action.kind !== "destroy") return run();
+    const key = forceKey(action);
+    const work = this.#forcedStops.get(key) ?? run();
+    this.#forcedStops.set(key, work);
     try {
       await work;
     } finally {
-      if (this.#forces.get(key) === work) this.#forces.delete(key);
+      if (this.#forcedStops.get(key) === work) this.#forcedStops.delete(key);
     }
   }
 
@@ -152,33 +152,33 @@ export class ActionExecutor {
    * leaves the rest to those queued behind it. Otherwise a batch of resumes would all expire while waiting and be
    * requested again forever. A resume that has already expired throws.
    */
-  #patienceMs(act: Action): number | undefined {
-    if (act.kind !== "resume") return undefined;
-    this.#requireTime(act);
-    return holderRemainingMs(act.notAfter, this.#deps.clock.now()) * resumeShare;
+  #backpressureTimeoutMs(action: Action): number | undefined {
+    if (action.kind !== "resume") return undefined;
+    this.#requireUnexpired(action);
+    return holderRemainingMs(action.notAfter, this.#deps.clock.now()) * resumeShare;
   }
 
-  async #carryOut(act: Action): Promise<void> {
-    const { guest } = act;
-    const base = { domain: guest, reason: act.why, ...why };
-    switch (act.kind) {
+  async #execute(action: Action): Promise<void> {
+    const { guest } = action;
+    const base = { domain: guest, reason: action.why, ...liveTag };
+    switch (action.kind) {
       case "start-paused":
-        return this.#within(act, "calm", (hypervisor) => this.#startPaused(act, hypervisor));
+        return this.#runWithDeadline(action, "calm", (hypervisor) => this.#startPaused(action, hypervisor));
       case "resume": {
         const kind = this.#deps.stateOf(guest) === "pm-suspended" ? "wake-domain" : "resume-domain";
-        return this.#within(act, "urgent", (hypervisor) => {
-          return hypervisor.perform({ kind, ...base }, undefined, () => this.#requireTime(act));
+        return this.#runWithDeadline(action, "urgent", (hypervisor) => {
+          return hypervisor.perform({ kind, ...base }, undefined, () => this.#requireUnexpired(action));
         });
       }
       case "suspend":
-        return this.#within(act, "urgent", (hypervisor) => hypervisor.perform({ kind: "suspend-domain", ...base }));
+        return this.#runWithDeadline(action, "urgent", (hypervisor) => hypervisor.perform({ kind: "suspend-domain", ...base }));
       case "destroy":
-        return this.#within(act, "final", (hypervisor) => hypervisor.perform({ kind: "destroy-domain", ...base }));
+        return this.#runWithDeadline(action, "final", (hypervisor) => hypervisor.perform({ kind: "destroy-domain", ...base }));
       case "shutdown":
-        return this.#shutDown(act);
+        return this.#shutDown(action);
       case "clear-autostart": {
         const step: Step = { kind: "set-domain-autostart", autostart: false, ...base };
-        return this.#within(act, "calm", (hypervisor) => hypervisor.perform(step));
+        return this.#runWithDeadline(action, "calm", (hypervisor) => hypervisor.perform(step));
       }
     }
   }
@@ -187,29 +187,29 @@ export class ActionExecutor {
    * Starts a guest paused. A crashed guest is destroyed first, because libvirt may still hold its process. The start is
    * skipped if the action was already reported as failed, since the protocol may have reassigned the guest.
    */
-  async #startPaused(act: Extract<Action, { kind: "start-paused" }>, hypervisor: Hypervisor): Promise<void> {
-    const base = { domain: act.guest, reason: act.why, ...why };
-    if (this.#deps.stateOf(act.guest) === "crashed") await hypervisor.perform({ kind: "destroy-domain", ...base });
-    if (act.restores === true) await requireSave(act.guest, hypervisor);
-    const step: Step = { kind: "start-domain", paused: true, discardSave: act.restores !== true, ...base };
-    await this.#deps.prepare(act.guest, act.requires, () => {
-      this.#requireHeard(act);
-      return this.#deps.ownStart(act.guest, () => hypervisor.perform(step));
+  async #startPaused(action: Extract<Action, { kind: "start-paused" }>, hypervisor: Hypervisor): Promise<void> {
+    const base = { domain: action.guest, reason: action.why, ...liveTag };
+    if (this.#deps.stateOf(action.guest) === "crashed") await hypervisor.perform({ kind: "destroy-domain", ...base });
+    if (action.restores === true) await requireSave(action.guest, hypervisor);
+    const step: Step = { kind: "start-domain", paused: true, discardSave: action.restores !== true, ...base };
+    await this.#deps.prepare(action.guest, action.requires, () => {
+      this.#requireInProgress(action);
+      return this.#deps.ownStart(action.guest, () => hypervisor.perform(step));
     });
-    await this.#deps.onStarted?.(act.guest);
+    await this.#deps.onStarted?.(action.guest);
   }
 
-  #requireHeard(act: Action): void {
-    if (!this.#underWay.has(act)) throw new AgentError("ABORTED", "it was already reported as failed");
+  #requireInProgress(action: Action): void {
+    if (!this.#inProgress.has(action)) throw new AgentError("ABORTED", "it was already reported as failed");
   }
 
   /**
    * Throws if the resume's deadline has passed. Checked immediately before the hypervisor call, since any earlier step
    * may have been slow.
    */
-  #requireTime(act: Extract<Action, { kind: "resume" }>): void {
-    this.#requireHeard(act);
-    if (eitherPassed(act.notAfter, this.#deps.clock.now())) {
+  #requireUnexpired(action: Extract<Action, { kind: "resume" }>): void {
+    this.#requireInProgress(action);
+    if (eitherPassed(action.notAfter, this.#deps.clock.now())) {
       throw new TooLate("ABORTED", "the lease expires before the resume could begin");
     }
   }
@@ -218,38 +218,38 @@ export class ActionExecutor {
    * Requests a shutdown and waits briefly for it. The protocol decides whether and when to force the guest off, since a
    * drain may have been canceled meanwhile. The wait holds no slot that other actions need.
    */
-  async #shutDown(act: Action): Promise<void> {
-    const hypervisor = await this.#deps.hypervisorOf(act.guest, "calm");
-    const timeoutMs = Math.min(askedMaxMs, this.#deps.shutdownTimeoutMs / 6);
+  async #shutDown(action: Action): Promise<void> {
+    const hypervisor = await this.#deps.hypervisorOf(action.guest, "calm");
+    const timeoutMs = Math.min(shutdownWaitMaxMs, this.#deps.shutdownTimeoutMs / 6);
     const step: Step = {
       kind: "shutdown-domain",
-      domain: act.guest,
+      domain: action.guest,
       timeoutMs,
       askOnly: true,
-      reason: act.why,
-      ...why,
+      reason: action.why,
+      ...liveTag,
     };
     try {
       await hypervisor.perform(step);
     } catch (error) {
-      if (error instanceof AgentError && error.code === "ABORTED") throw new NotYet("ABORTED", error.message);
+      if (error instanceof AgentError && error.code === "ABORTED") throw new ShutdownPending("ABORTED", error.message);
       throw error;
     }
   }
 
-  async #within(
-    act: Action & { readonly kind: keyof typeof deadlines },
+  async #runWithDeadline(
+    action: Action & { readonly kind: keyof typeof deadlines },
     which: ConnectionName,
     work: (hypervisor: Hypervisor) => Promise<void>,
   ): Promise<void> {
-    const { guest, kind } = act;
+    const { guest, kind } = action;
     const run = async () => work(await this.#deps.hypervisorOf(guest, which));
     const ms = deadlines[kind];
-    const late = `the hypervisor did not respond for ${ms / 1000} s`;
+    const timeoutMessage = `the hypervisor did not respond for ${ms / 1000} s`;
     try {
-      await withDeadline(run(), ms, late);
+      await withDeadline(run(), ms, timeoutMessage);
     } catch (error) {
-      if (error instanceof AgentError && error.message === late) this.#deps.retire(guest, which);
+      if (error instanceof AgentError && error.message === timeoutMessage) this.#deps.retire(guest, which);
       throw error;
     }
   }
@@ -262,18 +262,18 @@ export class ActionExecutor {
 async function requireSave(guest: GuestId, hypervisor: Hypervisor): Promise<void> {
   const { domains } = await hypervisor.observe();
   if (domains.find(({ name }) => name === guest)?.managedSave !== true)
-    throw new SavedByHand("OPERATION_INVALID", "its memory was saved to a file manually");
+    throw new SavedManually("OPERATION_INVALID", "its memory was saved to a file manually");
 }
 
 /** Matches the errors of QEMU, virtlockd and sanlock when another process holds a disk's lock. */
-const lockWords =
+const lockErrorPattern =
   /Failed to get .*lock|another process using the image|Failed to acquire lock|Lockspace .*held|resource busy/i;
 
 function awaitedBy(error: unknown): StartAwaits | undefined {
-  if (error instanceof SavedByHand) return "memory";
+  if (error instanceof SavedManually) return "memory";
   // A storage tool's error may match the same pattern.
   if (error instanceof DiskAccessError) return undefined;
-  return lockWords.test(reasonOf(error)) ? "disk" : undefined;
+  return lockErrorPattern.test(reasonOf(error)) ? "disk" : undefined;
 }
 
 function lockedDiskOf(error: unknown): LockedDisk | undefined {
@@ -286,10 +286,10 @@ function lockedDiskOf(error: unknown): LockedDisk | undefined {
 }
 
 /** The guest's memory was saved manually, so only an operator can restore it. */
-class SavedByHand extends AgentError {}
+class SavedManually extends AgentError {}
 
 /** The guest was asked to shut down but is still running. */
-class NotYet extends AgentError {}
+class ShutdownPending extends AgentError {}
 
 /** The resume was never issued. Unlike a failed resume, it cannot take effect later. */
 class TooLate extends AgentError {}
@@ -303,8 +303,8 @@ function isPaced({ kind }: Action): boolean {
   return kind === "start-paused" || kind === "resume";
 }
 
-function laneOf(act: Action): LaneName {
-  switch (act.kind) {
+function laneOf(action: Action): LaneName {
+  switch (action.kind) {
     case "start-paused":
       return "starts";
     case "resume":

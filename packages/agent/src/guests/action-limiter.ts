@@ -12,7 +12,7 @@ import { Semaphore } from "@berth/runtime/process/semaphore";
 export type LaneName = "starts" | "resumes" | "suspends" | "destroys" | "shutdowns" | "definitions" | "fences";
 
 /** Slots per lane. Starts get two per CPU, based on measurement, capped to leave slots for other calls. */
-export const lanePlaces: Readonly<Record<LaneName, number>> = {
+export const laneSlots: Readonly<Record<LaneName, number>> = {
   starts: Math.min(3, 2 * availableParallelism()),
   resumes: 1,
   suspends: 3,
@@ -26,7 +26,7 @@ export const lanePlaces: Readonly<Record<LaneName, number>> = {
  * Slots per lane for the embedded hypervisor. It writes its whole state once per batch of concurrent changes, so
  * queuing would cause more writes.
  */
-export const embeddedLanePlaces: Readonly<Record<LaneName, number>> = {
+export const embeddedLaneSlots: Readonly<Record<LaneName, number>> = {
   starts: 16,
   resumes: 16,
   suspends: 64,
@@ -39,8 +39,8 @@ export const embeddedLanePlaces: Readonly<Record<LaneName, number>> = {
 export class ActionLimiter {
   readonly #lanes: Readonly<Record<LaneName, Semaphore>>;
 
-  constructor(places: Readonly<Record<LaneName, number>>) {
-    const lane = (name: LaneName) => new Semaphore(places[name]);
+  constructor(slots: Readonly<Record<LaneName, number>>) {
+    const lane = (name: LaneName) => new Semaphore(slots[name]);
     this.#lanes = {
       starts: lane("starts"),
       resumes: lane("resumes"),

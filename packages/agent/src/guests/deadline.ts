@@ -6,16 +6,16 @@ import { AgentError } from "@berth/runtime/agent-error";
  */
 const stepMs = 250;
 /** Limit on how far event loop delays can extend a deadline: the protocol abandons an action at 60 s. */
-const putOffMaxMs = 30_000;
+const extendedMaxMs = 30_000;
 
 /** Resolves with the result of `work`, or rejects with HYPERVISOR_LOST after `ms`. The work is not canceled. */
 export async function withDeadline<Result>(work: Promise<Result>, ms: number, message: string): Promise<Result> {
   const { promise, reject } = Promise.withResolvers<never>();
-  const lastMs = performance.now() + Math.max(ms, putOffMaxMs);
-  let leftMs = ms;
+  const lastMs = performance.now() + Math.max(ms, extendedMaxMs);
+  let remainingMs = ms;
   const timer = setInterval(() => {
-    leftMs -= stepMs;
-    if (leftMs <= 0 || performance.now() >= lastMs) reject(new AgentError("HYPERVISOR_LOST", message));
+    remainingMs -= stepMs;
+    if (remainingMs <= 0 || performance.now() >= lastMs) reject(new AgentError("HYPERVISOR_LOST", message));
   }, stepMs);
   try {
     return await Promise.race([work, promise]);

@@ -13,11 +13,11 @@ interface KnownRun extends GuestRun {
   readonly run: number | undefined;
   /** When the process was last seen or searched for. */
   atMs: number;
-  readonly sought: number;
+  readonly lookups: number;
 }
 
 /** How long a cached process is trusted before it is checked again. @default 10 s */
-const believedMs = 10_000;
+const recheckMs = 10_000;
 /**
  * Interval between the first `searches` attempts to find a pid file. The file may be missing right after a start, and
  * some drivers never write one.
@@ -30,24 +30,24 @@ const searches = 3;
  * a thousand files would dominate the cost of a poll. Lifecycle events invalidate the cache.
  */
 export class GuestRuns {
-  readonly #places: ProcessPaths;
+  readonly #paths: ProcessPaths;
   readonly #nowMs: () => number;
   readonly #known = new Map<string, KnownRun>();
 
-  constructor(components: { readonly places?: ProcessPaths; readonly nowMs: () => number }) {
-    this.#places = components.places ?? {};
-    this.#nowMs = components.nowMs;
+  constructor(options: { readonly places?: ProcessPaths; readonly nowMs: () => number }) {
+    this.#paths = options.places ?? {};
+    this.#nowMs = options.nowMs;
   }
 
   of({ name, uuid, run }: Pick<ObservedDomain, "name" | "uuid" | "run">): GuestRun {
     const nowMs = this.#nowMs();
     const known = this.#known.get(name);
     if (known !== undefined && known.uuid === uuid && known.run === run && this.#isCurrent(known, nowMs)) return known;
-    const process = guestProcess({ guest: name, uuid }, this.#places);
+    const process = guestProcess({ guest: name, uuid }, this.#paths);
     const same = known?.uuid === uuid && known.run === run && known.process?.pid === process?.pid;
     const startedAtMs = same ? known.startedAtMs : startOf(process?.startTicks);
-    const sought = same ? known.sought + 1 : 1;
-    const found = { uuid, run, atMs: nowMs, sought, startedAtMs, ...(process === undefined ? {} : { process }) };
+    const lookups = same ? known.lookups + 1 : 1;
+    const found = { uuid, run, atMs: nowMs, lookups: lookups, startedAtMs, ...(process === undefined ? {} : { process }) };
     this.#known.set(name, found);
     return found;
   }
@@ -66,8 +66,8 @@ export class GuestRuns {
 
   #isCurrent(known: KnownRun, nowMs: number): boolean {
     const age = nowMs - known.atMs;
-    if (known.process === undefined) return age < (known.sought < searches ? searchMs : believedMs);
-    if (age < believedMs) return true;
+    if (known.process === undefined) return age < (known.lookups < searches ? searchMs : recheckMs);
+    if (age < recheckMs) return true;
     known.atMs = nowMs;
     return isAlive(known.process);
   }

@@ -32,7 +32,7 @@ export function readKnownTypes(stateDir: string): readonly GuestType[] {
  *
  * @returns a warning for the operator, or undefined if the file was intact
  */
-export function mendKnownTypes(stateDir: string): string | undefined {
+export function repairKnownTypes(stateDir: string): string | undefined {
   const text = readKnown(stateDir);
   if (text === undefined || text.endsWith("\n")) return undefined;
   const path = knownTypesPath(stateDir);
@@ -65,14 +65,14 @@ function readKnown(stateDir: string): string | undefined {
  */
 function typesIn(text: string): readonly GuestType[] | undefined {
   const last = lastLine(text);
-  const meant = guestTypes.filter((type) => last !== "" && type.startsWith(last));
-  const whole = text
+  const candidates = guestTypes.filter((type) => last !== "" && type.startsWith(last));
+  const lines = text
     .slice(0, text.length - last.length)
     .split(/\r?\n/)
     .filter((line) => line !== "");
-  const types = whole.filter(isGuestType);
-  if (types.length < whole.length || (last !== "" && meant.length !== 1)) return undefined;
-  return [...new Set([...types, ...meant])];
+  const types = lines.filter(isGuestType);
+  if (types.length < lines.length || (last !== "" && candidates.length !== 1)) return undefined;
+  return [...new Set([...types, ...candidates])];
 }
 
 /** Returns the text after the last newline, which is empty in a complete file. */

@@ -14,7 +14,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 /** Pseudo-URI shared by all clouds. */
 export const managedUri = "managed:";
 
-const nothingTold: XmlResults = { texts: new Map(), refused: new Map() };
+const emptyResults: XmlResults = { texts: new Map(), refused: new Map() };
 
 /** An in-memory hypervisor that records which cloud guests this host manages. */
 export class ManagedGuests implements Hypervisor {
@@ -25,8 +25,8 @@ export class ManagedGuests implements Hypervisor {
   readonly #uuidOf: (guest: string) => string;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
 
-  constructor(components: { readonly uuidOf: (guest: string) => string }) {
-    this.#uuidOf = components.uuidOf;
+  constructor(deps: { readonly uuidOf: (guest: string) => string }) {
+    this.#uuidOf = deps.uuidOf;
   }
 
   /** Whether this host may manage the guest, provided that its lease is valid. */
@@ -45,19 +45,19 @@ export class ManagedGuests implements Hypervisor {
     switch (kind) {
       case "start-domain":
         this.#states.set(domain, step.paused ? "paused" : "running");
-        return this.#tell(domain, "started");
+        return this.#emit(domain, "started");
       case "resume-domain":
         if (before === undefined) throw new AgentError("OPERATION_INVALID", `${domain} is not managed here`);
         mayBegin();
         this.#states.set(domain, "running");
-        return this.#tell(domain, "resumed");
+        return this.#emit(domain, "resumed");
       case "suspend-domain":
         if (before === undefined) throw new AgentError("OPERATION_INVALID", `${domain} is not managed here`);
         this.#states.set(domain, "paused");
-        return this.#tell(domain, "suspended");
+        return this.#emit(domain, "suspended");
       case "shutdown-domain":
       case "destroy-domain":
-        if (this.#states.delete(domain)) this.#tell(domain, "stopped");
+        if (this.#states.delete(domain)) this.#emit(domain, "stopped");
         return;
       default:
         return;
@@ -69,8 +69,8 @@ export class ManagedGuests implements Hypervisor {
     return () => void this.#listeners.delete(listener);
   }
 
-  domainXml = async () => nothingTold;
-  networkXml = async () => nothingTold;
+  domainXml = async () => emptyResults;
+  networkXml = async () => emptyResults;
   readDefinition = async (xml: string) => ({ xml });
   existingVolumes = async () => new Set<string>();
   volumeBytes = async () => new Map<string, number>();
@@ -84,7 +84,7 @@ export class ManagedGuests implements Hypervisor {
     return { name, uuid: this.#uuidOf(name), state, ...flags, vcpus: none, memoryKib: none };
   }
 
-  #tell(domain: string, change: LifecycleEvent["change"]): void {
+  #emit(domain: string, change: LifecycleEvent["change"]): void {
     for (const listener of this.#listeners) listener({ domain, uuid: this.#uuidOf(domain), change });
   }
 }

@@ -5,9 +5,9 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 const memoryStepKib = 256 * 1024;
 
 /** Fraction of memory reserved for the host: kernel, page cache and the overhead of each QEMU process. */
-const ownShare = 1 / 16;
+const hostReserveShare = 1 / 16;
 /** Minimum reserve for the host. On a small host it is capped at a quarter of the memory. */
-const ownLeastKib = 1024 * 1024;
+const hostReserveMinKib = 1024 * 1024;
 
 /**
  * Returns the total memory that may be promised to guests, in KiB. Free memory is no guide: a new guest uses little of
@@ -15,8 +15,8 @@ const ownLeastKib = 1024 * 1024;
  * @param overcommit `memory_overcommit`; above 1 for hosts whose guests share memory or leave some unused
  */
 export function memoryForGuestsKib(overcommit: number, totalKib = totalmem() / 1024): number {
-  const ownKib = Math.max(totalKib * ownShare, Math.min(ownLeastKib, totalKib / 4));
-  return Math.floor((totalKib - ownKib) * overcommit);
+  const reserveKib = Math.max(totalKib * hostReserveShare, Math.min(hostReserveMinKib, totalKib / 4));
+  return Math.floor((totalKib - reserveKib) * overcommit);
 }
 
 /**
@@ -37,19 +37,19 @@ export function memoryFreeKib(): number {
  * A change below this fraction of free memory is reported at most once per `smallChangeMs`, because every report
  * reaches all hosts.
  */
-const slightShare = 1 / 16;
-const slightMs = 60_000;
+const smallChangeShare = 1 / 16;
+const smallChangeMs = 60_000;
 
 /** Applies hysteresis to reported free memory, so that a value oscillating around a step is reported once. */
 export class SteadyMemory {
-  #toldKib = 0;
-  #toldMs = 0;
+  #reportedKib = 0;
+  #reportedMs = 0;
 
   steadied(freeKib: number, nowMs: number): number {
-    const slightKib = nowMs - this.#toldMs < slightMs ? freeKib * slightShare : 0;
-    if (Math.abs(freeKib - this.#toldKib) <= Math.max(memoryStepKib, slightKib)) return this.#toldKib;
-    this.#toldKib = freeKib;
-    this.#toldMs = nowMs;
+    const smallChangeKib = nowMs - this.#reportedMs < smallChangeMs ? freeKib * smallChangeShare : 0;
+    if (Math.abs(freeKib - this.#reportedKib) <= Math.max(memoryStepKib, smallChangeKib)) return this.#reportedKib;
+    this.#reportedKib = freeKib;
+    this.#reportedMs = nowMs;
     return freeKib;
   }
 }

@@ -6,13 +6,13 @@
  */
 import { ObservationOrder } from "@berth/claims";
 import { reasonOf } from "@berth/runtime/agent-error";
-import type { HostLook } from "./host-hypervisors.ts";
+import type { PollResult } from "./host-hypervisors.ts";
 
 export interface ObserverDependencies {
-  readonly look: () => Promise<HostLook>;
-  readonly onLook: (look: HostLook) => void;
+  readonly poll: () => Promise<PollResult>;
+  readonly onPoll: (look: PollResult) => void;
   /** Called after every poll with the reason why a hypervisor did not respond, or with undefined if all did. */
-  readonly onReach: (problem: string | undefined) => void;
+  readonly onReachability: (problem: string | undefined) => void;
   /** Returns the interval between polls when no events occur. */
   readonly idleMs: () => number;
 }
@@ -41,15 +41,15 @@ export class Observer {
   }
 
   request(): void {
-    if (!this.#stopped && this.#order.request()) this.#plan(Math.max(0, this.#restUntilMs - performance.now()));
+    if (!this.#stopped && this.#order.request()) this.#schedule(Math.max(0, this.#restUntilMs - performance.now()));
   }
 
   /**
    * Signals that an action has ended. `report` passes the result to the protocol, either now or after the poll in
    * progress.
    */
-  actEnded(tell: () => void): void {
-    this.#order.actEnded(tell);
+  actionEnded(report: () => void): void {
+    this.#order.actionEnded(report);
     this.request();
   }
 
@@ -58,40 +58,40 @@ export class Observer {
     clearTimeout(this.#timer);
   }
 
-  #plan(waitMs: number): void {
+  #schedule(waitMs: number): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => void this.#look(), waitMs);
+    this.#timer = setTimeout(() => void this.#poll(), waitMs);
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (!this.#order.request() || this.#stopped) return;
     this.#order.begin();
     const began = performance.now();
-    const found = await this.#deps.look().then(
+    const found = await this.#deps.poll().then(
       (look) => ({ look }),
       (error: unknown) => ({ problem: reasonOf(error) }),
     );
     if (this.#stopped) return;
-    const again = this.#order.end(() => this.#tell(found));
+    const again = this.#order.end(() => this.#report(found));
     const now = performance.now();
     this.#restUntilMs = now + Math.min(restMaxMs, restFactor * (now - began));
-    this.#planNext(again);
+    this.#scheduleNext(again);
   }
 
-  #tell(found: { readonly look: HostLook } | { readonly problem: string }): void {
+  #report(found: { readonly look: PollResult } | { readonly problem: string }): void {
     if ("look" in found) {
       this.#failures = 0;
-      this.#deps.onReach(undefined);
-      this.#deps.onLook(found.look);
+      this.#deps.onReachability(undefined);
+      this.#deps.onPoll(found.look);
     } else {
       this.#failures += 1;
-      this.#deps.onReach(found.problem);
+      this.#deps.onReachability(found.problem);
     }
   }
 
-  #planNext(again: boolean): void {
-    if (this.#failures > 0) this.#plan(Math.min(retryMaxMs, retryFirstMs * 2 ** (this.#failures - 1)));
-    else if (again) this.#plan(Math.max(0, this.#restUntilMs - performance.now()));
-    else this.#plan(this.#deps.idleMs());
+  #scheduleNext(again: boolean): void {
+    if (this.#failures > 0) this.#schedule(Math.min(retryMaxMs, retryFirstMs * 2 ** (this.#failures - 1)));
+    else if (again) this.#schedule(Math.max(0, this.#restUntilMs - performance.now()));
+    else this.#schedule(this.#deps.idleMs());
   }
 }

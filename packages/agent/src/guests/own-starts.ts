@@ -18,8 +18,8 @@ export class OwnStarts {
   readonly #guests = new Map<GuestId, number>();
 
   /** Immediately replaces the file of an earlier agent run. File system errors propagate. */
-  constructor(components: { readonly runDir: string }) {
-    this.#path = ownStartsPath(components.runDir);
+  constructor(options: { readonly runDir: string }) {
+    this.#path = ownStartsPath(options.runDir);
     this.#write();
   }
 

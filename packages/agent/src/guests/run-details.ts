@@ -18,12 +18,12 @@ export interface RunDetail {
   failedDisks?: readonly string[];
 }
 
-interface Asked {
+interface QueryState {
   readonly run: number | undefined;
   detail: RunDetail;
   times: number;
   /** Time of the next query, by `performance.now()`; infinite while a query is in progress. */
-  againMs: number;
+  nextQueryMs: number;
 }
 
 /**
@@ -31,47 +31,47 @@ interface Asked {
  * `slowIntervalMs`.
  */
 const eagerTimes = 150;
-const seldomMs = 10_000;
+const slowIntervalMs = 10_000;
 /**
  * Limit on queries per poll. Before the first policy is loaded, all guests need a query, and there may be thousands.
  */
-const askedAtOnce = 32;
+const queriesPerPollMax = 32;
 
 export class RunDetails {
   readonly #deps: Dependencies;
-  readonly #asked = new Map<GuestId, Asked>();
+  readonly #queries = new Map<GuestId, QueryState>();
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
   }
 
   of({ name, run }: ObservedDomain): RunDetail | undefined {
-    const asked = this.#asked.get(name);
-    return asked?.run === run ? asked?.detail : undefined;
+    const query = this.#queries.get(name);
+    return query?.run === run ? query?.detail : undefined;
   }
 
   /** Total memory of running guests that placement does not account for. */
-  get unbookedKib(): number {
+  get unaccountedKib(): number {
     let sum = 0;
-    for (const [guest, { detail }] of this.#asked) if (this.#isUnbooked(guest)) sum += detail.memoryKib ?? 0;
+    for (const [guest, { detail }] of this.#queries) if (this.#isUnaccounted(guest)) sum += detail.memoryKib ?? 0;
     return sum;
   }
 
   /** Whether a guest agent is expected to connect soon, so that polls should be frequent. */
   get isEager(): boolean {
-    return [...this.#asked].some(
+    return [...this.#queries].some(
       ([guest, { times, detail }]) => times < eagerTimes && !detail.agentUp && this.#awaitsAgent(guest),
     );
   }
 
   follow(domains: ReadonlyMap<string, ObservedDomain>): void {
-    for (const [name, { run }] of this.#asked) {
+    for (const [name, { run }] of this.#queries) {
       const domain = domains.get(name);
-      if (domain === undefined || !isActive(domain.state) || domain.run !== run) this.#asked.delete(name);
+      if (domain === undefined || !isActive(domain.state) || domain.run !== run) this.#queries.delete(name);
     }
     const nowMs = performance.now();
     const due = [...domains.values()].filter((domain) => isActive(domain.state) && this.#isDue(domain, nowMs));
-    for (const domain of due.slice(0, askedAtOnce)) void this.#ask(domain);
+    for (const domain of due.slice(0, queriesPerPollMax)) void this.#query(domain);
   }
 
   #awaitsAgent(guest: GuestId): boolean {
@@ -79,28 +79,28 @@ export class RunDetails {
   }
 
   /** Whether placement leaves this guest's memory out of its accounting. */
-  #isUnbooked(guest: GuestId): boolean {
+  #isUnaccounted(guest: GuestId): boolean {
     const { policy, ownership, hypervisors } = this.#deps;
     return !policy.guests.has(guest) && !ownership.owns(guest) && hypervisors.hasMemory(guest);
   }
 
   #isDue({ name, cause }: ObservedDomain, nowMs: number): boolean {
-    const { detail, againMs = 0 } = this.#asked.get(name) ?? {};
+    const { detail, nextQueryMs: againMs = 0 } = this.#queries.get(name) ?? {};
     if (nowMs < againMs) return false;
     if (cause === "io-error" || (detail?.agentUp !== true && this.#awaitsAgent(name))) return true;
-    return detail?.memoryKib === undefined && this.#isUnbooked(name);
+    return detail?.memoryKib === undefined && this.#isUnaccounted(name);
   }
 
-  async #ask(domain: ObservedDomain): Promise<void> {
-    const asked = this.#asked.get(domain.name) ?? { run: domain.run, detail: {}, times: 0, againMs: 0 };
-    this.#asked.set(domain.name, asked);
-    asked.againMs = Number.POSITIVE_INFINITY;
-    const before = asked.detail;
+  async #query(domain: ObservedDomain): Promise<void> {
+    const query = this.#queries.get(domain.name) ?? { run: domain.run, detail: {}, times: 0, nextQueryMs: 0 };
+    this.#queries.set(domain.name, query);
+    query.nextQueryMs = Number.POSITIVE_INFINITY;
+    const before = query.detail;
     // Ignore errors: the next poll reports an unresponsive hypervisor.
-    asked.detail = { ...before, ...(await this.#read(domain).catch(() => ({}))) };
-    const isEager = ++asked.times < eagerTimes && domain.cause !== "io-error";
-    asked.againMs = performance.now() + (isEager ? 500 : seldomMs);
-    if (JSON.stringify(before) !== JSON.stringify(asked.detail)) this.#deps.observer.request();
+    query.detail = { ...before, ...(await this.#read(domain).catch(() => ({}))) };
+    const isEager = ++query.times < eagerTimes && domain.cause !== "io-error";
+    query.nextQueryMs = performance.now() + (isEager ? 500 : slowIntervalMs);
+    if (JSON.stringify(before) !== JSON.stringify(query.detail)) this.#deps.observer.request();
   }
 
   async #read({ name, cause }: ObservedDomain): Promise<RunDetail> {

@@ -26,7 +26,7 @@ import {
   writeFleetFile,
   writeMemberFile,
 } from "./fleet-files.ts";
-import { createFleetKey, settleFleetKey } from "./fleet-key.ts";
+import { createFleetKey, completeKeyRotation } from "./fleet-key.ts";
 import { signMembers, verifyMembers } from "./member-signing.ts";
 import { createNetworkKeyFile } from "./network-key-file.ts";
 
@@ -39,7 +39,7 @@ export interface HostAddresses {
   readonly joinListen?: readonly string[] | undefined;
 }
 
-export interface FleetFounding extends HostAddresses {
+export interface CreateFleetOptions extends HostAddresses {
   /** The fleet's name, which must be unique on its network. @default `berth-` and eight random hex digits */
   readonly fleet?: string | undefined;
   readonly host: HostId;
@@ -56,7 +56,7 @@ export interface FleetFounding extends HostAddresses {
  *
  * @throws AgentError FLEET_EXISTS, CONFIG_INVALID, STATE_FILE_CORRUPT, STORE_CORRUPT, STORE_LOCKED, STORE_UNAVAILABLE
  */
-export async function foundFleet(stateDir: string, founding: FleetFounding): Promise<FleetHome> {
+export async function createFleet(stateDir: string, founding: CreateFleetOptions): Promise<FleetHome> {
   const fleet = founding.fleet ?? `berth-${randomBytes(4).toString("hex")}`;
   checkName("fleet", fleet);
   refuseSecondFleet(stateDir);
@@ -69,7 +69,7 @@ export async function foundFleet(stateDir: string, founding: FleetFounding): Pro
     const config = firstConfiguration([member], founding.profile);
     await recordVoter(stateDir, { activeFor: config });
     const members = signMembers({ fleet, number: 1, fleetKey: key.publicKey, rotations: [], members: [member] }, key);
-    return settleIn(stateDir, { member, founding: config, members, listen, join });
+    return writeMembership(stateDir, { member, founding: config, members, listen, join });
   } finally {
     lock.release();
   }
@@ -84,7 +84,7 @@ export function openFleetHome(stateDir: string): FleetHome {
   if (members === undefined) throw new AgentError("FLEET_INVALID", `${path} is missing`);
   const verdict = verifyMembers(members, { fleet, pinnedKey: fleetKey });
   if (!verdict.ok) throw new AgentError("FLEET_INVALID", `the member list ${path} is invalid: ${verdict.why}`);
-  settleFleetKey(stateDir, members.fleetKey);
+  completeKeyRotation(stateDir, members.fleetKey);
   return { stateDir, members, ...home };
 }
 
@@ -109,7 +109,7 @@ export function saveMembers(stateDir: string, document: MemberDocument): MemberD
  *
  * @throws AgentError FLEET_ABSENT, CONFIG_INVALID for an invalid address
  */
-export function moveHost(
+export function setHostAddresses(
   stateDir: string,
   addresses: { readonly advertise: readonly string[]; readonly listen?: readonly string[] | undefined },
 ): void {
@@ -170,7 +170,7 @@ export async function recordVoter(
 }
 
 /** Writes the files that make a prepared host a member, `fleet.json` last. */
-export function settleIn(
+export function writeMembership(
   stateDir: string,
   init: Omit<PreparedHost, "member"> & {
     readonly member: FleetMember;

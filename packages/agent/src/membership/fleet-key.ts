@@ -72,7 +72,7 @@ export function prepareNextFleetKey(stateDir: string): NextFleetKey {
 }
 
 /** Completes a rotation that was interrupted after the member list was saved but before the next key was installed. */
-export function settleFleetKey(stateDir: string, fleetKey: string): void {
+export function completeKeyRotation(stateDir: string, fleetKey: string): void {
   const raw = readKeyFile(nextPath(stateDir), kind);
   if (raw !== undefined && toFleetKey(raw).publicKey === fleetKey) installNext(stateDir, raw);
 }

@@ -37,12 +37,12 @@ export async function changeMembers(
     const key = fleetKeyOf(stateDir, members);
     const { signature: _, ...body } = members;
     const before = readTokens(stateDir);
-    const made = change(body, before);
-    const { tokens, change: wish } = "kind" in made ? { tokens: before, change: made } : made;
-    if (wish.kind === "refused") return wish;
+    const result = change(body, before);
+    const { tokens, change: requested } = "kind" in result ? { tokens: before, change: result } : result;
+    if (requested.kind === "refused") return requested;
     if (tokens !== before) writeTokens(stateDir, tokens, nowMs);
-    if (wish.kind === "same") return { kind: "same", document: members };
-    return { kind: "changed", document: saveMembers(stateDir, signMembers(wish.body, key)) };
+    if (requested.kind === "same") return { kind: "same", document: members };
+    return { kind: "changed", document: saveMembers(stateDir, signMembers(requested.body, key)) };
   } finally {
     lock.release();
   }

@@ -7,36 +7,36 @@ import type { GuestId, HoldOrder, HoldSubject, HostId, HostSummary, OperatorComm
 import { shellWord } from "@berth/model";
 import { AgentError } from "@berth/runtime/agent-error";
 
-type Standing = Pick<HostSummary, "holds">;
+type HoldState = Pick<HostSummary, "holds">;
 
 /** Returns the host's hold or the fleet's, whichever lasts longer. */
-export function hostHold({ holds }: Standing, host: HostId | undefined): HoldOrder | undefined {
+export function hostHold({ holds }: HoldState, host: HostId | undefined): HoldOrder | undefined {
   const found = holds?.orders.filter(({ subject }) => subject === "fleet" || subject === `host/${host}`);
   return found?.sort((a, b) => b.remainingMs - a.remainingMs)[0];
 }
 
-export function guestHold({ holds }: Standing, guest: GuestId): HoldOrder | undefined {
+export function guestHold({ holds }: HoldState, guest: GuestId): HoldOrder | undefined {
   return holds?.orders.find(({ subject }) => subject === `guest/${guest}`);
 }
 
 /** Returns the hold that blocks a command on this host, if any. */
-export function holdAgainst(command: OperatorCommand, host: HostId, standing: Standing): HoldOrder | undefined {
+export function holdAgainst(command: OperatorCommand, host: HostId, state: HoldState): HoldOrder | undefined {
   switch (command.kind) {
     case "drain":
-      return hostHold(standing, host);
+      return hostHold(state, host);
     case "release":
     case "move":
-      return guestHold(standing, command.guest) ?? hostHold(standing, host) ?? hostHold(standing, command.to);
+      return guestHold(state, command.guest) ?? hostHold(state, host) ?? hostHold(state, command.to);
     case "claim":
-      return guestHold(standing, command.guest) ?? hostHold(standing, host);
+      return guestHold(state, command.guest) ?? hostHold(state, host);
     case "retry":
     case "stop":
-      return guestHold(standing, command.guest);
+      return guestHold(state, command.guest);
     case "change-profile":
     case "change-voters":
-      return standing.holds?.orders[0];
+      return state.holds?.orders[0];
     case "reset-quorum":
-      return hostHold(standing, host);
+      return hostHold(state, host);
     default:
       return undefined;
   }
@@ -51,8 +51,8 @@ export function endCommand(subject: HoldSubject): string {
 }
 
 /** Formats a local time such as `04:00`. No date is needed, since a hold lasts at most a day. */
-export function timeOfDay(moment: number | string): string {
-  return new Date(moment).toTimeString().slice(0, 5);
+export function timeOfDay(time: number | string): string {
+  return new Date(time).toTimeString().slice(0, 5);
 }
 
 export function heldText({ subject, remainingMs }: Pick<HoldOrder, "subject" | "remainingMs">): string {

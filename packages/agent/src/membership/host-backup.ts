@@ -54,7 +54,7 @@ export async function backUpHost(stateDir: string, { file, nowMs, passphrase }: 
     const { fleet, self: host } = openFleetHome(stateDir);
     const at = new Date(nowMs).toISOString();
     const head = { format: "berth-host-backup", version: 1, fleet, host, at } as const;
-    const files = Object.fromEntries(partsOf(stateDir).map((name) => [name, read(join(stateDir, name))]));
+    const files = Object.fromEntries(backupFilesOf(stateDir).map((name) => [name, read(join(stateDir, name))]));
     const secret =
       passphrase === undefined
         ? { files }
@@ -107,7 +107,7 @@ export async function restoreHost(
   }
 }
 
-function partsOf(stateDir: string): readonly string[] {
+function backupFilesOf(stateDir: string): readonly string[] {
   const { fleet, members, tokens, networkKey, removalNotices } = fleetPaths(stateDir);
   const named = [fleet, members, tokens, networkKey, removalNotices, keyCopiesPath(stateDir)];
   const kept = [join(stateDir, hostKeyFile), join(stateDir, fleetKeyFile), join(stateDir, auditFile)];

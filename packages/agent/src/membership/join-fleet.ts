@@ -23,7 +23,7 @@ import {
   prepareHost,
   refuseSecondFleet,
   saveMembers,
-  settleIn,
+  writeMembership,
 } from "./fleet-home.ts";
 import { fleetKeyHash } from "./fleet-key.ts";
 import { diagnoseJoin } from "./join-diagnosis.ts";
@@ -84,7 +84,7 @@ async function joinAs(stateDir: string, token: JoinToken, init: JoinInit): Promi
   const key = await loadHostKey(stateDir);
   const { document, config, networkKey } = await requestJoin(key, token, prepared.member, init);
   if (networkKey !== undefined) writeFileSync(fleetPaths(stateDir).networkKey, networkKey, { mode: 0o600 });
-  return settleIn(stateDir, { ...prepared, founding: config, members: document });
+  return writeMembership(stateDir, { ...prepared, founding: config, members: document });
 }
 
 /**
@@ -146,7 +146,7 @@ async function requestJoin(key: HostKey, token: JoinToken, member: FleetMember, 
       // Do not probe on every attempt: firewalls rate-limit their rejections.
       if (attempt % attemptsPerDiagnosis === 0) diagnosis = await diagnoseJoin(addresses);
       const reason = diagnosis ?? outcome.reason;
-      if (performance.now() + retryMs > deadline) throw unanswered(token, reason);
+      if (performance.now() + retryMs > deadline) throw unreachableError(token, reason);
       init.onWaiting?.(reason);
       await delay(retryMs);
     }
@@ -164,14 +164,14 @@ async function exchange(stream: JsonStream, token: JoinToken, member: FleetMembe
   const { hostId: host, peerId, role, disk, hypervisor } = member;
   const addresses = [...member.addresses];
   await stream.write({ t: "knock", secret, host, role, disk, hypervisor, addresses, release } satisfies JoinRequest);
-  const answer = valid(await stream.read(joinResponseSchema));
-  if (answer.t === "refused") throw refused(answer.why);
-  const verdict = verifyMembers(answer.document, { fleet, pinnedKey: offer.fleetKey });
+  const response = valid(await stream.read(joinResponseSchema));
+  if (response.t === "refused") throw refused(response.why);
+  const verdict = verifyMembers(response.document, { fleet, pinnedKey: offer.fleetKey });
   if (!verdict.ok) throw new AgentError("FLEET_INVALID", `the inviting host's member list is invalid: ${verdict.why}`);
-  if (!hasMember(answer.document, host, peerId)) {
+  if (!hasMember(response.document, host, peerId)) {
     throw new AgentError("FLEET_INVALID", "the inviting host's member list does not include this host");
   }
-  return answer;
+  return response;
 }
 
 function valid<T>(message: Received<T>): T {
@@ -184,7 +184,7 @@ export function shortHostname(): string {
   return hostname().split(".", 1)[0] ?? hostname();
 }
 
-function unanswered({ addresses, inviter }: JoinToken, why: string): AgentError {
+function unreachableError({ addresses, inviter }: JoinToken, why: string): AgentError {
   const message = `cannot reach the inviting host at ${addresses.join(", ")}: ${why}`;
   const remedy = `check that the agent runs on the host that created the token (${inviter}), that the token has not expired or been used, and that no firewall blocks the join port`;
   return new AgentError("OPERATION_FAILED", message, { remedy });

@@ -1,5 +1,5 @@
 import type { Configuration } from "@berth/claims";
-import { faultOfAddresses } from "@berth/p2p/discovery/addresses";
+import { firstAddressError } from "@berth/p2p/discovery/addresses";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import type { FleetMember, MemberDocument, MemberDocumentBody } from "@berth/p2p/member-document";
 import {
@@ -15,7 +15,7 @@ import { type JsonServer, type ServerOptions, serveHosts } from "@berth/p2p/tran
 import { reasonOf } from "@berth/runtime/agent-error";
 import { changeMembers } from "./fleet-ledger.ts";
 import { hasMember, type MemberChange, withMember } from "./member-changes.ts";
-import { judgeSecret, markUsed, type TokenRecord } from "./token-store.ts";
+import { checkSecret, markUsed, type TokenRecord } from "./token-store.ts";
 
 export interface JoinListenerOptions extends Pick<ServerOptions, "listen" | "report"> {
   readonly stateDir: string;
@@ -78,10 +78,10 @@ export function admit(
 ): { readonly tokens: readonly TokenRecord[]; readonly change: MemberChange } {
   const { host, role, disk, hypervisor, addresses } = request;
   const who = { host, peerId, role };
-  const redemption = judgeSecret(tokens, request.secret, who, nowMs);
+  const redemption = checkSecret(tokens, request.secret, who, nowMs);
   if (redemption.kind === "refused") return { tokens, change: redemption };
   // Not checked by the schema, so that a host with a valid token learns what is wrong and can try again.
-  const fault = faultOfAddresses(addresses);
+  const fault = firstAddressError(addresses);
   if (fault !== undefined)
     return { tokens, change: { kind: "refused", why: `no host can connect to ${host}: ${fault}` } };
   const { id, forHost, used } = redemption.token;

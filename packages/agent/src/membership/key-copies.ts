@@ -52,7 +52,7 @@ export interface KeySituation {
  * Returns a warning if this host has the only known copy of the fleet key. A fleet of one host gets no warning, because
  * losing its disk loses the whole fleet anyway.
  */
-export function fleetKeyTrouble({ members, isHere, copies }: KeySituation): string | undefined {
+export function fleetKeyWarning({ members, isHere, copies }: KeySituation): string | undefined {
   if (!isHere || members.members.length < 2) return undefined;
   if (copies.some(({ fleetKey }) => fleetKey === members.fleetKey)) return undefined;
   return (
@@ -91,8 +91,8 @@ export class KeyCopyWatch {
   }
 
   /** @returns the result of {@link fleetKeyWarning} */
-  trouble(members: MemberDocument): string | undefined {
+  warning(members: MemberDocument): string | undefined {
     if (this.#watch.hasChanged()) this.#copies = readKeyCopies(this.#stateDir);
-    return fleetKeyTrouble({ members, isHere: this.holdsKey(members), copies: this.#copies });
+    return fleetKeyWarning({ members, isHere: this.holdsKey(members), copies: this.#copies });
   }
 }

@@ -7,9 +7,9 @@ import type { PeerNetwork } from "@berth/p2p/peer-network";
  * Minimum interval between requests for a newer member list. Many peers announce it at once, and one response is
  * enough.
  */
-const askMs = 1_000;
+const requestIntervalMs = 1_000;
 /** Ticks between announcements of the list's number to a random peer, which make up for lost notices. */
-const looksPerWord = 8;
+const ticksPerAnnouncement = 8;
 
 export interface ListNumbersDependencies {
   readonly network: PeerNetwork & NoticeChannel;
@@ -22,8 +22,8 @@ export interface ListNumbersDependencies {
  */
 export class ListNumbers {
   readonly #deps: ListNumbersDependencies;
-  #askedMs = Number.NEGATIVE_INFINITY;
-  #looks = 0;
+  #requestedMs = Number.NEGATIVE_INFINITY;
+  #ticks = 0;
 
   constructor(deps: ListNumbersDependencies) {
     this.#deps = deps;
@@ -35,9 +35,9 @@ export class ListNumbers {
   }
 
   /** Announces the number to one random peer every `ticksPerAnnouncement` calls. */
-  look(): void {
-    this.#looks += 1;
-    if (this.#looks % looksPerWord !== 0) return;
+  tick(): void {
+    this.#ticks += 1;
+    if (this.#ticks % ticksPerAnnouncement !== 0) return;
     const { network } = this.#deps;
     const up = network.members().filter(({ state, member }) => state === "up" && member.hostId !== network.self);
     const host = up[Math.floor(Math.random() * up.length)]?.member.hostId;
@@ -45,13 +45,13 @@ export class ListNumbers {
   }
 
   /** Handles a peer's announcement of its list number. */
-  heard(from: HostId, number: number): void {
+  receive(from: HostId, number: number): void {
     const { network, members } = this.#deps;
     const document = members();
     if (number < document.number) {
       network.sendNotice(from, { kind: "members", document });
-    } else if (number > document.number && performance.now() - this.#askedMs > askMs) {
-      this.#askedMs = performance.now();
+    } else if (number > document.number && performance.now() - this.#requestedMs > requestIntervalMs) {
+      this.#requestedMs = performance.now();
       // Announcing the lower number makes the peer send its whole list.
       network.sendNotice(from, this.own);
     }

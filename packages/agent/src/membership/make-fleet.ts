@@ -2,7 +2,7 @@ import { mkdirSync } from "node:fs";
 import { type HostId, type Profile, recommendedVoters } from "@berth/claims";
 import type { FleetHome, FleetMember } from "@berth/p2p/member-document";
 import { AgentError } from "@berth/runtime/agent-error";
-import { firstConfiguration, type HostAddresses, prepareHost, recordVoter, settleIn } from "./fleet-home.ts";
+import { firstConfiguration, type HostAddresses, prepareHost, recordVoter, writeMembership } from "./fleet-home.ts";
 import { createFleetKey } from "./fleet-key.ts";
 import { recordKeyCopy } from "./key-copies.ts";
 import { signMembers } from "./member-signing.ts";
@@ -52,5 +52,5 @@ export async function makeFleet(hosts: readonly FleetHostPlan[], plan: FleetPlan
   const { fleet = "fleet" } = plan;
   const list = prepared.map(({ member }) => member);
   const members = signMembers({ fleet, number: 1, fleetKey: key.publicKey, rotations: [], members: list }, key);
-  return prepared.map(({ stateDir, ...host }) => settleIn(stateDir, { ...host, founding, members }));
+  return prepared.map(({ stateDir, ...host }) => writeMembership(stateDir, { ...host, founding, members }));
 }

@@ -24,7 +24,7 @@ export function withMember(
   const keyed = members.find(({ peerId }) => peerId === member.peerId);
   if (named !== undefined && named === keyed) return withEntry(body, member);
   if (keyed !== undefined) return refused(`this host is already a member, as ${keyed.hostId}`);
-  const copied = copyOf(body, member.hostId, member.disk);
+  const copied = refuseDuplicateDisk(body, member.hostId, member.disk);
   if (copied !== undefined) return copied;
   if (named !== undefined) {
     return options.replaces === true
@@ -80,11 +80,11 @@ export function withSelfReport(
 ): MemberChange {
   const member = body.members.find(({ hostId }) => hostId === host);
   if (member === undefined) return refused(unknown(host, body));
-  return copyOf(body, host, report.disk) ?? withEntry(body, { ...member, ...report });
+  return refuseDuplicateDisk(body, host, report.disk) ?? withEntry(body, { ...member, ...report });
 }
 
 /** Refuses a disk ID that another member has. The two hosts would share one voter ID and could vote inconsistently. */
-function copyOf({ members }: MemberDocumentBody, host: HostId, disk: VoterId): MemberChange | undefined {
+function refuseDuplicateDisk({ members }: MemberDocumentBody, host: HostId, disk: VoterId): MemberChange | undefined {
   const other = members.find((member) => member.disk === disk && member.hostId !== host);
   if (other === undefined) return undefined;
   return refused(

@@ -2,7 +2,7 @@
  * Derives values from the member list: the peers for the network, corrections to this host's entry, and log messages.
  */
 import type { HostId } from "@berth/claims";
-import { checkAddresses, faultOfAddress } from "@berth/p2p/discovery/addresses";
+import { checkAddresses, addressError } from "@berth/p2p/discovery/addresses";
 import type { FleetMember, MemberDocument } from "@berth/p2p/member-document";
 import type { Member } from "@berth/p2p/peer-network";
 
@@ -36,11 +36,11 @@ export function peersOf(
 export function selfReport(
   { members }: MemberDocument,
   peerId: string,
-  truth: { readonly disk: string; readonly addresses: readonly string[] | undefined },
+  actual: { readonly disk: string; readonly addresses: readonly string[] | undefined },
 ): SelfReport | undefined {
   const own = members.find((member) => member.peerId === peerId);
   if (own === undefined) return undefined;
-  const { disk, addresses = own.addresses.filter((address) => faultOfAddress(address) === undefined) } = truth;
+  const { disk, addresses = own.addresses.filter((address) => addressError(address) === undefined) } = actual;
   return own.disk === disk && own.addresses.join() === addresses.join() ? undefined : { disk, addresses };
 }
 
@@ -53,10 +53,10 @@ export function changeOfSelf(host: HostId, { members }: MemberDocument, { disk, 
 export function changesOf(before: MemberDocument, after: MemberDocument): string {
   const names = ({ members }: MemberDocument) => members.map(({ hostId }) => hostId);
   const [old, now] = [names(before), names(after)];
-  const come = now.filter((host) => !old.includes(host));
+  const joined = now.filter((host) => !old.includes(host));
   const gone = old.filter((host) => !now.includes(host));
   const parts = [
-    ...(come.length > 0 ? [`${come.join(", ")} joined`] : []),
+    ...(joined.length > 0 ? [`${joined.join(", ")} joined`] : []),
     ...(gone.length > 0 ? [`${gone.join(", ")} left`] : []),
     ...(before.fleetKey === after.fleetKey ? [] : ["the fleet key was rotated"]),
   ];

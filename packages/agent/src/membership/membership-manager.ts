@@ -33,13 +33,13 @@ const disconnectDelayMs = 200;
 /** Minimum interval between member list changes that one member's self-reports can trigger. */
 const selfReportMs = 10_000;
 
-export interface KeeperLog {
+export interface MembershipLog {
   info(code: string, text: string): void;
   warn(code: string, text: string): void;
   error(code: string, text: string): void;
 }
 
-export interface FleetKeeperDependencies {
+export interface MembershipManagerDependencies {
   readonly home: FleetHome;
   readonly key: HostKey;
   /** `RecordStore.diskId`. If the member list has a different ID, the disk is new and this host reports it. */
@@ -50,7 +50,7 @@ export interface FleetKeeperDependencies {
   readonly operate: (command: OperatorCommand) => void;
   /** Whether any hold is active. The voters are not changed during a hold. @default never */
   readonly isHeld?: () => boolean;
-  readonly log: KeeperLog;
+  readonly log: MembershipLog;
   /** Overrides for the addresses in the member list. */
   readonly peerAddresses?: Readonly<Record<HostId, readonly string[]>>;
   /** The private-network key in use, which is passed to joining hosts. */
@@ -58,9 +58,9 @@ export interface FleetKeeperDependencies {
 }
 
 export class MembershipManager {
-  readonly #deps: FleetKeeperDependencies;
+  readonly #deps: MembershipManagerDependencies;
   readonly #listeners = new Set<(document: MemberDocument) => void>();
-  readonly #ends: (() => void)[] = [];
+  readonly #unsubscribers: (() => void)[] = [];
   readonly #watch: FileWatch;
   readonly #joins: JoinService;
   readonly #voters: VoterManager;
@@ -72,7 +72,7 @@ export class MembershipManager {
   #disconnect: NodeJS.Timeout | undefined;
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(deps: FleetKeeperDependencies) {
+  constructor(deps: MembershipManagerDependencies) {
     const { home, log, config, operate, network, key, networkKey } = deps;
     const { stateDir, fleet } = home;
     this.#deps = deps;
@@ -97,7 +97,7 @@ export class MembershipManager {
       config,
       operate,
       up: () => this.#up(),
-      onWish: (text) => log.info("VOTERS_CHANGE", text),
+      onChange: (text) => log.info("VOTERS_CHANGE", text),
     });
   }
 
@@ -130,12 +130,12 @@ export class MembershipManager {
 
   start(): void {
     const { network } = this.#deps;
-    this.#ends.push(
+    this.#unsubscribers.push(
       network.onNotice((from, notice) => this.#onNotice(from, notice)),
       network.onPeerUp(({ host, isSameLink }) => isSameLink || this.#greet(host)),
     );
     network.replaceMembers(this.peers);
-    this.#sayIfRemoved();
+    this.#logIfRemoved();
     this.#ticks = new WallTicks(tickMs, () => this.#tick());
     this.#tick();
   }
@@ -143,7 +143,7 @@ export class MembershipManager {
   async stop(): Promise<void> {
     this.#ticks?.stop();
     clearTimeout(this.#disconnect);
-    for (const end of this.#ends) end();
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
     await Promise.all([this.#joins.stop(), this.#removals.stop()]);
     await this.#saving;
   }
@@ -159,13 +159,13 @@ export class MembershipManager {
 
   #tick(): void {
     if (this.#watch.hasChanged()) this.#readFile();
-    this.#numbers.look();
+    this.#numbers.tick();
     const canSign = !this.isRemoved && existsSync(join(this.#deps.home.stateDir, fleetKeyFile));
     this.#joins.tick(canSign);
     if (!canSign) return;
     const report = this.#selfReport();
     if (report !== undefined) this.#onSelfReport(this.#deps.home.self, report);
-    if (this.#deps.isHeld?.() !== true) this.#voters.look(performance.now());
+    if (this.#deps.isHeld?.() !== true) this.#voters.tick(performance.now());
     this.#removals.tick(performance.now());
   }
 
@@ -190,12 +190,12 @@ export class MembershipManager {
     if (isSigner) this.#queueRemovalNotices(before, document);
     network.broadcastNotice(isSigner ? { kind: "members", document } : this.#numbers.own);
     clearTimeout(this.#disconnect);
-    const isSomebodyGone = before.members.some(({ peerId }) => !document.members.some((one) => one.peerId === peerId));
+    const isMemberRemoved = before.members.some(({ peerId }) => !document.members.some((one) => one.peerId === peerId));
     // The signing host stays connected briefly to notify the removed host. All other hosts disconnect it immediately.
-    if (isSigner && isSomebodyGone)
+    if (isSigner && isMemberRemoved)
       this.#disconnect = setTimeout(() => network.replaceMembers(this.peers), disconnectDelayMs);
     else network.replaceMembers(this.isRemoved ? [] : this.peers);
-    this.#sayIfRemoved();
+    this.#logIfRemoved();
     for (const listener of this.#listeners) listener(document);
   }
 
@@ -204,7 +204,7 @@ export class MembershipManager {
     this.#removals.changed(before, after, (host) => up.has(host));
   }
 
-  #sayIfRemoved(): void {
+  #logIfRemoved(): void {
     if (!this.isRemoved) return;
     const { home, log } = this.#deps;
     const text = `${home.self} was removed from fleet ${home.fleet}: it no longer gets a lease, and its guests pause`;
@@ -225,7 +225,7 @@ export class MembershipManager {
 
   #onNotice(from: HostId, notice: AgentNotice): void {
     if (notice.kind === "members") this.#onDocument(from, notice.document);
-    else if (notice.kind === "members-number") this.#numbers.heard(from, notice.number);
+    else if (notice.kind === "members-number") this.#numbers.receive(from, notice.number);
     else if (notice.kind === "self") this.#onSelfReport(from, notice);
   }
 
@@ -261,13 +261,13 @@ export class MembershipManager {
     this.#saving = this.#saving
       .then(async () => {
         const { disk, addresses } = report;
-        const wish = await changeMembers(home.stateDir, Date.now(), (body) =>
+        const outcome = await changeMembers(home.stateDir, Date.now(), (body) =>
           withSelfReport(body, from, { disk, addresses }),
         );
-        if (wish.kind === "changed") {
+        if (outcome.kind === "changed") {
           log.warn("MEMBER_CHANGED", changeOfSelf(from, this.#members, report));
-          this.#apply(wish.document);
-        } else if (wish.kind === "refused") log.warn("MEMBER_REFUSED", wish.why);
+          this.#apply(outcome.document);
+        } else if (outcome.kind === "refused") log.warn("MEMBER_REFUSED", outcome.why);
       })
       .catch((error: unknown) => log.warn("FLEET_INVALID", `${from} cannot be re-signed: ${reasonOf(error)}`));
   }

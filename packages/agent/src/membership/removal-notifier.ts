@@ -1,4 +1,4 @@
-import { faultOfAddress } from "@berth/p2p/discovery/addresses";
+import { addressError } from "@berth/p2p/discovery/addresses";
 import { sendRemovalNotice } from "@berth/p2p/discovery/removal-notice";
 import type { HostKey } from "@berth/p2p/identity/host-key";
 import type { MemberDocument } from "@berth/p2p/member-document";
@@ -60,7 +60,7 @@ export class RemovalNotifier {
       return !isUp(host) && after.members.every((member) => member.hostId !== host);
     });
     const entries = gone.flatMap(({ hostId: host, peerId, addresses: listed }) => {
-      const addresses = listed.filter((address) => faultOfAddress(address) === undefined);
+      const addresses = listed.filter((address) => addressError(address) === undefined);
       return addresses.length === 0 ? [] : [{ host, peerId, addresses, removedMs: nowMs }];
     });
     if (entries.length === 0) return;

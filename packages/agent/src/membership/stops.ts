@@ -2,7 +2,7 @@
 import type { GuestId, HostSummary } from "@berth/claims";
 import { guestWord } from "@berth/model";
 
-type Standing = Pick<HostSummary, "stops">;
+type StopState = Pick<HostSummary, "stops">;
 export type KnownStop = NonNullable<HostSummary["stops"]>[number];
 
 /** A stop order as the API reports it. */
@@ -13,16 +13,16 @@ export interface Stopped {
 }
 
 /** Returns the guest's latest stop order, including one that lifts a stop. */
-export function lastStopOrder({ stops }: Standing, guest: GuestId): KnownStop | undefined {
+export function lastStopOrder({ stops }: StopState, guest: GuestId): KnownStop | undefined {
   return stops?.find((order) => order.guest === guest);
 }
 
-export function stopsInForce({ stops = [] }: Standing): KnownStop[] {
+export function stopsInForce({ stops = [] }: StopState): KnownStop[] {
   return stops.filter(({ remainingMs }) => remainingMs !== 0);
 }
 
 export function stoppedOf(
-  { claims, wallClockMs }: { readonly claims: Standing; readonly wallClockMs: number },
+  { claims, wallClockMs }: { readonly claims: StopState; readonly wallClockMs: number },
   guest: GuestId,
 ): Stopped | undefined {
   const order = lastStopOrder(claims, guest);

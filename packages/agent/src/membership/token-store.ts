@@ -42,7 +42,7 @@ const schema: z.ZodType<readonly TokenRecord[]> = z.array(
 );
 
 /** How long an expired token is retained for `berth token list`: one week. */
-const keptMs = 7 * 24 * 3_600_000;
+const retentionMs = 7 * 24 * 3_600_000;
 /** Limit on open tokens; only a runaway script reaches it. */
 const openMax = 256;
 
@@ -59,14 +59,14 @@ export function tokenState(token: TokenRecord, nowMs: number): TokenState {
 
 /** Whether a token is open, or was used so recently that its host may retry. */
 export function isJoinExpected(tokens: readonly TokenRecord[], nowMs: number): boolean {
-  return tokens.some((token) => token.revokedMs === undefined && token.expiresMs > nowMs && !isSettled(token, nowMs));
+  return tokens.some((token) => token.revokedMs === undefined && token.expiresMs > nowMs && !isPastRetryWindow(token, nowMs));
 }
 
 /** How long the join listener waits for a host that used a token to retry, in case the response was lost. */
-const settleMs = 120_000;
+const retryWindowMs = 120_000;
 
-function isSettled({ used }: TokenRecord, nowMs: number): boolean {
-  return used !== undefined && nowMs - used.atMs > settleMs;
+function isPastRetryWindow({ used }: TokenRecord, nowMs: number): boolean {
+  return used !== undefined && nowMs - used.atMs > retryWindowMs;
 }
 
 /**
@@ -117,8 +117,8 @@ export async function revokeTokens(
       throw new AgentError("NOT_FOUND", `there is no token ${id}`, { remedy: "see `berth token list`" });
     }
     return tokens.map((token) => {
-      const isMeant = id === undefined ? tokenState(token, nowMs) === "open" : token.id === id;
-      if (!isMeant || token.revokedMs !== undefined) return token;
+      const isSelected = id === undefined ? tokenState(token, nowMs) === "open" : token.id === id;
+      if (!isSelected || token.revokedMs !== undefined) return token;
       revoked.push(token.id);
       return { ...token, revokedMs: nowMs };
     });
@@ -136,7 +136,7 @@ export type Redemption =
   | { readonly kind: "granted"; readonly token: TokenRecord }
   | { readonly kind: "refused"; readonly why: string };
 
-export function judgeSecret(tokens: readonly TokenRecord[], secret: string, who: Redeemer, nowMs: number): Redemption {
+export function checkSecret(tokens: readonly TokenRecord[], secret: string, who: Redeemer, nowMs: number): Redemption {
   const refuse = (why: string): Redemption => ({ kind: "refused", why });
   const hash = secretHash(secret);
   const token = tokens.find((candidate) => candidate.hash === hash);
@@ -192,7 +192,7 @@ export function revokeAllTokens(stateDir: string, nowMs: number): void {
 
 /** Writes the tokens, except those past the retention period. The caller holds the fleet lock. */
 export function writeTokens(stateDir: string, tokens: readonly TokenRecord[], nowMs: number): void {
-  const kept = tokens.filter((token) => tokenState(token, nowMs) === "open" || token.expiresMs + keptMs > nowMs);
+  const kept = tokens.filter((token) => tokenState(token, nowMs) === "open" || token.expiresMs + retentionMs > nowMs);
   writeJson(fleetPaths(stateDir).tokens, kept);
 }
 

@@ -6,7 +6,7 @@
  * token from a refused one.
  */
 import { createHash } from "node:crypto";
-import { faultOfAddresses } from "@berth/p2p/discovery/addresses";
+import { firstAddressError } from "@berth/p2p/discovery/addresses";
 import { publicKeyOfPeer } from "@berth/p2p/identity/host-key";
 import { addressesSchema, plainName } from "@berth/p2p/schemas/fleet-schema";
 import { AgentError } from "@berth/runtime/agent-error";
@@ -45,19 +45,19 @@ const schema = z.tuple([
 export function formatToken(token: JoinToken): string {
   const { fleet, fleetKeyHash, inviter, addresses, secret, expiresMs } = token;
   const body = Buffer.from(JSON.stringify([fleet, fleetKeyHash, inviter, addresses, secret, expiresMs]));
-  return `${prefix}${Buffer.concat([body, sumOf(body)]).toString("base64url")}`;
+  return `${prefix}${Buffer.concat([body, checksumOf(body)]).toString("base64url")}`;
 }
 
 /** Parses a token. @throws AgentError TOKEN_REFUSED if it is truncated or malformed */
 export function parseToken(text: string): JoinToken {
-  const readings = readingsOf(text);
-  if (readings.length === 0) throw refused("this is not a join token");
-  const body = readings.map(wholeBody).find((found) => found !== undefined);
+  const candidates = candidatesOf(text);
+  if (candidates.length === 0) throw refused("this is not a join token");
+  const body = candidates.map(verifiedBody).find((found) => found !== undefined);
   if (body === undefined) throw refused("the token is truncated or corrupted");
   const parsed = schema.safeParse(readJson(body));
   if (!parsed.success) throw refused("the token was created by another release of Berth");
   const [fleet, fleetKeyHash, inviter, addresses, secret, expiresMs] = parsed.data;
-  const fault = faultOfAddresses(addresses);
+  const fault = firstAddressError(addresses);
   if (fault !== undefined) throw refused(`the token has no usable address: ${fault}`);
   return { fleet, fleetKeyHash, inviter, addresses, secret, expiresMs };
 }
@@ -66,7 +66,7 @@ export function parseToken(text: string): JoinToken {
  * Returns candidate payloads from the text after the prefix. Mail and chat programs quote a token, wrap it or turn its
  * hyphens into dashes; the checksum identifies the correct candidate.
  */
-function readingsOf(text: string): string[] {
+function candidatesOf(text: string): string[] {
   const plain = text
     .slice(0, 2 * charsMax)
     .replace(/[\u2010-\u2015\u2212]/g, "-")
@@ -74,14 +74,14 @@ function readingsOf(text: string): string[] {
   const at = plain.toLowerCase().indexOf(prefix);
   if (at < 0) return [];
   const rest = plain.slice(at + prefix.length);
-  return [/^[\w-]*/.exec(rest)?.[0] ?? "", rest.replace(/[^\w-]+/g, "")].filter((word) => word.length <= charsMax);
+  return [/^[\w-]*/.exec(rest)?.[0] ?? "", rest.replace(/[^\w-]+/g, "")].filter((payload) => payload.length <= charsMax);
 }
 
 /** Decodes a payload and returns its body if the checksum matches. */
-function wholeBody(word: string): Buffer | undefined {
-  const bytes = Buffer.from(word, "base64url");
+function verifiedBody(payload: string): Buffer | undefined {
+  const bytes = Buffer.from(payload, "base64url");
   const body = bytes.subarray(0, -8);
-  return bytes.length > 8 && sumOf(body).equals(bytes.subarray(-8)) ? body : undefined;
+  return bytes.length > 8 && checksumOf(body).equals(bytes.subarray(-8)) ? body : undefined;
 }
 
 /** Returns the hash that is stored instead of a secret. Plain SHA-256 suffices for 256 random bits. */
@@ -93,7 +93,7 @@ export function tokenId(secret: string): string {
   return secretHash(secret).slice(0, 10);
 }
 
-function sumOf(body: Uint8Array): Buffer {
+function checksumOf(body: Uint8Array): Buffer {
   return createHash("sha256").update("berth-token-1").update(body).digest().subarray(0, 8);
 }
 

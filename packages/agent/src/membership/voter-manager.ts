@@ -9,40 +9,40 @@ const settleMs = 3_000;
  */
 const pauseMs = 15_000;
 
-export interface VoterKeeperDependencies {
+export interface VoterManagerDependencies {
   readonly members: () => MemberDocument;
   readonly config: () => Configuration;
   /** Returns the currently reachable hosts, including this one. */
   readonly up: () => ReadonlySet<HostId>;
   readonly operate: (command: OperatorCommand) => void;
-  readonly onWish: (text: string) => void;
+  readonly onChange: (text: string) => void;
 }
 
 /**
  * Requests a change of voters from the protocol when the member list calls for one. Runs on hosts with the fleet key.
  */
 export class VoterManager {
-  readonly #deps: VoterKeeperDependencies;
-  #wished = "";
+  readonly #deps: VoterManagerDependencies;
+  #choice = "";
   #sinceMs = 0;
   #notBeforeMs = 0;
 
-  constructor(deps: VoterKeeperDependencies) {
+  constructor(deps: VoterManagerDependencies) {
     this.#deps = deps;
   }
 
   /** Checks whether a change is due. `nowMs` is monotonic. */
-  look(nowMs: number): void {
-    const { members, config, up, operate, onWish } = this.#deps;
+  tick(nowMs: number): void {
+    const { members, config, up, operate, onChange } = this.#deps;
     const voters = chooseVoters({ members: members(), config: config(), up: up() });
-    const wished = voters === undefined ? "" : voters.map(({ voter }) => voter).join();
-    if (wished !== this.#wished) {
-      this.#wished = wished;
+    const choice = voters === undefined ? "" : voters.map(({ voter }) => voter).join();
+    if (choice !== this.#choice) {
+      this.#choice = choice;
       this.#sinceMs = nowMs;
     }
     if (voters === undefined || nowMs - this.#sinceMs < settleMs || nowMs < this.#notBeforeMs) return;
     this.#notBeforeMs = nowMs + pauseMs;
-    onWish(`changing the voters from ${names(config().voters)} to ${names(voters)}`);
+    onChange(`changing the voters from ${names(config().voters)} to ${names(voters)}`);
     operate({ kind: "change-voters", voters });
   }
 }

@@ -17,8 +17,8 @@ const operator = text.min(1).max(256);
 const nothing = z.object({});
 
 const obstacle = z.object({ why: text, remedy: text });
-const door = z.object({ port: z.int().min(1).max(65_535), address: text });
-const directDoor = door.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
+const endpoint = z.object({ port: z.int().min(1).max(65_535), address: text });
+const directEndpoint = endpoint.extend({ address: z.union([z.ipv4(), z.ipv6()]) });
 /** Sent by a host that has opted in to the direct transport. `version` is its hypervisor's version. */
 const directOffer = z.object({ version: amount, cpus: z.int().min(1), obstacle: text.optional() });
 /**
@@ -142,9 +142,9 @@ export const moveCalls = {
         .max(8),
     }),
   ],
-  knock: [z.object({ id }), door],
+  knock: [z.object({ id }), endpoint],
   /** Sent only to a host whose `examine` response offered the direct transport. */
-  knockDirect: [z.object({ id }), directDoor],
+  knockDirect: [z.object({ id }), directEndpoint],
   prepare: [
     z.object({
       id,
@@ -156,7 +156,7 @@ export const moveCalls = {
       cookie: text,
       definition: text.optional(),
     }),
-    z.object({ ticket: text, cookie: text, door, direct: directDoor.optional() }),
+    z.object({ ticket: text, cookie: text, door: endpoint, direct: directEndpoint.optional() }),
   ],
   finish: [z.object({ id, cookie: text, postCopy: z.boolean() }), z.object({ cookie: text })],
   landed: [z.object({ id }), z.object({ over: z.boolean(), cookie: text.optional() })],
@@ -180,7 +180,7 @@ export type Image = z.infer<typeof image>;
 /** A disk with its backing chain, as seen by the source. */
 export type OfferedDisk = z.infer<typeof disk>;
 /** The address and port on which the destination accepts the migration link. */
-export type MigrationEndpoint = z.infer<typeof door>;
+export type MigrationEndpoint = z.infer<typeof endpoint>;
 export type DirectOffer = z.infer<typeof directOffer>;
 /** How and to which host a guest would be moved. */
 export type MovePlan = z.infer<typeof plan>;

@@ -25,7 +25,7 @@ export class MigrationList {
   }
 
   /** Returns the guest's migration if the hypervisors are working on it. */
-  underWay(guest: GuestId): MoveItem | undefined {
+  inProgress(guest: GuestId): MoveItem | undefined {
     const item = this.#items.get(guest);
     return ["preparing", "disks", "memory", "post-copy"].includes(item?.phase ?? "") ? item : undefined;
   }
@@ -47,7 +47,7 @@ export class MigrationList {
     const item = this.#items.get(guest);
     if (item === undefined) return;
     const { memory_left_bytes, disk_left_bytes, bytes_per_second } = Object.assign(item, change);
-    const flows = bytes_per_second > 0 && this.underWay(guest) !== undefined;
+    const flows = bytes_per_second > 0 && this.inProgress(guest) !== undefined;
     item.left_seconds = flows ? Math.ceil((memory_left_bytes + disk_left_bytes) / bytes_per_second) : null;
   }
 }

@@ -10,7 +10,7 @@ import { type Call, type CallRequest, type CallResponse, moveCalls } from "./cal
 export type CallHandlers = {
   readonly [Name in Call]: (
     from: HostId,
-    question: CallRequest<Name>,
+    request: CallRequest<Name>,
   ) => CallResponse<Name> | Promise<CallResponse<Name>>;
 };
 
@@ -42,12 +42,12 @@ type Channel = Pick<NoticeChannel, "sendNotice"> & Pick<PeerNetwork, "onPeerDown
  */
 export class MigrationRpc {
   readonly #channel: Channel;
-  readonly #answerers: CallHandlers;
+  readonly #handlers: CallHandlers;
   readonly #requests: Requests<Extract<AgentNotice, { kind: "move-answer" }>>;
 
-  constructor(channel: Channel, answerers: CallHandlers) {
+  constructor(channel: Channel, handlers: CallHandlers) {
     this.#channel = channel;
-    this.#answerers = answerers;
+    this.#handlers = handlers;
     this.#requests = new Requests(channel);
   }
 
@@ -62,25 +62,25 @@ export class MigrationRpc {
     signal?: AbortSignal,
   ): Promise<CallResponse<Name>> {
     signal?.throwIfAborted();
-    const answer = await (host === this.#channel.self
-      ? this.#answer(host, call, body)
+    const response = await (host === this.#channel.self
+      ? this.#dispatch(host, call, body)
       : this.#send(host, call, body, signal));
-    return checked(moveCalls[call][1], answer) as CallResponse<Name>;
+    return checked(moveCalls[call][1], response) as CallResponse<Name>;
   }
 
   take(from: HostId, notice: AgentNotice): void {
     if (notice.kind === "move-answer") this.#requests.receive(from, notice);
     if (notice.kind !== "move-call") return;
     const reply = { kind: "move-answer", id: notice.id } as const;
-    this.#answer(from, notice.call, notice.body).then(
+    this.#dispatch(from, notice.call, notice.body).then(
       (body) => this.#channel.sendNotice(from, { ...reply, body }),
       (error) => this.#channel.sendNotice(from, { ...reply, body: null, refusal: reasonOf(error).slice(0, 1_000) }),
     );
   }
 
-  async #answer(from: HostId, call: string, body: unknown): Promise<unknown> {
+  async #dispatch(from: HostId, call: string, body: unknown): Promise<unknown> {
     if (!Object.hasOwn(moveCalls, call)) throw new AgentError("NOT_FOUND", `its release does not support "${call}"`);
-    return this.#answerers[call as Call](from, checked(moveCalls[call as Call][0], body) as never);
+    return this.#handlers[call as Call](from, checked(moveCalls[call as Call][0], body) as never);
   }
 
   async #send(host: HostId, call: Call, body: unknown, signal: AbortSignal | undefined): Promise<unknown> {
@@ -96,9 +96,9 @@ export class MigrationRpc {
       const code = reason === "not-entitled" ? "NOT_AUTHORISED" : "AGENT_UNREACHABLE";
       throw new AgentError(code, `the request to ${host} failed (${reason})`);
     }
-    const { refusal, body: answer } = outcome.response;
+    const { refusal, body: response } = outcome.response;
     if (refusal !== undefined) throw new AgentError("OPERATION_INVALID", `${host} refused: ${refusal}`);
-    return answer;
+    return response;
   }
 }
 

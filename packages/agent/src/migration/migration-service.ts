@@ -42,7 +42,7 @@ export class MigrationService implements Service {
   constructor(dependencies: Dependencies) {
     const { config, agent, home, network, key } = dependencies;
     const listen = agent.listen.length > 0 ? agent.listen : home.listen;
-    this.exchange = new MigrationRpc(network, this.#answerers());
+    this.exchange = new MigrationRpc(network, this.#callHandlers());
     this.#context = {
       ...dependencies,
       self: home.self,
@@ -68,26 +68,26 @@ export class MigrationService implements Service {
    * Executes an action of the protocol; every action passes through here. `performDefault` executes those that no
    * migration affects. Never rejects.
    */
-  async perform(act: Action, plainly: () => Promise<ActionResult>): Promise<ActionResult> {
-    const { guest } = act;
-    if (act.kind === "cancel-move") {
-      this.departures.of(guest)?.cancel(act.why);
+  async perform(action: Action, performDefault: () => Promise<ActionResult>): Promise<ActionResult> {
+    const { guest } = action;
+    if (action.kind === "cancel-move") {
+      this.departures.of(guest)?.cancel(action.why);
       return { outcome: "done" };
     }
-    if (act.kind !== "move" && act.kind !== "start-paused" && act.kind !== "resume") return plainly();
+    if (action.kind !== "move" && action.kind !== "start-paused" && action.kind !== "resume") return performDefault();
     const arrival = this.arrivals.of(guest);
-    if (act.kind === "resume" && arrival !== undefined) {
-      if (!arrival.isPostCopy) return plainly();
-      if (eitherPassed(act.notAfter, this.#context.clock.now())) return { outcome: "too-late" };
+    if (action.kind === "resume" && arrival !== undefined) {
+      if (!arrival.isPostCopy) return performDefault();
+      if (eitherPassed(action.notAfter, this.#context.clock.now())) return { outcome: "too-late" };
       await arrival.land();
       return { outcome: "done" };
     }
-    if (act.kind === "move" && arrival?.isPostCopy === true)
+    if (action.kind === "move" && arrival?.isPostCopy === true)
       return { outcome: "failed", reason: "it is still arriving" };
     await arrival?.end(false);
     const reason = await this.#clear(guest);
     if (reason !== undefined) return { outcome: "failed", reason };
-    return act.kind === "move" ? this.departures.move(act) : plainly();
+    return action.kind === "move" ? this.departures.move(action) : performDefault();
   }
 
   /** Whether the guest was handed over. Its local process will never run again and is about to end. */
@@ -96,12 +96,12 @@ export class MigrationService implements Service {
   }
 
   /** Whether an unresolved migration leaves it uncertain which host has the current copy of the guest's local disks. */
-  doubtsDisks(guest: GuestId): boolean {
+  hasUnresolvedDisks(guest: GuestId): boolean {
     return this.#context.ledger.open.some((entry) => entry.guest === guest);
   }
 
   /** Must be called with each log event of the protocol. */
-  noted({ code, guest, text }: LogEvent): void {
+  onProtocolEvent({ code, guest, text }: LogEvent): void {
     if (code === "MOVE_FAILED" && guest !== undefined) this.departures.requests.failed(guest, text);
   }
 
@@ -136,32 +136,32 @@ export class MigrationService implements Service {
   async #settle(entry: DiskEntry): Promise<string | undefined> {
     const { id, guest, peer } = entry;
     if (this.departures.of(guest)?.id === id || this.arrivals.of(guest)?.id === id) return undefined;
-    const marks = entry.side === "arriving" ? entry.paths.map(unfinishedMarkPath) : [];
-    const doubt = (error: unknown) =>
+    const markers = entry.side === "arriving" ? entry.paths.map(unfinishedMarkPath) : [];
+    const describeUnresolved = (error: unknown) =>
       `a migration was interrupted, and its disks here may be incomplete or older than those on ${peer} (${reasonOf(error)}); ` +
-      `to use them anyway, remove ${[this.#context.ledger.fileOf(id), ...marks].join(" ")}`;
+      `to use them anyway, remove ${[this.#context.ledger.fileOf(id), ...markers].join(" ")}`;
     const settling =
       this.#settling.get(id) ??
       settleDisks(this.#context, entry)
-        .then(() => undefined, doubt)
+        .then(() => undefined, describeUnresolved)
         .finally(() => this.#settling.delete(id));
     this.#settling.set(id, settling);
     return settling;
   }
 
-  #answerers(): CallHandlers {
+  #callHandlers(): CallHandlers {
     const taken = () => ({});
     return {
-      plan: (_from, question) => planMove(this.#context, question),
-      start: (from, question) => this.#commands.promise.then(({ start }) => start(from, question)),
-      cancel: (from, question) => this.#commands.promise.then(({ cancel }) => cancel(from, question)),
+      plan: (_from, request) => planMove(this.#context, request),
+      start: (from, request) => this.#commands.promise.then(({ start }) => start(from, request)),
+      cancel: (from, request) => this.#commands.promise.then(({ cancel }) => cancel(from, request)),
       list: () => ({ items: this.#context.board.items }),
-      examine: (from, question) => this.#clear(question.guest).then(() => examine(this.#context, from, question)),
-      probePorts: async (from, question) => (await this.#portChecks.promise)(from, question),
+      examine: (from, request) => this.#clear(request.guest).then(() => examine(this.#context, from, request)),
+      probePorts: async (from, request) => (await this.#portChecks.promise)(from, request),
       knock: (from, { id }) => this.#context.links.admitTrial(id, from),
       knockDirect: (_from, { id }) => this.#context.links.admitDirectTrial(id),
-      prepare: (from, question) => this.arrivals.prepare(from, question),
-      finish: (from, question) => this.arrivals.finish(from, question),
+      prepare: (from, request) => this.arrivals.prepare(from, request),
+      finish: (from, request) => this.arrivals.finish(from, request),
       landed: (from, { id }) => this.arrivals.landed(from, id),
       drop: (from, { id }) => this.arrivals.drop(from, id).then(taken),
       forgetCheckpoints: (from, { id }) => this.arrivals.withCheckpoints(from, id, (each) => each.forget()).then(taken),
@@ -169,7 +169,7 @@ export class MigrationService implements Service {
         intact: await this.arrivals.withCheckpoints(from, id, (each) => each.redefine(xml, validate)),
       }),
       outcome: (_from, { id }) => this.departures.outcome(id),
-      follow: (from, question) => this.departures.follow(from, question).then(taken),
+      follow: (from, request) => this.departures.follow(from, request).then(taken),
     };
   }
 }

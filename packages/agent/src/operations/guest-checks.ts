@@ -73,14 +73,14 @@ type Demand = keyof typeof demands;
 export function obstacleOn(host: HostId, guest: GuestId, snapshot: AgentSnapshot, demand: Demand): string | undefined {
   const on = requireHost(host, snapshot);
   if (!on.heard) return `it is unreachable (${on.silence})`;
-  const question = {
+  const context = {
     snapshot,
     guest,
     on,
     known: knownGuests(snapshot).get(guest),
     heard: reachabilityByHost(snapshot),
   };
-  const steps = [...explainPolicy(question), ...explainProtection(question)];
+  const steps = [...explainPolicy(context), ...explainProtection(context)];
   const { checks, tolerates } = demands[demand];
   const refused = steps.find(({ check, verdict }) => verdict === "no" && checks.includes(check))?.text;
   const obstacle = startObstacle(snapshot, host, guest);

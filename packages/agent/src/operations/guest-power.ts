@@ -7,13 +7,13 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { lastStopOrder } from "../membership/stops.ts";
 
 export interface GuestPowerDependencies {
-  readonly eventLog: { write(note: LogEvent): void };
+  readonly eventLog: { write(event: LogEvent): void };
   readonly ownership: { standing(): Pick<HostSummary, "stops"> };
   readonly hypervisors: { of(guest: GuestId): Promise<Pick<Hypervisor, "reboot">> };
 }
 
 /** Must be shorter than the 3 s timeout of a remote command. */
-const rebootAnswerMs = 2_000;
+const rebootResponseMs = 2_000;
 /** Must be shorter than the 5 s timeout of local API clients. */
 const confirmMs = 4_000;
 const confirmPollMs = 20;
@@ -39,7 +39,7 @@ export async function rebootGuest(
     const text = `${guest} was ${force ? "reset" : "asked to reboot"}`;
     eventLog.write({ level: "info", code: "GUEST_REBOOTED", guest, text });
   };
-  await Promise.race([request(), delay(rebootAnswerMs, undefined, { ref: false })]);
+  await Promise.race([request(), delay(rebootResponseMs, undefined, { ref: false })]);
 }
 
 /**

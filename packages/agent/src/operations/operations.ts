@@ -44,10 +44,10 @@ const anonymous = "a user of the local socket";
 
 export class Operations implements Service {
   readonly handlers: NoticeHandlers = {
-    order: (from, notice) => this.orders.take(from, notice),
-    "order-answer": (from, notice) => this.orders.take(from, notice),
+    order: (from, notice) => this.remoteCommands.take(from, notice),
+    "order-answer": (from, notice) => this.remoteCommands.take(from, notice),
   };
-  readonly orders: RemoteCommands;
+  readonly remoteCommands: RemoteCommands;
   /** Whether this host is being drained. Restored from the store when the agent starts. */
   draining = false;
   readonly #deps: OperationsDependencies;
@@ -57,24 +57,24 @@ export class Operations implements Service {
     const { home, network, eventLog, moves } = deps;
     this.#deps = deps;
     this.#source = source;
-    this.orders = new RemoteCommands({
+    this.remoteCommands = new RemoteCommands({
       channel: network,
       self: home.self,
       members: () => source.snapshot().members.members,
       peers: () => source.snapshot().peers,
-      carryOut: (command, from, operator) => this.#receiveAudited({ command, operator }, from),
+      execute: (command, from, operator) => this.#receiveAudited({ command, operator }, from),
       record: (entry) => this.#record(entry),
-      note: (text, host, level) => eventLog.write({ level, code: "OPERATOR", host, text }),
+      log: (text, host, level) => eventLog.write({ level, code: "OPERATOR", host, text }),
       nowMs: () => performance.now(),
     });
     moves.handleCommands({
-      start: (from, question) => this.#receive({ command: { ...question, kind: "move" } }, from),
-      cancel: (from, question) => this.#receive({ command: { ...question, kind: "cancel-move" } }, from),
+      start: (from, request) => this.#receive({ command: { ...request, kind: "move" } }, from),
+      cancel: (from, request) => this.#receive({ command: { ...request, kind: "cancel-move" } }, from),
     });
   }
 
   stop(): void {
-    this.orders.stop();
+    this.remoteCommands.stop();
   }
 
   /**
@@ -174,7 +174,7 @@ export class Operations implements Service {
     }
     for (const step of reboots === undefined ? steps : [reboots]) {
       const command = step as RemoteCommand;
-      const outcome = await this.orders.ask(host, command, entry.operator);
+      const outcome = await this.remoteCommands.send(host, command, entry.operator);
       if (outcome.kind !== "taken") throw remoteFailure(host, outcome, this.#source.snapshot(), command.kind);
     }
   }

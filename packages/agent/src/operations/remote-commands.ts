@@ -35,13 +35,13 @@ export type RemoteOutcome =
   /** Sent, but no response arrived. The command may have been accepted. */
   | { readonly kind: "unanswered"; readonly afterMs: number };
 
-export interface OrderDependencies {
+export interface RemoteCommandDependencies {
   readonly channel: NoticeChannel;
   readonly self: HostId;
   readonly members: () => readonly FleetMember[];
   readonly peers: () => readonly MemberStatus[];
   /** Executes another host's command, or returns a one-sentence reason for refusing it. */
-  readonly carryOut: (
+  readonly execute: (
     command: RemoteCommand,
     from: HostId,
     operator: string,
@@ -49,18 +49,18 @@ export interface OrderDependencies {
   /** Appends an entry to the audit trail, or rejects. */
   readonly record: (entry: Pick<AuditEntry, "operator" | "act" | "reason">) => Promise<void>;
   /** Writes to the event log. `host` is the other host. */
-  readonly note: (text: string, host: HostId, level: "info" | "warning") => void;
+  readonly log: (text: string, host: HostId, level: "info" | "warning") => void;
   /** Monotonic time in milliseconds. */
   readonly nowMs: () => number;
   /** @default {@link responseTimeoutMs} */
-  readonly answerMs?: number;
+  readonly responseTimeoutMs?: number;
 }
 
 /**
  * An agent responds from memory, so one that takes longer is frozen or partitioned. Must be shorter than the 5 s
  * timeout of the local API.
  */
-export const answerMs = 3_000;
+export const responseTimeoutMs = 3_000;
 /** Limit on pending remote commands; only a script reaches it. */
 const maxPending = 64;
 /**
@@ -71,26 +71,26 @@ const burst = 20;
 const perSecond = 2;
 
 export class RemoteCommands {
-  readonly #deps: OrderDependencies;
+  readonly #deps: RemoteCommandDependencies;
   readonly #requests: Requests<Extract<AgentNotice, { kind: "order-answer" }>>;
-  readonly #allowances = new Map<HostId, { left: number; readMs: number }>();
+  readonly #tokenBuckets = new Map<HostId, { left: number; readMs: number }>();
 
-  constructor(deps: OrderDependencies) {
+  constructor(deps: RemoteCommandDependencies) {
     this.#deps = deps;
     this.#requests = new Requests(deps.channel);
   }
 
   /** Sends a command to another host and resolves with the outcome. Never rejects. */
-  async ask(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
+  async send(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
     const outcome = this.#obstacle(host) ?? (await this.#send(host, command, operator));
-    const { text, level } = toldOutcome(outcome);
-    this.#deps.note(`${operator} asked ${host} to ${actOf(command)}: ${text}`, host, level);
+    const { text, level } = describeOutcome(outcome);
+    this.#deps.log(`${operator} asked ${host} to ${describeCommand(command)}: ${text}`, host, level);
     return outcome;
   }
 
   /** Handles a command or response from another host, whose role has already been checked. */
   take(from: HostId, notice: AgentNotice): void {
-    if (notice.kind === "order") void this.#carryOut(from, notice);
+    if (notice.kind === "order") void this.#handleCommand(from, notice);
     if (notice.kind === "order-answer") this.#requests.receive(from, notice);
   }
 
@@ -114,11 +114,11 @@ export class RemoteCommands {
   }
 
   async #send(host: HostId, command: RemoteCommand, operator: string): Promise<RemoteOutcome> {
-    const { record, self, answerMs: timeoutMs = answerMs } = this.#deps;
+    const { record, self, responseTimeoutMs: timeoutMs = responseTimeoutMs } = this.#deps;
     if (this.#requests.pending >= maxPending)
       return { kind: "not-recorded", reason: "too many remote commands are waiting for a reply" };
     try {
-      await record({ operator, act: `ask ${host} to ${actOf(command)}`, reason: `requested on ${self}` });
+      await record({ operator, act: `ask ${host} to ${describeCommand(command)}`, reason: `requested on ${self}` });
     } catch (error) {
       return { kind: "not-recorded", reason: reasonOf(error) };
     }
@@ -135,45 +135,45 @@ export class RemoteCommands {
     return { kind: "not-reached", heardBy: [] };
   }
 
-  async #carryOut(
+  async #handleCommand(
     from: HostId,
     { id, command, operator }: Extract<AgentNotice, { readonly kind: "order" }>,
   ): Promise<void> {
-    const { channel, note } = this.#deps;
-    if (this.#isTooFast(from)) {
+    const { channel, log } = this.#deps;
+    if (this.#isRateLimited(from)) {
       // Rate-limited commands are not logged, because a line for each would flood the log.
       channel.sendNotice(from, { kind: "order-answer", id, refusal: "too many remote commands from that host" });
       return;
     }
-    const why = await this.#recordAndDo(from, command, operator);
-    const asked = `${operator} on ${from} asked this host to ${actOf(command)}`;
-    note(`${asked}: ${why ?? "accepted"}`, from, why === undefined ? "info" : "warning");
+    const why = await this.#auditAndExecute(from, command, operator);
+    const summary = `${operator} on ${from} asked this host to ${describeCommand(command)}`;
+    log(`${summary}: ${why ?? "accepted"}`, from, why === undefined ? "info" : "warning");
     channel.sendNotice(from, { kind: "order-answer", id, ...(why === undefined ? {} : { refusal: why }) });
   }
 
-  async #recordAndDo(from: HostId, command: RemoteCommand, operator: string): Promise<string | undefined> {
-    const { record, carryOut, peers } = this.#deps;
+  async #auditAndExecute(from: HostId, command: RemoteCommand, operator: string): Promise<string | undefined> {
+    const { record, execute, peers } = this.#deps;
     try {
-      await record({ operator, act: actOf(command), reason: `requested on ${from}` });
+      await record({ operator, act: describeCommand(command), reason: `requested on ${from}` });
     } catch (error) {
       return `it cannot write the audit trail: ${reasonOf(error)}`.slice(0, 1_000);
     }
     // The sender may have been removed from the fleet while the audit entry was being written.
     if (!peers().some(({ member }) => member.hostId === from && member.role !== "observer"))
       return `${from} is not a member`;
-    return carryOut(command, from, operator);
+    return execute(command, from, operator);
   }
 
-  #isTooFast(from: HostId): boolean {
+  #isRateLimited(from: HostId): boolean {
     const now = this.#deps.nowMs();
-    const { left, readMs } = this.#allowances.get(from) ?? { left: burst, readMs: now };
+    const { left, readMs } = this.#tokenBuckets.get(from) ?? { left: burst, readMs: now };
     const filled = Math.min(burst, left + (Math.max(0, now - readMs) * perSecond) / 1_000);
-    this.#allowances.set(from, { left: Math.max(0, filled - 1), readMs: now });
+    this.#tokenBuckets.set(from, { left: Math.max(0, filled - 1), readMs: now });
     return filled < 1;
   }
 }
 
-export function actOf(command: RemoteCommand): string {
+export function describeCommand(command: RemoteCommand): string {
   switch (command.kind) {
     case "cordon":
       return "take no new guests (cordon)";
@@ -192,7 +192,7 @@ export function actOf(command: RemoteCommand): string {
   }
 }
 
-function toldOutcome(outcome: RemoteOutcome): { readonly text: string; readonly level: "info" | "warning" } {
+function describeOutcome(outcome: RemoteOutcome): { readonly text: string; readonly level: "info" | "warning" } {
   switch (outcome.kind) {
     case "taken":
       return { text: "accepted", level: "info" };

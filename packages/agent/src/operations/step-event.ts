@@ -2,53 +2,53 @@ import type { LogEvent, OperatorCommand } from "@berth/claims";
 
 /** Builds the event log entry for a command that reaches the protocol. */
 export function stepEvent(command: OperatorCommand): LogEvent {
-  const note = { level: "info", code: "OPERATOR" } as const;
+  const base = { level: "info", code: "OPERATOR" } as const;
   switch (command.kind) {
     case "restarting":
     case "drain-terms":
-      return { ...note, text: "set the terms of the drain" };
+      return { ...base, text: "set the terms of the drain" };
     case "cordon":
-      return { ...note, text: "cordoned this host" };
+      return { ...base, text: "cordoned this host" };
     case "uncordon":
-      return { ...note, text: "ended this host's cordon" };
+      return { ...base, text: "ended this host's cordon" };
     case "drain":
-      return { ...note, text: "requested a drain of this host" };
+      return { ...base, text: "requested a drain of this host" };
     case "undrain":
-      return { ...note, text: "requested the end of this host's drain" };
+      return { ...base, text: "requested the end of this host's drain" };
     case "release": {
       const to = command.to === undefined ? "" : ` for ${command.to}`;
-      return { ...note, guest: command.guest, text: `requested the release of ${command.guest}${to}` };
+      return { ...base, guest: command.guest, text: `requested the release of ${command.guest}${to}` };
     }
     case "move":
       return {
-        ...note,
+        ...base,
         guest: command.guest,
         text: `requested a move of ${command.guest} to ${command.to ?? "another host"}`,
       };
     case "stay":
-      return { ...note, guest: command.guest, text: `requested cancellation of the move of ${command.guest}` };
+      return { ...base, guest: command.guest, text: `requested cancellation of the move of ${command.guest}` };
     case "retry":
-      return { ...note, guest: command.guest, text: `requested a retry of ${command.guest}` };
+      return { ...base, guest: command.guest, text: `requested a retry of ${command.guest}` };
     case "hold":
-      return { ...note, text: `asked to ${command.forMs === 0 ? "end the hold of" : "hold"} ${command.subject}` };
+      return { ...base, text: `asked to ${command.forMs === 0 ? "end the hold of" : "hold"} ${command.subject}` };
     case "stop": {
       const { guest, by, forMs } = command;
-      return { ...note, guest, text: `${by} asked to ${forMs === 0 ? "start" : "stop"} ${guest}` };
+      return { ...base, guest, text: `${by} asked to ${forMs === 0 ? "start" : "stop"} ${guest}` };
     }
     case "switching-off":
-      return { ...note, text: "reported that this host is shutting down" };
+      return { ...base, text: "reported that this host is shutting down" };
     case "claim":
-      return { ...note, guest: command.guest, text: `requested a takeover of ${command.guest} by this host` };
+      return { ...base, guest: command.guest, text: `requested a takeover of ${command.guest} by this host` };
     case "confirm-dead":
-      return { ...note, host: command.host, text: `${command.operator} confirms that ${command.host} is powered off` };
+      return { ...base, host: command.host, text: `${command.operator} confirms that ${command.host} is powered off` };
     case "change-profile":
-      return { ...note, text: `requested profile ${command.profile.name}` };
+      return { ...base, text: `requested profile ${command.profile.name}` };
     case "change-voters":
-      return { ...note, text: `requested the voters ${command.voters.map(({ host }) => host).join(", ")}` };
+      return { ...base, text: `requested the voters ${command.voters.map(({ host }) => host).join(", ")}` };
     case "reset-quorum": {
       const { operator, reason, voters } = command;
       return {
-        ...note,
+        ...base,
         text: `${operator} resets the quorum to ${voters.map(({ host }) => host).join(", ")}: ${reason}`,
       };
     }

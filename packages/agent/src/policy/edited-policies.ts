@@ -47,7 +47,7 @@ export class EditedPolicies {
    * file.
    */
   async check(file: string): Promise<PolicyLoad> {
-    const start = startOf(file);
+    const start = entryFileOf(file);
     const whole = start === undefined ? undefined : await this.#load(start);
     const load = whole?.sources.has(file) === true ? whole : await this.#load(file);
     this.#known.set(file, { names: this.#namesIn(load.sources), variables: load.variables });
@@ -96,7 +96,7 @@ export class EditedPolicies {
   }
 }
 
-function startOf(file: string): string | undefined {
+function entryFileOf(file: string): string | undefined {
   let directory = dirname(file);
   for (let level = 0; level < levelsMax; level++) {
     const start = join(directory, "promises.cf");

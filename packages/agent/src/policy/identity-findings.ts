@@ -7,8 +7,8 @@ import {
   childNamed,
   type GuestDisk,
   guestDisks,
-  parseXmlWithPlaces,
-  placeInSpec,
+  parseXmlWithOffsets,
+  positionInSpec,
   type XmlElement,
 } from "@berth/domain-xml";
 import {
@@ -47,16 +47,16 @@ export function identityFindings(
   const guests = promises.filter((one): one is GuestPromise => one.kind === "guest" && one.state !== "delete");
   const uuids = guests.flatMap((promise) => uuidUse(promise) ?? []);
   const disks = guests.flatMap((promise) => (promise.state === "down" ? [] : diskUses(promise, host)));
-  return [...twice(uuids, "GUEST_UUID_TWICE", sources), ...twice(disks, "GUEST_DISK_TWICE", sources)];
+  return [...duplicates(uuids, "GUEST_UUID_TWICE", sources), ...duplicates(disks, "GUEST_DISK_TWICE", sources)];
 }
 
-function twice(uses: readonly Use[], code: string, sources: ReadonlyMap<string, string>): readonly Diagnostic[] {
+function duplicates(uses: readonly Use[], code: string, sources: ReadonlyMap<string, string>): readonly Diagnostic[] {
   const first = new Map<string, Use>();
   return uses.flatMap((use) => {
     const earlier = first.get(use.key);
     if (earlier === undefined) first.set(use.key, use);
-    if (earlier === undefined || earlier.promise.name === use.promise.name || !meet(earlier, use)) return [];
-    const [here, there] = placesOf(use, earlier, sources);
+    if (earlier === undefined || earlier.promise.name === use.promise.name || !mayConflict(earlier, use)) return [];
+    const [here, there] = positionsOf(use, earlier, sources);
     const related = [{ position: there, message: `${earlier.promise.name} uses it here` }];
     const message = `${use.promise.name} and ${earlier.promise.name} are promised with the same ${use.what}; change one of them`;
     return [{ severity: "error", code, message, position: here, related }];
@@ -64,27 +64,27 @@ function twice(uses: readonly Use[], code: string, sources: ReadonlyMap<string, 
 }
 
 /** Returns the positions of both uses. If the promises share one body, their own positions are returned instead. */
-function placesOf(
+function positionsOf(
   one: Use,
   other: Use,
   sources: ReadonlyMap<string, string>,
 ): readonly [SourcePosition, SourcePosition] {
-  const places = [positionOf(one, sources), positionOf(other, sources)] as const;
-  const isOne = formatPosition(places[0]) === formatPosition(places[1]);
-  return isOne ? [one.promise.position, other.promise.position] : places;
+  const positions = [positionOf(one, sources), positionOf(other, sources)] as const;
+  const isSamePosition = formatPosition(positions[0]) === formatPosition(positions[1]);
+  return isSamePosition ? [one.promise.position, other.promise.position] : positions;
 }
 
-function meet(one: Use, other: Use): boolean {
+function mayConflict(one: Use, other: Use): boolean {
   return !one.isLocal || (one.promise.hostHolds && other.promise.hostHolds);
 }
 
 /** Finds the position of a use. The XML is parsed with positions only here, after a conflict has been found. */
 function positionOf({ promise, find }: Use, sources: ReadonlyMap<string, string>): SourcePosition {
   const { spec } = promise.resources;
-  const placed = spec === undefined ? undefined : parseXmlWithPlaces(spec.xml);
+  const placed = spec === undefined ? undefined : parseXmlWithOffsets(spec.xml);
   const found = placed?.ok === true ? find(placed.root) : undefined;
   if (spec === undefined || found === undefined) return promise.position;
-  return placeInSpec(spec, found.offset, (file) => sources.get(file));
+  return positionInSpec(spec, found.offset, (file) => sources.get(file));
 }
 
 function uuidUse(promise: GuestPromise): Use | undefined {

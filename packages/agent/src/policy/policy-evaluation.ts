@@ -27,14 +27,14 @@ export function evaluateFiles(
   return mergeLoads(files.map((file) => evaluateFile(file, { init, facts, world, hooks })));
 }
 
-interface Circumstances {
+interface EvaluationContext {
   readonly init: PolicyLoadInit;
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
   readonly hooks: EvaluationHooks;
 }
 
-function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances): PolicyLoad {
+function evaluateFile(file: string, { init, facts, world, hooks }: EvaluationContext): PolicyLoad {
   const hooked = withHook(world, hooks.onCommand);
   const read = readPolicyFile(hooked, file);
   if (!read.ok) return unreadable(file, read.error);
@@ -63,27 +63,27 @@ function evaluateFile(file: string, { init, facts, world, hooks }: Circumstances
 }
 
 /** Largest file that can be hashed within a few milliseconds. */
-const promptBytes = 8 * 1024 * 1024;
+const fastHashBytesMax = 8 * 1024 * 1024;
 /** Largest text that can be parsed within a few milliseconds. Parsing a file cannot be interrupted. */
-const promptChars = 128 * 1024;
+const fastParseCharsMax = 128 * 1024;
 
 function withHook(world: PolicyWorld, onCommand: (() => void) | undefined): PolicyWorld {
   const { runCommand, digest } = world;
   if (onCommand === undefined || runCommand === undefined || digest === undefined) return world;
   return {
     ...world,
-    readFile: (...asked) => {
-      const read = world.readFile(...asked);
-      if (read.ok && read.text.length > promptChars) onCommand();
+    readFile: (...args) => {
+      const read = world.readFile(...args);
+      if (read.ok && read.text.length > fastParseCharsMax) onCommand();
       return read;
     },
-    runCommand: (...asked) => {
+    runCommand: (...args) => {
       onCommand();
-      return runCommand(...asked);
+      return runCommand(...args);
     },
     digest: (name, of) => {
       // Hashing a disk image is as slow as a command.
-      if ("file" in of && (world.fileStatus(of.file)?.sizeBytes ?? 0) > promptBytes) onCommand();
+      if ("file" in of && (world.fileStatus(of.file)?.sizeBytes ?? 0) > fastHashBytesMax) onCommand();
       return digest(name, of);
     },
   };

@@ -13,21 +13,21 @@ import {
 import type { FileDetails, PolicyWorld } from "@berth/policy";
 import { readBytes } from "@berth/runtime/state/read-file";
 
-type Answer<Name extends keyof PolicyWorld> = NonNullable<PolicyWorld[Name]>;
+type WorldFunction<Name extends keyof PolicyWorld> = NonNullable<PolicyWorld[Name]>;
 
 /** Follows symbolic links. */
-export const fileStatus: Answer<"fileStatus"> = (path) => {
-  const status = answerOf(() => statSync(path, { throwIfNoEntry: false }));
+export const fileStatus: WorldFunction<"fileStatus"> = (path) => {
+  const status = tryOrUndefined(() => statSync(path, { throwIfNoEntry: false }));
   if (status === undefined) return undefined;
   const kind = status.isFile() ? "file" : status.isDirectory() ? "directory" : "other";
   const executable =
-    (status.mode & 0o111) !== 0 && (answerOf(() => accessSync(path, constants.X_OK) === undefined) ?? false);
+    (status.mode & 0o111) !== 0 && (tryOrUndefined(() => accessSync(path, constants.X_OK) === undefined) ?? false);
   return { kind, sizeBytes: status.size, executable };
 };
 
 /** Does not follow a symbolic link, but reports its target. */
-export const fileDetails: Answer<"fileDetails"> = (path) => {
-  const status = answerOf(() => lstatSync(path, { throwIfNoEntry: false }));
+export const fileDetails: WorldFunction<"fileDetails"> = (path) => {
+  const status = tryOrUndefined(() => lstatSync(path, { throwIfNoEntry: false }));
   if (status === undefined) return undefined;
   return {
     sizeBytes: status.size,
@@ -45,29 +45,29 @@ export const fileDetails: Answer<"fileDetails"> = (path) => {
 };
 
 function linkOf(path: string): NonNullable<FileDetails["link"]> {
-  const text = answerOf(() => readlinkSync(path)) ?? "";
-  return { text, target: answerOf(() => realpathSync(path)) ?? text };
+  const text = tryOrUndefined(() => readlinkSync(path)) ?? "";
+  return { text, target: tryOrUndefined(() => realpathSync(path)) ?? text };
 }
 
-export const directoryNames: Answer<"folderNames"> = (path) => answerOf(() => readdirSync(path));
+export const directoryNames: WorldFunction<"folderNames"> = (path) => tryOrUndefined(() => readdirSync(path));
 
 /** Returns the free space available to unprivileged users. */
-export const freeKibibytes: Answer<"freeKibibytes"> = (path) => {
-  const disk = answerOf(() => statfsSync(path));
+export const freeKibibytes: WorldFunction<"freeKibibytes"> = (path) => {
+  const disk = tryOrUndefined(() => statfsSync(path));
   return disk === undefined ? undefined : Math.floor((disk.bavail * disk.bsize) / 1024);
 };
 
-export const digest: Answer<"digest"> = (name, of) => {
+export const digest: WorldFunction<"digest"> = (name, of) => {
   if ("text" in of) return createHash(name).update(of.text).digest("hex");
-  return answerOf(() => createHash(name).update(readBytes(of.file, "hashed")).digest("hex"));
+  return tryOrUndefined(() => createHash(name).update(readBytes(of.file, "hashed")).digest("hex"));
 };
 
 /**
  * Returns undefined if the file operation fails for any reason, such as a NUL in the name or an unreadable directory.
  */
-function answerOf<T>(ask: () => T): T | undefined {
+function tryOrUndefined<T>(operation: () => T): T | undefined {
   try {
-    return ask();
+    return operation();
   } catch {
     return undefined;
   }

@@ -6,7 +6,7 @@ import type { PolicyWorld, ServerQuestion } from "@berth/policy";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
 /** Script of the child process. It queries all hosts concurrently and prints one line per response. */
-const asker = `
+const queryScript = `
 const { hosts, port, query, bytes } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
 hosts.forEach((host, index) => {
   const socket = require("node:net").connect({ host, port });
@@ -19,28 +19,28 @@ hosts.forEach((host, index) => {
 });`;
 
 /** Limit on a response. As in CFEngine, only the first chunk received is used. */
-const answerBytesMax = 4096;
+const responseBytesMax = 4096;
 
 /**
  * Creates a function that runs each of a policy's queries once and caches the result.
  * @param timeoutMs total for all hosts of one query
  */
-export function createServerAsker(timeoutMs = 10_000): NonNullable<PolicyWorld["askServers"]> {
+export function createServerQuery(timeoutMs = 10_000): NonNullable<PolicyWorld["askServers"]> {
   const known = new Map<string, readonly (string | undefined)[]>();
   return (question) => {
     const key = JSON.stringify(question);
-    const answers = known.get(key) ?? ask(question, timeoutMs);
-    known.set(key, answers);
-    return answers;
+    const responses = known.get(key) ?? runQuery(question, timeoutMs);
+    known.set(key, responses);
+    return responses;
   };
 }
 
-function ask({ hosts, port, query, bytes }: ServerQuestion, timeout: number): readonly (string | undefined)[] {
-  const input = JSON.stringify({ hosts, port: portOf(port), query, bytes: Math.min(bytes, answerBytesMax) });
-  const run = spawnSync(process.execPath, ["-e", asker], { input, timeout, killSignal: "SIGKILL", encoding: "utf8" });
+function runQuery({ hosts, port, query, bytes }: ServerQuestion, timeout: number): readonly (string | undefined)[] {
+  const input = JSON.stringify({ hosts, port: portOf(port), query, bytes: Math.min(bytes, responseBytesMax) });
+  const run = spawnSync(process.execPath, ["-e", queryScript], { input, timeout, killSignal: "SIGKILL", encoding: "utf8" });
   const lines = (run.stdout ?? "").split("\n").slice(0, -1);
-  const answers = new Map(lines.map((line) => JSON.parse(line) as [number, string]));
-  return hosts.map((_, index) => answers.get(index));
+  const responses = new Map(lines.map((line) => JSON.parse(line) as [number, string]));
+  return hosts.map((_, index) => responses.get(index));
 }
 
 /** Resolves a port number or a service name. */

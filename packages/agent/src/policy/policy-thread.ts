@@ -7,7 +7,7 @@ import { evaluateFiles } from "./policy-evaluation.ts";
 import { WatchedWorld } from "./policy-memo.ts";
 import { createPolicyWorld } from "./policy-world.ts";
 import { withYaml } from "./policy-yaml.ts";
-import type { BesidesAnswer, BesidesRequest, ProbeRequest } from "./worker-evaluation.ts";
+import type { WorkerResponse, WorkerRequest, ProbeRequest } from "./worker-evaluation.ts";
 
 // On Linux this lowers only this thread's priority, so that lease renewal comes first when CPU is scarce.
 setPriority(Math.min(19, getPriority() + 10));
@@ -30,13 +30,13 @@ function awaitProbe(path: string): void {
   trustedUntilMs.set(mount, performance.now() + trustMs);
 }
 
-const { init, facts }: BesidesRequest = workerData;
+const { init, facts }: WorkerRequest = workerData;
 const watched = new WatchedWorld(createPolicyWorld());
 const world = beforeEachPath(watched.world, awaitProbe);
 const load = await withYaml(() => evaluateFiles(init, facts, world));
 // Only plain maps can be sent between threads.
-const answer: BesidesAnswer = {
+const response: WorkerResponse = {
   load: { ...load, variables: new Map(load.variables) },
   inputs: watched.inputs,
 };
-parentPort?.postMessage(answer);
+parentPort?.postMessage(response);

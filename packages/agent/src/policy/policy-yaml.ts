@@ -39,7 +39,7 @@ export function parseYaml(text: string): JsonParse {
   const [error] = document.errors;
   if (error !== undefined) return fault(error.message.split("\n", 1)[0] ?? error.message, error.pos[0]);
   try {
-    return { ok: true, value: new Walk(library).value(document.contents, 0) };
+    return { ok: true, value: new TreeConverter(library).value(document.contents, 0) };
   } catch (cause) {
     if (cause instanceof RangeError) return fault(cause.message, 0);
     throw cause;
@@ -51,7 +51,7 @@ function fault(error: string, index: number): JsonParse {
 }
 
 /** Converts the library's syntax tree to policy values. */
-class Walk {
+class TreeConverter {
   readonly #library: YamlLibrary;
   /**
    * The value and node count of each anchor so far. An alias reuses the value but counts fully toward the node limit.

@@ -6,19 +6,19 @@ import { dependenciesOf } from "@berth/policy";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import { placementKey } from "./placement-key.ts";
 
-type Place = Pick<PromisedGuest, "wishes" | "preferred" | "up" | "after" | "definition">;
-type Places = ReadonlyMap<GuestPromise, Place>;
+type PlacementRules = Pick<PromisedGuest, "wishes" | "preferred" | "up" | "after" | "definition">;
+type RulesByPromise = ReadonlyMap<GuestPromise, PlacementRules>;
 
-const worked = new WeakMap<PolicyInForce["promises"], Places>();
+const cache = new WeakMap<PolicyInForce["promises"], RulesByPromise>();
 
 /**
  * Returns the rules of all guests, including those promised only on other hosts, so that every host makes the same
  * plan.
  */
-export function promisedPlaces({ promises, guarded }: Pick<PolicyInForce, "promises" | "guarded">): Places {
-  const places = worked.get(promises) ?? workOut([...promises, ...guarded]);
-  worked.set(promises, places);
-  return places;
+export function promisedPlacements({ promises, guarded }: Pick<PolicyInForce, "promises" | "guarded">): RulesByPromise {
+  const rules = cache.get(promises) ?? computeRules([...promises, ...guarded]);
+  cache.set(promises, rules);
+  return rules;
 }
 
 /** Whether Berth is to start this guest. Only such guests take part in start ordering. */
@@ -26,23 +26,23 @@ export function isToRun({ kind, state, action }: EnvironmentPromise): boolean {
   return kind === "guest" && (state === "create" || state === "running") && action.policy === "fix";
 }
 
-function workOut(all: readonly EnvironmentPromise[]): Places {
-  const heeded = dependenciesOf(all).filter(({ promise, isCircle }) => !isCircle && isToRun(promise));
-  const byPromise = Map.groupBy(heeded, ({ promise }) => promise);
-  const places = new Map<GuestPromise, Place>();
+function computeRules(all: readonly EnvironmentPromise[]): RulesByPromise {
+  const enforced = dependenciesOf(all).filter(({ promise, isCircle }) => !isCircle && isToRun(promise));
+  const byPromise = Map.groupBy(enforced, ({ promise }) => promise);
+  const rules = new Map<GuestPromise, PlacementRules>();
   for (const promise of all) {
     if (promise.kind !== "guest") continue;
     const after = new Set(byPromise.get(promise)?.flatMap(({ on }) => on.filter(isToRun).map(({ name }) => name)));
-    places.set(promise, {
+    rules.set(promise, {
       ...tagsOf(promise),
       definition: digestOf(promise),
       ...(after.size > 0 && { after: [...after] }),
     });
   }
-  return places;
+  return rules;
 }
 
-function tagsOf({ placement = {}, type }: GuestPromise): Place {
+function tagsOf({ placement = {}, type }: GuestPromise): PlacementRules {
   const { prefer, preferred, up, agentTimeoutSeconds: _, ...rest } = placement;
   const wishes = { ...rest, ...(prefer && { prefer: prefer.map(placementKey) }) };
   return {
@@ -56,6 +56,6 @@ function tagsOf({ placement = {}, type }: GuestPromise): Place {
 /**
  * Hashes a guest's definition. Source positions are excluded, so that moving a promise within its file changes nothing.
  */
-function digestOf({ type, resources: { spec, ...sizes }, interface: card }: GuestPromise): string {
-  return hash("sha256", `${JSON.stringify([type, sizes, card])}${spec?.xml ?? ""}`, "base64").slice(0, 12);
+function digestOf({ type, resources: { spec, ...sizes }, interface: nic }: GuestPromise): string {
+  return hash("sha256", `${JSON.stringify([type, sizes, nic])}${spec?.xml ?? ""}`, "base64").slice(0, 12);
 }

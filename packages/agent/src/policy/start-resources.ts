@@ -8,17 +8,17 @@ import type { StateRecord } from "@berth/p2p/state-record";
 import { canBeBuilt } from "@berth/planner";
 import { classifyDisk, type DiskHost, mayBeAcquired, mayBeVolume } from "@berth/storage";
 import { promisedDefinition } from "./promised-definition.ts";
-import type { GuestMeans } from "./promised-guests.ts";
+import type { StartResources } from "./promised-guests.ts";
 
-export interface MeansContext {
+export interface StartResourcesContext {
   readonly hypervisorUp: boolean;
   /**
    * Whether the hypervisors have been polled in this agent run. Until then their state is unknown and does not make a
    * guest ineligible.
    */
-  readonly looked: boolean;
+  readonly isPolled: boolean;
   readonly domains: ReadonlyMap<string, ObservedDomain>;
-  readonly travelled: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks"> | undefined;
+  readonly recordOf: (guest: string) => Pick<StateRecord, "uuid" | "xml" | "disks"> | undefined;
   readonly identitySeed: string;
   /** Returns the UUID under which a cloud guest is managed. */
   readonly managedUuid: (guest: string) => string;
@@ -29,46 +29,46 @@ export interface MeansContext {
  * Cached identities of a guest's disks, with the recorded XML that they came from and their expiry
  * (`performance.now()`).
  */
-interface NamedDisks {
+interface CachedDiskNames {
   readonly names: readonly string[];
-  readonly travelled: string | undefined;
-  readonly againMs: number;
+  readonly recorded: string | undefined;
+  readonly expiresMs: number;
   /** Set if a disk is a pool volume or a device. */
   readonly volumes: Pick<DiskHost, "resolveVolume" | "volumeGroups"> | undefined;
 }
 
-const namedDisks = new WeakMap<GuestPromise, NamedDisks>();
+const namedDisks = new WeakMap<GuestPromise, CachedDiskNames>();
 
 /** Retry interval for a disk that does not exist yet. It is long because a host has the files of only a few guests. */
-const missingAgainMs = 30_000;
+const missingRetryMs = 30_000;
 
 /** Returns the memory that the promise or its definition specifies, if either does. */
 export function promisedMemoryKib(promise: GuestPromise): number | undefined {
   return promisedDefinition(promise).memoryKib;
 }
 
-export function startResources(promise: GuestPromise, context: MeansContext): GuestMeans {
+export function startResources(promise: GuestPromise, context: StartResourcesContext): StartResources {
   if (isManagedType(promise.type)) {
     return { reachable: true, definable: true, uuid: context.managedUuid(promise.name), memoryKib: 0, disks: [] };
   }
   const known = promisedDefinition(promise);
   const domain = context.domains.get(promise.name);
-  const travelled = context.travelled(promise.name);
+  const recorded = context.recordOf(promise.name);
   const runsHere = domain !== undefined && isActive(domain.state);
   const acquiresDisks =
-    known.disks.some((disk) => disk.exclusive && mayBeAcquired(disk)) || recordsAcquiredDisk(travelled);
+    known.disks.some((disk) => disk.exclusive && mayBeAcquired(disk)) || recordsAcquiredDisk(recorded);
   return {
-    reachable: context.hypervisorUp || !context.looked || runsHere,
+    reachable: context.hypervisorUp || !context.isPolled || runsHere,
     definable:
       known.isStated ||
       canBeBuilt(promise) ||
-      !context.looked ||
+      !context.isPolled ||
       domain?.persistent === true ||
-      travelled !== undefined,
-    uuid: domain?.uuid ?? known.uuid ?? travelled?.uuid ?? guestUuid(promise.name, context.identitySeed),
-    disks: diskNames(promise, travelled?.xml, context.disks),
+      recorded !== undefined,
+    uuid: domain?.uuid ?? known.uuid ?? recorded?.uuid ?? guestUuid(promise.name, context.identitySeed),
+    disks: diskNames(promise, recorded?.xml, context.disks),
     ...(acquiresDisks && { acquiresDisks }),
-    memoryKib: known.memoryKib ?? memoryOf(travelled?.xml) ?? domain?.memoryKib.maximum ?? 0,
+    memoryKib: known.memoryKib ?? memoryOf(recorded?.xml) ?? domain?.memoryKib.maximum ?? 0,
   };
 }
 
@@ -80,23 +80,23 @@ export function recordsAcquiredDisk(record: Pick<StateRecord, "disks"> | undefin
   return record?.disks.some(({ source }) => mayBeAcquired(source)) === true;
 }
 
-function diskNames(promise: GuestPromise, travelled: string | undefined, host: DiskHost): readonly string[] {
+function diskNames(promise: GuestPromise, recorded: string | undefined, host: DiskHost): readonly string[] {
   const before = namedDisks.get(promise);
   const nowMs = performance.now();
   const { resolveVolume, volumeGroups } = host;
   const known = before?.volumes;
   const volumesChanged = known && (known.resolveVolume !== resolveVolume || known.volumeGroups !== volumeGroups);
-  if (before !== undefined && before.travelled === travelled && nowMs < before.againMs && !volumesChanged)
+  if (before !== undefined && before.recorded === recorded && nowMs < before.expiresMs && !volumesChanged)
     return before.names;
   const { isStated, disks: promised } = promisedDefinition(promise);
-  const parse = isStated || travelled === undefined ? undefined : parseXml(travelled);
+  const parse = isStated || recorded === undefined ? undefined : parseXml(recorded);
   const disks = (parse?.ok === true ? guestDisks(parse.root) : promised).filter(({ exclusive }) => exclusive);
   const names = disks.flatMap((disk) => classifyDisk(disk, host).identity ?? []);
   // Add jitter so that the retries do not coincide.
-  const againMs =
-    names.length === disks.length ? Number.POSITIVE_INFINITY : nowMs + missingAgainMs * (1 + Math.random());
+  const expiresMs =
+    names.length === disks.length ? Number.POSITIVE_INFINITY : nowMs + missingRetryMs * (1 + Math.random());
   const volumes = disks.some(mayBeVolume) ? { resolveVolume, volumeGroups } : undefined;
-  namedDisks.set(promise, { names, travelled, againMs, volumes });
+  namedDisks.set(promise, { names, recorded, expiresMs, volumes });
   return names;
 }
 

@@ -2,7 +2,7 @@
  * Reports storage on which a partitioned host can corrupt a guest's disks. Such a host pauses its guests, but its kernel delivers their
  * pending writes whenever the storage is reachable again: only a reset of the host or a fence prevents that.
  */
-import { type GuestDisk, guestDisks, parseXmlWithPlaces, placeInSpec } from "@berth/domain-xml";
+import { type GuestDisk, guestDisks, parseXmlWithOffsets, positionInSpec } from "@berth/domain-xml";
 import type { Diagnostic, EnvironmentPromise, GuestPromise } from "@berth/model";
 import type { AgentConfig } from "@berth/runtime/config/agent-config";
 import { diskFenceFault, diskFenceOf, programFault } from "@berth/runtime/config/disk-fence";
@@ -55,9 +55,9 @@ export function storageFindings(
     ];
     return faults.flatMap((fault) => {
       if (fault === undefined) return [];
-      const placed = parseXmlWithPlaces(spec.xml);
+      const placed = parseXmlWithOffsets(spec.xml);
       const offset = (placed.ok ? guestDisks(placed.root)[fault.index]?.offset : undefined) ?? 0;
-      return [{ ...fault.finding, position: placeInSpec(spec, offset, (file) => sources.get(file)) }];
+      return [{ ...fault.finding, position: positionInSpec(spec, offset, (file) => sources.get(file)) }];
     });
   });
 }

@@ -11,24 +11,24 @@ import type { PolicyLoad, PolicyLoadInit } from "./policy-load-types.ts";
 import type { EvaluationInputs } from "./policy-memo.ts";
 
 /** Time limit for evaluation on the main thread. @default 250 ms: a lease lasts seconds */
-const promptMs = 250;
+const mainThreadMaxMs = 250;
 /** Time limit for evaluation in the worker, including commands. @default 5 minutes */
-const besidesMs = 5 * 60_000;
+const workerMaxMs = 5 * 60_000;
 /** Heap limit of the worker. @default 512 MiB: 10,000 guests take a fifth of it */
-const besidesMib = 512;
+const workerMaxMib = 512;
 
 /** Aborts an evaluation on the main thread so that a worker can redo it. */
-export class TakesLong extends Error {}
+export class EvaluationTooSlow extends Error {}
 
 /** Evaluates with hooks that throw {@link EvaluationTooSlow} before a command runs or when the time limit passes. */
-export function withoutDelay(evaluate: (hooks: EvaluationHooks) => PolicyLoad): PolicyLoad {
+export function evaluateIfFast(evaluate: (hooks: EvaluationHooks) => PolicyLoad): PolicyLoad {
   const began = performance.now();
   return evaluate({
     onProgress: () => {
-      if (performance.now() - began > promptMs) throw new TakesLong();
+      if (performance.now() - began > mainThreadMaxMs) throw new EvaluationTooSlow();
     },
     onCommand: () => {
-      throw new TakesLong();
+      throw new EvaluationTooSlow();
     },
   });
 }
@@ -37,7 +37,7 @@ export function withoutDelay(evaluate: (hooks: EvaluationHooks) => PolicyLoad): 
 export function withoutRiskyMounts(world: PolicyWorld): PolicyWorld {
   const host = diskHost();
   return beforeEachPath(world, (path) => {
-    if (riskyMountOf(path, host) !== undefined) throw new TakesLong();
+    if (riskyMountOf(path, host) !== undefined) throw new EvaluationTooSlow();
   });
 }
 
@@ -47,40 +47,40 @@ export interface ProbeRequest {
   readonly responds: Int32Array;
 }
 
-export interface BesidesRequest {
+export interface WorkerRequest {
   readonly init: PolicyLoadInit;
   readonly facts: HostFacts;
 }
 
-export interface BesidesAnswer {
+export interface WorkerResponse {
   readonly load: PolicyLoad;
   readonly inputs: EvaluationInputs;
 }
 
-export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): Promise<BesidesAnswer> {
-  const request: BesidesRequest = { init, facts };
+export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): Promise<WorkerResponse> {
+  const request: WorkerRequest = { init, facts };
   // The worker's file is next to this one, both in the bundle and in the sources.
   const file = import.meta.url.endsWith(".ts") ? "./policy-thread.ts" : "./policy-thread.mjs";
   // Imported lazily: most policies never need a worker.
   const { Worker } = await import("node:worker_threads");
   const worker = new Worker(new URL(file, import.meta.url), {
     workerData: request,
-    resourceLimits: { maxOldGenerationSizeMb: besidesMib },
+    resourceLimits: { maxOldGenerationSizeMb: workerMaxMib },
   });
-  const { promise, resolve, reject } = Promise.withResolvers<BesidesAnswer | "too-long">();
-  const timer = setTimeout(() => resolve("too-long"), besidesMs);
-  worker.on("message", (message: BesidesAnswer | ProbeRequest) => {
+  const { promise, resolve, reject } = Promise.withResolvers<WorkerResponse | "too-long">();
+  const timer = setTimeout(() => resolve("too-long"), workerMaxMs);
+  worker.on("message", (message: WorkerResponse | ProbeRequest) => {
     if ("load" in message) resolve(message);
-    else answerProbe(message).then((failed) => failed && resolve(failed), reject);
+    else handleProbe(message).then((failed) => failed && resolve(failed), reject);
   });
   worker.once("error", reject);
   try {
-    const answer = await promise;
-    if (answer === "too-long") return stopped(init, `it takes longer than ${besidesMs / 60_000} minutes`);
-    return answer;
+    const response = await promise;
+    if (response === "too-long") return stopped(init, `it takes longer than ${workerMaxMs / 60_000} minutes`);
+    return response;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_WORKER_OUT_OF_MEMORY") throw error;
-    return stopped(init, `it takes more than ${besidesMib} MiB of memory`);
+    return stopped(init, `it takes more than ${workerMaxMib} MiB of memory`);
   } finally {
     clearTimeout(timer);
     await worker.terminate();
@@ -91,7 +91,7 @@ export async function evaluateInWorker(init: PolicyLoadInit, facts: HostFacts): 
  * Probes a path and lets the worker continue. If the path cannot be inspected, returns a failed load instead, because
  * the policy's result would be undefined.
  */
-async function answerProbe({ path, responds }: ProbeRequest): Promise<BesidesAnswer | undefined> {
+async function handleProbe({ path, responds }: ProbeRequest): Promise<WorkerResponse | undefined> {
   const status = await statPath(path);
   if (status.is !== "unknown") {
     Atomics.store(responds, 0, 1);
@@ -108,7 +108,7 @@ async function answerProbe({ path, responds }: ProbeRequest): Promise<BesidesAns
 }
 
 /** Returns the failed load for a worker that had to be terminated. The result stays cached until the policy changes. */
-async function stopped({ files, config }: PolicyLoadInit, why: string): Promise<BesidesAnswer> {
+async function stopped({ files, config }: PolicyLoadInit, why: string): Promise<WorkerResponse> {
   const file = files[0] ?? config.policyPath;
   const load = failedLoad({
     severity: "error",

@@ -23,12 +23,12 @@ export interface StartBasis {
 export function guestRequirements(basis: StartBasis, fit: Pick<HostFit, "requirementsOf">): readonly Requirement[] {
   const { promise, record, ownXml, isWaived } = basis;
   const { spec } = promise.resources;
-  const kept = ownXml ?? record?.xml;
+  const existing = ownXml ?? record?.xml;
   const describes = spec !== undefined || canBeBuilt(promise);
   // A changed policy takes precedence, since it may remove the very requirement that the recorded definition fails.
   const isUnchanged = record?.policy?.stated === statedText(promise) && !isWaived;
-  if (kept !== undefined && (!describes || isUnchanged))
-    return [...fit.requirementsOf(kept), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
+  if (existing !== undefined && (!describes || isUnchanged))
+    return [...fit.requirementsOf(existing), ...(record === undefined || isWaived ? [] : recordedBacking(record))];
   const promised = spec === undefined ? builtRequirements(basis) : fit.requirementsOf(spec.xml);
   const recorded = record?.disks[0]?.source;
   if (recorded === undefined) return promised;

@@ -112,13 +112,13 @@ export class ReadinessCheck {
     const keys = Object.keys(basis) as (keyof StartBasis)[];
     if (known !== undefined && keys.every((key) => known.basis[key] === basis[key])) return known;
     const requirements = guestRequirements(basis, fit);
-    const places = [
+    const paths = [
       ...requirements.flatMap((each) => (each.kind === "path" ? each.path : each.kind === "volume" ? pools : [])),
       ...(basis.record?.disks ?? []).map(({ source }) => (source.type === "volume" ? pools : source.place)),
     ];
-    const slow = places.flatMap((place) => {
-      const mount = place.startsWith("/") ? locatePath(place, host)?.mount : undefined;
-      return place === pools ? pools : mount !== undefined && isRemoteMount(mount) ? mount.point : [];
+    const slow = paths.flatMap((path) => {
+      const mount = path.startsWith("/") ? locatePath(path, host)?.mount : undefined;
+      return path === pools ? pools : mount !== undefined && isRemoteMount(mount) ? mount.point : [];
     });
     const subject = { basis, requirements, waitsFor: [...new Set(slow)].sort().join("\n") };
     this.#subjects.set(basis.promise, subject);

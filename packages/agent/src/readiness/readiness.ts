@@ -33,7 +33,7 @@ export class Readiness implements Service {
   readonly #requested = new Set<GuestId>();
   readonly #checking = new Set<GuestId>();
   /** Guests that could not be checked because the hypervisor did not respond. Their last result stays valid. */
-  readonly #unanswered = new Set<GuestId>();
+  readonly #unchecked = new Set<GuestId>();
   readonly #obstacles = new Map<GuestId, StartObstacle>();
   #storeObstacles: ReadonlyMap<GuestId, StartObstacle> = new Map();
   readonly #changedMs = new Map<GuestId, number>();
@@ -76,7 +76,7 @@ export class Readiness implements Service {
   /** Checks a guest now and publishes the result. Stops waiting if the guest's storage hangs. */
   async refresh(guest: GuestId): Promise<void> {
     if (!this.#guests.has(guest)) return;
-    const checked = this.#check.run([guest], (_, verdicts) => this.#take(verdicts));
+    const checked = this.#check.run([guest], (_, verdicts) => this.#applyVerdicts(verdicts));
     await settledWithin(refreshMs, checked);
   }
 
@@ -145,7 +145,7 @@ export class Readiness implements Service {
       this.request();
     }
     if (isDue("blocked", routineMs(this.#obstacles.size))) this.request(this.#obstacles.keys());
-    if (isDue("urgent", urgentMs)) this.request([...this.#unanswered, ...this.#urgent(bootMs)]);
+    if (isDue("urgent", urgentMs)) this.request([...this.#unchecked, ...this.#urgent(bootMs)]);
   }
 
   stop(): void {
@@ -214,14 +214,14 @@ export class Readiness implements Service {
   #onChecked(guests: readonly GuestId[], verdicts: Verdicts): void {
     for (const guest of guests) {
       this.#checking.delete(guest);
-      if (verdicts.has(guest) || !this.#guests.has(guest)) this.#unanswered.delete(guest);
-      else this.#unanswered.add(guest);
+      if (verdicts.has(guest) || !this.#guests.has(guest)) this.#unchecked.delete(guest);
+      else this.#unchecked.add(guest);
     }
-    this.#take(verdicts);
+    this.#applyVerdicts(verdicts);
     this.request([]);
   }
 
-  #take(verdicts: Verdicts): void {
+  #applyVerdicts(verdicts: Verdicts): void {
     let hasChanged = false;
     for (const [guest, obstacle] of verdicts) {
       if (!this.#guests.has(guest)) continue;

@@ -17,7 +17,7 @@ const lineMax = 600;
 /** Combines everything that keeps a guest from starting on this host into one obstacle with a one-line reason. */
 export function obstacleOf({ guest, record, data, shortfalls }: Findings): StartObstacle | undefined {
   if (data === undefined && shortfalls.length === 0) return undefined;
-  const isNamed = (each: Requirement) => data?.why.includes(`${placeOf(each)} `) === true;
+  const isNamed = (each: Requirement) => data?.why.includes(`${sourceOf(each)} `) === true;
   const others = shortfalls.filter(([requirement]) => !isNamed(requirement)).map(([, { why }]) => why);
   const why = oneLine([...new Set([...(data === undefined ? [] : [data.why]), ...others])]);
   const isUnknown = (data?.isUnknown ?? true) && shortfalls.every(([, each]) => each.isUnknown);
@@ -30,7 +30,7 @@ export function obstacleOf({ guest, record, data, shortfalls }: Findings): Start
   return isCopyable ? { guest, why, kind: "local-data" } : { guest, why };
 }
 
-function placeOf(requirement: Requirement): string | undefined {
+function sourceOf(requirement: Requirement): string | undefined {
   return requirement.kind === "path"
     ? requirement.path
     : requirement.kind === "volume"

@@ -15,7 +15,7 @@ import type { RolloutView } from "@berth/p2p/pushed-policy";
 import type { PassReport } from "../converge/pass-report.ts";
 import type { PolicyInForce } from "../core/policy-in-force.ts";
 import type { NoticeOf } from "../core/service.ts";
-import type { DeadManHeartbeat, DeadManSign } from "../dead-man/dead-man-link.ts";
+import type { DeadManHeartbeat, DeadManLiveness } from "../dead-man/dead-man-link.ts";
 import type { LeaseChannelState } from "./health/lease-channel-monitor.ts";
 import type { PortFault } from "./health/port-monitor.ts";
 
@@ -41,7 +41,7 @@ export interface AgentSnapshot {
   /** The state of fleet-wide policy pushes. Absent from older releases. */
   readonly rollout?: RolloutView;
   /** `sign` is the dead-man's current liveness state, and `heartbeat` the last heartbeat seen. */
-  readonly deadMan: { readonly sign: DeadManSign["kind"]; readonly heartbeat?: DeadManHeartbeat };
+  readonly deadMan: { readonly sign: DeadManLiveness["kind"]; readonly heartbeat?: DeadManHeartbeat };
   /** Conditions that weaken split-brain protection on this host. Empty if the protection is complete. */
   readonly degraded: readonly string[];
   /** Absent from older releases. */

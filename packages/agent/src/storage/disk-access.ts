@@ -66,7 +66,7 @@ export class DiskAccess {
   /** Number of starts and incoming migrations in progress, per guest. */
   readonly #uses = new Map<GuestId, number>();
   /** Per guest: only a poll that began after this time may trigger a release. */
-  readonly #keptUntilMs = new Map<GuestId, number>();
+  readonly #releaseAfterMs = new Map<GuestId, number>();
   readonly #warnings = new Map<GuestId, string>();
   readonly #reviews = new Map<GuestId, { readonly dueMs: number; readonly hadIoError: boolean }>();
   /** The records and promises of active guests whose disks are listed already. */
@@ -134,7 +134,7 @@ export class DiskAccess {
       const others = (this.#uses.get(guest) ?? 1) - 1;
       if (others > 0) this.#uses.set(guest, others);
       else this.#uses.delete(guest);
-      if (this.holds(guest)) this.#keptUntilMs.set(guest, performance.now());
+      if (this.holds(guest)) this.#releaseAfterMs.set(guest, performance.now());
     }
   }
 
@@ -151,7 +151,7 @@ export class DiskAccess {
     for (const guest of this.#acquired.guests) {
       const view = this.#deps.ownership.guest(guest);
       const isInUse = active.has(guest) || this.#uses.has(guest) || view?.arrival !== undefined;
-      if (isInUse || this.#queues.has(guest) || beganMs <= (this.#keptUntilMs.get(guest) ?? -1)) continue;
+      if (isInUse || this.#queues.has(guest) || beganMs <= (this.#releaseAfterMs.get(guest) ?? -1)) continue;
       const releasing = this.#enqueue(guest, () => this.#release(guest));
       if (view?.phase === "stopping") awaited.push(releasing);
     }
@@ -165,7 +165,7 @@ export class DiskAccess {
   async #acquire(disk: GuestDisk, acquisition: Acquisition): Promise<void> {
     const called = new Set<StorageBackend>();
     for (;;) {
-      const { backend, location } = this.#list(acquisition.guest, disk);
+      const { backend, location } = this.#track(acquisition.guest, disk);
       if (backend.acquire === undefined || called.has(backend)) return;
       called.add(backend);
       try {
@@ -177,7 +177,7 @@ export class DiskAccess {
   }
 
   /** Classifies a disk and records it for release. Called before `acquire`, which may fail halfway. */
-  #list(guest: GuestId, disk: GuestDisk): ClassifiedDisk {
+  #track(guest: GuestId, disk: GuestDisk): ClassifiedDisk {
     const classified = this.#table.classify(disk);
     const { backend, location } = classified;
     if (backend.acquire !== undefined)
@@ -195,7 +195,7 @@ export class DiskAccess {
     if (promise === undefined || this.#adopted.has(record ?? promise) || ownership.guest(guest)?.owned !== true) return;
     this.#adopted.add(record ?? promise);
     const disks = record ? acquirableDisks(record.xml) : promisedDefinition(promise).disks.filter(isAcquirable);
-    for (const disk of disks) this.#list(guest, disk);
+    for (const disk of disks) this.#track(guest, disk);
   }
 
   /**
@@ -238,11 +238,11 @@ export class DiskAccess {
     const [failure] = failures.flat();
     if (failure === undefined) {
       this.#warnings.delete(guest);
-      this.#keptUntilMs.delete(guest);
+      this.#releaseAfterMs.delete(guest);
       this.#reviews.delete(guest);
     } else {
       this.#warn(guest, failure);
-      this.#keptUntilMs.set(guest, performance.now() + releaseRetryMs);
+      this.#releaseAfterMs.set(guest, performance.now() + releaseRetryMs);
     }
   }
 

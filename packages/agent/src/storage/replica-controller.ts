@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as delay } from "node:timers/promises";
-import type { GuestId, RecordedReplicas, ReplicaGrounds, Replicas } from "@berth/claims";
+import type { GuestId, RecordedReplicas, ReplicaEvidence, Replicas } from "@berth/claims";
 import { isActive } from "@berth/model";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { ClassifiedDisk } from "@berth/storage";
@@ -31,11 +31,11 @@ interface Dependencies extends ReplicaSources, Pick<HostContext, "eventLog" | "d
  * The response to DRBD's `fence-peer` handler. Only `recorded` lets writes continue; after `pending` the handler
  * retries.
  */
-export type PeerFenceAnswer =
+export type PeerFenceResponse =
   | { readonly kind: "recorded" }
   | { readonly kind: "pending" | "refused"; readonly why: string };
 
-const answerMs = 2_000;
+const responseTimeoutMs = 2_000;
 /** How long a start waits for the voters. */
 const confirmMs = 10_000;
 const pollMs = 10;
@@ -144,20 +144,20 @@ export class ReplicaController implements Service {
    * Handles DRBD's `fence-peer` call: DRBD has lost a resource's peer and is holding back writes or a promotion.
    * Responds within a few seconds.
    */
-  async fencePeer(resource: string): Promise<PeerFenceAnswer> {
+  async fencePeer(resource: string): Promise<PeerFenceResponse> {
     const beganMs = performance.now();
     for (;;) {
-      const answer = await this.#tryFence(resource);
-      if (answer.kind === "refused")
-        this.#report(resource, `${resource} may not continue without its peer: ${answer.why}`);
-      if (answer.kind === "recorded") this.#problems.delete(resource);
+      const response = await this.#tryFence(resource);
+      if (response.kind === "refused")
+        this.#report(resource, `${resource} may not continue without its peer: ${response.why}`);
+      if (response.kind === "recorded") this.#problems.delete(resource);
       const waitedMs = performance.now() - beganMs;
-      if (answer.kind !== "pending" || waitedMs >= answerMs) return answer;
+      if (response.kind !== "pending" || waitedMs >= responseTimeoutMs) return response;
       await delay(pollMs + waitedMs / 10);
     }
   }
 
-  async #tryFence(resource: string): Promise<PeerFenceAnswer> {
+  async #tryFence(resource: string): Promise<PeerFenceResponse> {
     const { ownership, policy, home } = this.#deps;
     const users = this.usersOf(resource);
     const owned = users.filter((guest) => ownership.owns(guest));
@@ -169,7 +169,7 @@ export class ReplicaController implements Service {
         users.length === 0 ? "no guest of the fleet uses it" : `${home.self} does not own ${users.join(", ")}`;
       return { kind: "refused", why };
     }
-    await Promise.all(owned.map((guest) => this.#mark(guest, resource)));
+    await Promise.all(owned.map((guest) => this.#recordAlone(guest, resource)));
     const waiting = owned.find((guest) => !this.#replicas(guest).isConfirmed(resource));
     if (waiting === undefined) return { kind: "recorded" };
     const replicas = this.#replicas(waiting);
@@ -200,7 +200,7 @@ export class ReplicaController implements Service {
     });
   }
 
-  async #mark(guest: GuestId, resource: string): Promise<void> {
+  async #recordAlone(guest: GuestId, resource: string): Promise<void> {
     await this.#deps.recorder
       .amendReplicas(guest, async () => {
         const marked = this.#replicas(guest).mark(resource, this.#grounds(guest));
@@ -273,7 +273,7 @@ export class ReplicaController implements Service {
   async #observe(
     guest: GuestId,
     disks: readonly ClassifiedDisk[],
-    groundsOf: (replicas: Replicas, pair: ReplicaPair) => ReplicaGrounds,
+    groundsOf: (replicas: Replicas, pair: ReplicaPair) => ReplicaEvidence,
   ): Promise<ReplicaPairs> {
     const { recorder, replicaReader } = this.#deps;
     let pairs: ReplicaPairs = new Map();
@@ -288,7 +288,7 @@ export class ReplicaController implements Service {
     return pairs;
   }
 
-  #grounds(guest: GuestId): ReplicaGrounds {
+  #grounds(guest: GuestId): ReplicaEvidence {
     const { domains, ownership } = this.#deps;
     const isRunning =
       isActive(domains.byName.get(guest)?.state ?? "shutoff") && ownership.guest(guest)?.hasStaleCopy !== true;

@@ -62,11 +62,11 @@ export class StoreProber implements Service {
   /** The stores that each peer has lost. */
   readonly #lostBy = new Map<HostId, ReadonlySet<string>>();
   #isStale = true;
-  #surveyed = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
+  #lastScan = { atMs: 0, devicesMs: 0, mounts: "", resolveVolume: undefined as unknown };
   #lostGuests: NoticeOf<"stores">["guests"] = [];
   #obstacles = "[]";
   #hadUsers = false;
-  #hasNews = false;
+  #hasChanges = false;
   #hasPublished = false;
   #severs: boolean | "asked" | undefined;
   #isStopped = false;
@@ -103,10 +103,10 @@ export class StoreProber implements Service {
   tick(): void {
     const { bootMs } = this.#deps.clock.now();
     if (!this.#deps.home.hypervisor || this.#isStopped) return;
-    if (this.#isStale || (this.#guests.size > 0 && bootMs - this.#surveyed.atMs >= this.#periodMs))
-      this.#survey(bootMs);
+    if (this.#isStale || (this.#guests.size > 0 && bootMs - this.#lastScan.atMs >= this.#periodMs))
+      this.#locateDisks(bootMs);
     for (const probed of this.#stores.values()) if (this.#isDue(probed, bootMs)) void this.#probe(probed, bootMs);
-    if (this.#hasNews || this.#hadUsers || this.#failing().length > 0) this.#report();
+    if (this.#hasChanges || this.#hadUsers || this.#failing().length > 0) this.#report();
   }
 
   stop(): void {
@@ -136,7 +136,7 @@ export class StoreProber implements Service {
   /**
    * Rebuilds the list of guests and stores. A guest's disks are located again only if one of their inputs has changed.
    */
-  #survey(nowMs: number): void {
+  #locateDisks(nowMs: number): void {
     const { policy, startCheck, home, agent } = this.#deps;
     const bases = [...policy.guests.values()].flatMap(({ guest, classMatch, wanted }): StoreBasis[] => {
       const [promise, runsHere] = [policy.promises.get(guest), this.#runsHere(guest)];
@@ -154,8 +154,8 @@ export class StoreProber implements Service {
       for (const basis of bases) {
         const known = before.get(basis.promise.name);
         const isSame = (Object.keys(basis) as (keyof StoreBasis)[]).every((key) => known?.basis[key] === basis[key]);
-        const stands = known && isSame && !changed.all && !(changed.devices && known.disks.some((d) => d.isDevice));
-        const disks = stands ? known.disks : storedDisks(basis, host, known?.disks ?? []);
+        const isValid = known && isSame && !changed.all && !(changed.devices && known.disks.some((d) => d.isDevice));
+        const disks = isValid ? known.disks : storedDisks(basis, host, known?.disks ?? []);
         if (disks.length > 0) this.#guests.set(basis.promise.name, { basis, disks });
       }
     }
@@ -164,12 +164,12 @@ export class StoreProber implements Service {
 
   #changesSince(host: DiskHost, nowMs: number): { readonly all: boolean; readonly devices: boolean } {
     const [last, mounts, { resolveVolume }] = [
-      this.#surveyed,
+      this.#lastScan,
       host.mounts.map(({ id, point }) => id + point).join(),
       host,
     ];
     const devices = nowMs - last.devicesMs >= devicesMs;
-    this.#surveyed = { atMs: nowMs, devicesMs: devices ? nowMs : last.devicesMs, mounts, resolveVolume };
+    this.#lastScan = { atMs: nowMs, devicesMs: devices ? nowMs : last.devicesMs, mounts, resolveVolume };
     return { all: mounts !== last.mounts || resolveVolume !== last.resolveVolume, devices };
   }
 
@@ -186,7 +186,7 @@ export class StoreProber implements Service {
         probed.guests.push(guest);
         this.#stores.set(store.name, probed);
       }
-    this.#hasNews ||= [...before.keys()].some((name) => !this.#stores.has(name));
+    this.#hasChanges ||= [...before.keys()].some((name) => !this.#stores.has(name));
   }
 
   #isDue({ store, guests, history, beganMs, isBusy }: Probed, nowMs: number): boolean {
@@ -207,13 +207,13 @@ export class StoreProber implements Service {
       .probe(storageHost, this.#periodMs)
       .catch((error) => ({ is: "unknown", why: reasonOf(error) }) as const);
     probed.isBusy = false;
-    const isNews =
+    const isChanged =
       result.is !== probed.history.result?.is || isFailing(result) || this.#isLostByPeer(probed.store.name);
     probed.history.add(
       "why" in result ? { is: result.is, why: result.why.slice(0, textMax) } : result,
       clock.now().bootMs,
     );
-    if (isNews && !this.#isStopped) this.#report(true);
+    if (isChanged && !this.#isStopped) this.#report(true);
   }
 
   #failing(): Probed[] {
@@ -238,7 +238,7 @@ export class StoreProber implements Service {
     const { protocol, home, ownership, events } = this.#deps;
     const failing = this.#failing();
     const users = [...new Set(failing.flatMap(({ guests }) => guests))].filter((guest) => this.#runsHere(guest));
-    this.#hasNews = false;
+    this.#hasChanges = false;
     this.#hadUsers = users.length > 0;
     protocol.handle({ kind: "stores", host: home.self, stores: this.#ownReports(), users: users.map(this.#userOf) });
     this.#lostGuests = users.slice(0, listedMax).flatMap((guest) => {

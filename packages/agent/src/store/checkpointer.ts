@@ -17,9 +17,9 @@ export const levelMemory = { cacheSize: 64 * 1024, writeBufferSize: 1024 * 1024 
 /**
  * Free space needed to rebuild LevelDB, in addition to four times the data size. @default 4 MiB, for its log and tables
  */
-const roomLeast = 4_194_304;
+const freeBytesMin = 4_194_304;
 
-export interface LevelKeeperDependencies {
+export interface CheckpointerDependencies {
   readonly folder: string;
   /** Undefined if the disk is too full to open LevelDB. */
   readonly level: Pick<Level<string, string>, "batch" | "close"> | undefined;
@@ -28,12 +28,12 @@ export interface LevelKeeperDependencies {
 
 export class Checkpointer {
   readonly #directory: string;
-  readonly #spare: LevelKeeperDependencies["spare"];
-  #level: LevelKeeperDependencies["level"];
+  readonly #spare: CheckpointerDependencies["spare"];
+  #level: CheckpointerDependencies["level"];
   /** Whether the spare files hold the authoritative state. */
   #isSaved = false;
 
-  constructor({ folder, level, spare }: LevelKeeperDependencies) {
+  constructor({ folder, level, spare }: CheckpointerDependencies) {
     this.#directory = folder;
     this.#level = level;
     this.#spare = spare;
@@ -43,9 +43,9 @@ export class Checkpointer {
    * Writes the changes durably. LevelDB and file system errors propagate, except that a full disk falls back to the
    * spare files.
    */
-  async take(changes: readonly EntryChange[], contents: StoreContents): Promise<void> {
+  async checkpoint(changes: readonly EntryChange[], contents: StoreContents): Promise<void> {
     if (this.#level === undefined) {
-      if (!(await this.#makesLevelAnew(contents))) await this.#save(contents);
+      if (!(await this.#tryRebuildLevel(contents))) await this.#save(contents);
       return;
     }
     try {
@@ -59,11 +59,11 @@ export class Checkpointer {
       await level.close().catch(() => {});
       return;
     }
-    await this.keepRoom(contents);
+    await this.reserveSpace(contents);
   }
 
   /** Grows the spare files to hold all records, as far as the disk has space. */
-  async keepRoom({ bytes }: StoreContents): Promise<void> {
+  async reserveSpace({ bytes }: StoreContents): Promise<void> {
     await this.#spare.keepRoom(bytes);
   }
 
@@ -78,9 +78,9 @@ export class Checkpointer {
   }
 
   /** Rebuilds LevelDB from the current contents. Returns false if there is not enough free space yet. */
-  async #makesLevelAnew(contents: StoreContents): Promise<boolean> {
+  async #tryRebuildLevel(contents: StoreContents): Promise<boolean> {
     const { bavail, bsize } = await statfs(this.#directory).catch(() => statfs(`${this.#directory}/..`));
-    if (bavail * bsize < roomLeast + 4 * contents.bytes) return false;
+    if (bavail * bsize < freeBytesMin + 4 * contents.bytes) return false;
     if (!this.#isSaved) await this.#save(contents);
     await rm(this.#directory, { recursive: true, force: true });
     const level = new Level<string, string>(this.#directory, { compression: false, ...levelMemory });

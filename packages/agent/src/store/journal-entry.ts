@@ -10,14 +10,14 @@ import type { EntryChange } from "./store-contents.ts";
  */
 export const pageBytes = 4096;
 
-export interface JournalEntry {
+export interface LogEntry {
   readonly commit: number;
   /** Absent if the commit was too big for the write-ahead log and went directly to LevelDB. */
   readonly changes?: readonly EntryChange[];
 }
 
 /** Encodes an entry. The checksum covers `diskId`, so entries from another store are invalid. */
-export function encodeEntry(entry: JournalEntry, diskId: string): Buffer {
+export function encodeEntry(entry: LogEntry, diskId: string): Buffer {
   return Buffer.from(`${checksummedLine(JSON.stringify(entry), diskId)}\n`);
 }
 
@@ -29,8 +29,8 @@ export function pagesOf(bytes: number): number {
 export function readEntries(
   file: Buffer,
   diskId: string,
-): readonly { readonly page: number; readonly entry: JournalEntry }[] {
-  const found: { readonly page: number; readonly entry: JournalEntry }[] = [];
+): readonly { readonly page: number; readonly entry: LogEntry }[] {
+  const found: { readonly page: number; readonly entry: LogEntry }[] = [];
   for (let page = 0; page * pageBytes < file.length; ) {
     const end = file.indexOf("\n", page * pageBytes);
     const text = end < 0 ? undefined : readChecksummedLine(file.toString("utf8", page * pageBytes, end), diskId);
@@ -38,7 +38,7 @@ export function readEntries(
       page += 1;
       continue;
     }
-    found.push({ page, entry: JSON.parse(text) as JournalEntry });
+    found.push({ page, entry: JSON.parse(text) as LogEntry });
     page += pagesOf(end + 1 - page * pageBytes);
   }
   return found;

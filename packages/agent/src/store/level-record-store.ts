@@ -6,7 +6,7 @@ import type { RecordStore } from "./record-store.ts";
 import type { EntryChange, StoreContents } from "./store-contents.ts";
 import { WriteAheadLog } from "./write-ahead-log.ts";
 
-interface Waiting {
+interface PendingPut {
   readonly batch: readonly DurableRecord[];
   readonly resolve: () => void;
   readonly reject: (error: AgentError) => void;
@@ -30,12 +30,12 @@ export class LevelRecordStore implements RecordStore {
   readonly diskId: string;
   readonly founded: boolean;
   readonly #deps: StoreDependencies;
-  #waiting: Waiting[] = [];
+  #waiting: PendingPut[] = [];
   #writing: Promise<void> | undefined;
   /** The latest change per key that is in the write-ahead log but not yet in LevelDB. */
-  #unsettled = new Map<string, EntryChange>();
-  #settling: Promise<void> = Promise.resolve();
-  #refusal: AgentError | undefined;
+  #uncheckpointed = new Map<string, EntryChange>();
+  #checkpointing: Promise<void> = Promise.resolve();
+  #failure: AgentError | undefined;
   #commitDone: number;
 
   constructor(deps: StoreDependencies) {
@@ -50,12 +50,12 @@ export class LevelRecordStore implements RecordStore {
   }
 
   load(): readonly DurableRecord[] {
-    if (this.#refusal !== undefined) throw this.#refusal;
+    if (this.#failure !== undefined) throw this.#failure;
     return this.#deps.contents.records();
   }
 
   put(batch: readonly DurableRecord[]): Promise<void> {
-    if (this.#refusal !== undefined) return Promise.reject(this.#refusal);
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (batch.length === 0) return this.#writing ?? Promise.resolve();
     return new Promise((resolve, reject) => {
       this.#waiting.push({ batch, resolve, reject });
@@ -65,16 +65,16 @@ export class LevelRecordStore implements RecordStore {
 
   async close(): Promise<void> {
     await this.#writing;
-    if (this.#refusal?.code === "STORE_CLOSED") return;
-    const isSound = this.#refusal === undefined;
-    this.#refusal = new AgentError("STORE_CLOSED", `the store ${this.#deps.path} is closed`);
-    const isTaken = await this.#settling.then(
+    if (this.#failure?.code === "STORE_CLOSED") return;
+    const isHealthy = this.#failure === undefined;
+    this.#failure = new AgentError("STORE_CLOSED", `the store ${this.#deps.path} is closed`);
+    const isCheckpointed = await this.#checkpointing.then(
       () => true,
       () => false,
     );
     // Changes that are not checkpointed now are replayed at the next open. Skip this checkpoint if the previous one
     // failed: a head without the records that it counts is corruption.
-    if (isSound && isTaken && this.#unsettled.size > 0) await this.#settle().catch(() => {});
+    if (isHealthy && isCheckpointed && this.#uncheckpointed.size > 0) await this.#checkpoint().catch(() => {});
     await this.#deps.journal.close();
     await this.#deps.level.close();
     this.#deps.lock.release();
@@ -98,18 +98,18 @@ export class LevelRecordStore implements RecordStore {
   async #commit(batch: readonly DurableRecord[]): Promise<void> {
     const { journal, contents } = this.#deps;
     const changes = contents.apply(batch);
-    for (const change of changes) this.#unsettled.set(change.key, change);
+    for (const change of changes) this.#uncheckpointed.set(change.key, change);
     const entry = journal.encode({ commit: contents.commit, changes });
     if (!WriteAheadLog.isSmall(entry.length)) {
       await this.#commitToLevel();
       return;
     }
-    if (!journal.hasRoom(entry.length)) {
+    if (!journal.hasSpace(entry.length)) {
       // The other half may be overwritten only after its checkpoint has completed.
-      await this.#settling;
-      journal.turn();
-      this.#settling = this.#settle();
-      this.#settling.catch((cause: unknown) => this.#fail([], cause));
+      await this.#checkpointing;
+      journal.switchHalf();
+      this.#checkpointing = this.#checkpoint();
+      this.#checkpointing.catch((cause: unknown) => this.#fail([], cause));
     }
     await journal.append(entry);
   }
@@ -119,10 +119,10 @@ export class LevelRecordStore implements RecordStore {
    */
   async #commitToLevel(): Promise<void> {
     const { journal, contents } = this.#deps;
-    await this.#settling;
-    await this.#settle();
+    await this.#checkpointing;
+    await this.#checkpoint();
     const entry = journal.encode({ commit: contents.commit });
-    if (!journal.hasRoom(entry.length)) journal.turn();
+    if (!journal.hasSpace(entry.length)) journal.switchHalf();
     await journal.append(entry);
   }
 
@@ -130,19 +130,19 @@ export class LevelRecordStore implements RecordStore {
    * Writes all pending changes to LevelDB. LevelDB may get at most one commit ahead of the log. That commit is
    * unacknowledged, and complete if found after a crash.
    */
-  async #settle(): Promise<void> {
+  async #checkpoint(): Promise<void> {
     const { level, contents } = this.#deps;
-    const changes = [...this.#unsettled.values()];
-    this.#unsettled = new Map();
-    await level.take(changes, contents);
+    const changes = [...this.#uncheckpointed.values()];
+    this.#uncheckpointed = new Map();
+    await level.checkpoint(changes, contents);
   }
 
-  #fail(group: readonly Waiting[], cause: unknown): void {
+  #fail(group: readonly PendingPut[], cause: unknown): void {
     const { path } = this.#deps;
     const message = `${path}: a write may not have reached the disk: ${reasonOf(cause)}`;
     const remedy = "repair the disk or free space on it, then restart the agent: no acknowledged record is lost";
-    const failure = this.#refusal ?? new AgentError("STORE_WRITE_FAILED", message, { cause, remedy });
-    this.#refusal = failure;
+    const failure = this.#failure ?? new AgentError("STORE_WRITE_FAILED", message, { cause, remedy });
+    this.#failure = failure;
     for (const { reject } of [...group, ...this.#waiting]) reject(failure);
     this.#waiting = [];
   }

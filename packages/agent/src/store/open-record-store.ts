@@ -9,10 +9,10 @@ import type { RecordStore } from "./record-store.ts";
 import { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, type StoreContents, storeSchema } from "./store-contents.ts";
 import { corrupt, locked, unavailable } from "./store-failures.ts";
-import { foundStore, storePaths } from "./store-founding.ts";
+import { createStore, storePaths } from "./store-founding.ts";
 import { readMarker, type StoreMarker } from "./store-marker.ts";
 import { levelContents, savedContents } from "./stored-contents.ts";
-import { type JournalReading, WriteAheadLog } from "./write-ahead-log.ts";
+import { type LogReading, WriteAheadLog } from "./write-ahead-log.ts";
 
 /** How long to wait for another process to close the store. @default 2 s: enough for an overlapping restart */
 const lockWaitMs = 2_000;
@@ -36,10 +36,10 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
   const opened: { close(): Promise<void> }[] = [];
   try {
     const founded = !existsSync(path);
-    if (founded) await foundStore(path);
+    if (founded) await createStore(path);
     const marker = await markerOf(path);
-    const journal = await openJournal(path, marker);
-    opened.push(journal);
+    const log = await openLog(path, marker);
+    opened.push(log);
     const { level: directory, spares } = storePaths(path);
     const spare = await SpareFiles.open(spares, marker.diskId);
     opened.push(spare);
@@ -48,14 +48,14 @@ export async function openRecordStore(path: string, options: StoreOpening = {}):
       saved === undefined
         ? await levelContents(path, marker, options.scratch ?? "/dev/shm")
         : savedContents(path, saved, marker);
-    const keeper = new Checkpointer({ folder: directory, level, spare });
-    opened.splice(1, 1, keeper);
-    const replay = replayOf(contents, await journal.read());
+    const checkpointer = new Checkpointer({ folder: directory, level, spare });
+    opened.splice(1, 1, checkpointer);
+    const replay = replayOf(contents, await log.read());
     if (replay.kind === "damaged") throw corrupt(path, replay.why);
     // Checkpoint before any append: the half of the log that is written next may hold changes that LevelDB lacks.
-    if (replay.changes.size > 0 || level === undefined) await keeper.take([...replay.changes.values()], contents);
-    await keeper.keepRoom(contents);
-    return new LevelRecordStore({ path, level: keeper, journal, contents, lock, founded });
+    if (replay.changes.size > 0 || level === undefined) await checkpointer.checkpoint([...replay.changes.values()], contents);
+    await checkpointer.reserveSpace(contents);
+    return new LevelRecordStore({ path, level: checkpointer, journal: log, contents, lock, founded });
   } catch (error) {
     for (const part of opened) await part.close().catch(() => {});
     lock.release();
@@ -87,7 +87,7 @@ async function markerOf(path: string): Promise<StoreMarker> {
   });
 }
 
-async function openJournal(path: string, marker: StoreMarker): Promise<WriteAheadLog> {
+async function openLog(path: string, marker: StoreMarker): Promise<WriteAheadLog> {
   return await WriteAheadLog.open(storePaths(path).journals, marker.diskId).catch((error: NodeJS.ErrnoException) => {
     throw error.code === "ENOENT" ? corrupt(path, `${error.path} is missing`) : error;
   });
@@ -98,7 +98,7 @@ type Replay =
   | { readonly kind: "damaged"; readonly why: string };
 
 /** Replays the write-ahead log onto the contents, and returns the changes that LevelDB lacks. */
-function replayOf(contents: StoreContents, reading: JournalReading): Replay {
+function replayOf(contents: StoreContents, reading: LogReading): Replay {
   if (reading.kind === "damaged") return reading;
   const { entries, last } = reading;
   const changes = new Map<string, EntryChange>();

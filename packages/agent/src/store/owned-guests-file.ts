@@ -37,7 +37,7 @@ export function withOwnedGuestsFile(store: RecordStore, path: string): RecordSto
     close: () => store.close(),
     async put(batch) {
       await store.put(batch);
-      if (takeChanges(owned, batch)) writeList(path, owned, "STORE_WRITE_FAILED");
+      if (applyChanges(owned, batch)) writeList(path, owned, "STORE_WRITE_FAILED");
     },
   };
 }
@@ -46,7 +46,7 @@ function ownedGuest(record: DurableRecord): GuestId[] {
   return record.kind === "owned" && record.value !== null ? [record.guest] : [];
 }
 
-function takeChanges(owned: Set<GuestId>, batch: readonly DurableRecord[]): boolean {
+function applyChanges(owned: Set<GuestId>, batch: readonly DurableRecord[]): boolean {
   let changed = false;
   for (const record of batch) {
     if (record.kind !== "owned" || owned.has(record.guest) === (record.value !== null)) continue;

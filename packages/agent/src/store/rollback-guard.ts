@@ -22,12 +22,12 @@ const verdictFile = "set-back";
  */
 export function refuseRollback(store: RecordStore, path: string, runDir: string): RecordStore {
   const verdict = readOrUndefined(join(path, verdictFile));
-  if (verdict !== undefined) throw setBack(path, verdict);
-  const mark = join(runDir, `commit-${store.diskId}`);
-  const reached = Number(readOrUndefined(mark) ?? 0);
-  if (reached > store.commit) throw condemnStore(path, `it is at commit ${store.commit}, and was at ${reached}`);
+  if (verdict !== undefined) throw rollbackError(path, verdict);
+  const commitFile = join(runDir, `commit-${store.diskId}`);
+  const reached = Number(readOrUndefined(commitFile) ?? 0);
+  if (reached > store.commit) throw markRolledBack(path, `it is at commit ${store.commit}, and was at ${reached}`);
   refuseNewFiles(path);
-  const remember = () => ifPossible(() => writeFileSync(mark, String(store.commit)));
+  const remember = () => ifPossible(() => writeFileSync(commitFile, String(store.commit)));
   remember();
   return {
     diskId: store.diskId,
@@ -49,9 +49,9 @@ export function refuseRollback(store: RecordStore, path: string, runDir: string)
  * Marks the store as rolled back, so that no later agent opens it.
  * @returns the STORE_SET_BACK error for the current agent
  */
-export function condemnStore(path: string, why: string): AgentError {
+export function markRolledBack(path: string, why: string): AgentError {
   ifPossible(() => writeFileAtomically(join(path, verdictFile), why));
-  return setBack(path, why);
+  return rollbackError(path, why);
 }
 
 /**
@@ -59,17 +59,17 @@ export function condemnStore(path: string, why: string): AgentError {
  * place, so its creation time changes only in a copy.
  */
 function refuseNewFiles(path: string): void {
-  const born = birthOf(storePaths(path).journals[0] ?? "");
-  if (born === undefined) return;
+  const createdAt = creationTimeOf(storePaths(path).journals[0] ?? "");
+  if (createdAt === undefined) return;
   const file = join(path, birthFile);
   const known = readOrUndefined(file);
-  if (known === undefined) ifPossible(() => writeFileAtomically(file, born));
-  else if (known !== born) {
+  if (known === undefined) ifPossible(() => writeFileAtomically(file, createdAt));
+  else if (known !== createdAt) {
     throw new AgentError(
       "STORE_SET_BACK",
       `the store ${path} is a copy of a store that was in use, and was not opened`,
       {
-        remedy: `if it is from a backup: ${beginAnew(path)}. If it was moved here after a crash and no agent has run since: remove ${file}`,
+        remedy: `if it is from a backup: ${resetAdvice(path)}. If it was moved here after a crash and no agent has run since: remove ${file}`,
       },
     );
   }
@@ -79,18 +79,18 @@ function refuseNewFiles(path: string): void {
  * Returns a file's creation time, or undefined if the file system has none or statx(2) is refused. In the latter case
  * Node substitutes the change time, which shows as a creation time for /proc.
  */
-function birthOf(file: string): string | undefined {
+function creationTimeOf(file: string): string | undefined {
   const { birthtimeNs } = statSync(file, { bigint: true });
   return birthtimeNs > 0n && statSync("/proc").birthtimeMs === 0 ? String(birthtimeNs) : undefined;
 }
 
-function setBack(path: string, why: string): AgentError {
+function rollbackError(path: string, why: string): AgentError {
   return new AgentError("STORE_SET_BACK", `the store ${path} was rolled back and was not opened: ${why}`, {
-    remedy: beginAnew(path),
+    remedy: resetAdvice(path),
   });
 }
 
-function beginAnew(path: string): string {
+function resetAdvice(path: string): string {
   return `move ${path} away; this host then starts with an empty store, and the fleet gives it a new vote`;
 }
 

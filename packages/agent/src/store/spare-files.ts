@@ -12,7 +12,7 @@ import { isNoSpace } from "@berth/runtime/state/no-space";
 import { writeAll } from "./write-ahead-log.ts";
 
 /** Minimum size of a file. @default 512 KiB: a few thousand records */
-const bytesLeast = 524_288;
+const bytesMin = 524_288;
 /** Size of the first page. The snapshot starts in it, so zeroing it invalidates the snapshot. */
 const firstPage = 4_096;
 
@@ -26,7 +26,7 @@ export interface SavedRecords {
 export class SpareFiles {
   readonly #files: readonly FileHandle[];
   readonly #diskId: string;
-  #turn = 0;
+  #nextIndex = 0;
 
   private constructor(files: readonly FileHandle[], diskId: string) {
     this.#files = files;
@@ -48,11 +48,11 @@ export class SpareFiles {
   /** Returns the newest snapshot that has not been cleared. */
   async read(): Promise<SavedRecords | undefined> {
     let newest: SavedRecords | undefined;
-    for (const [turn, file] of this.#files.entries()) {
+    for (const [index, file] of this.#files.entries()) {
       const saved = await this.#readFile(file);
       if (saved === undefined || saved.commit < (newest?.commit ?? 0)) continue;
       newest = saved;
-      this.#turn = 1 - turn;
+      this.#nextIndex = 1 - index;
     }
     return newest;
   }
@@ -62,7 +62,7 @@ export class SpareFiles {
    */
   async keepRoom(bytes: number): Promise<void> {
     // Double the size, because quotes are escaped inside JSON strings.
-    const wanted = Math.max(bytesLeast, Math.ceil((bytes * 2) / bytesLeast) * bytesLeast);
+    const wanted = Math.max(bytesMin, Math.ceil((bytes * 2) / bytesMin) * bytesMin);
     for (const file of this.#files) {
       const { size } = await file.stat();
       if (size >= wanted) continue;
@@ -78,12 +78,12 @@ export class SpareFiles {
 
   /** Writes a snapshot durably. File system errors propagate. @throws AgentError STORE_WRITE_FAILED */
   async save(saved: SavedRecords): Promise<void> {
-    const file = this.#files[this.#turn];
+    const file = this.#files[this.#nextIndex];
     const bytes = Buffer.from(`${checksummedLine(JSON.stringify(saved), this.#diskId)}\n`);
     if (file === undefined) throw new AgentError("STORE_WRITE_FAILED", "the store has no spare files");
     await writeAll(file, bytes, 0);
     await file.sync();
-    this.#turn = 1 - this.#turn;
+    this.#nextIndex = 1 - this.#nextIndex;
   }
 
   /**
@@ -91,7 +91,7 @@ export class SpareFiles {
    * older one.
    */
   async clear(): Promise<void> {
-    const oldestFirst = this.#turn === 0 ? this.#files : this.#files.toReversed();
+    const oldestFirst = this.#nextIndex === 0 ? this.#files : this.#files.toReversed();
     for (const file of oldestFirst) {
       await writeAll(file, Buffer.alloc(firstPage), 0);
       await file.sync();

@@ -33,7 +33,7 @@ export type EntryChange =
   | { readonly type: "put"; readonly key: string; readonly value: string }
   | { readonly type: "del"; readonly key: string };
 
-interface Held {
+interface StoredEntry {
   readonly record: DurableRecord;
   readonly hash: bigint;
   /** Number of the commit that wrote the record. */
@@ -44,7 +44,7 @@ interface Held {
 /** The records of an open store and their digest. Ahead of the disk by the commit in progress. */
 export class StoreContents {
   readonly diskId: string;
-  #held = new Map<string, Held>();
+  #entries = new Map<string, StoredEntry>();
   #digest = 0n;
   #bytes = 0;
   #commit: number;
@@ -63,16 +63,16 @@ export class StoreContents {
   }
 
   records(): readonly DurableRecord[] {
-    return [...this.#held.values()].map(({ record }) => record);
+    return [...this.#entries.values()].map(({ record }) => record);
   }
 
   entries(): readonly (readonly [key: string, value: string])[] {
-    return [...this.#held].map(([key, { record, commit }]) => [key, textOf(key, commit, record)]);
+    return [...this.#entries].map(([key, { record, commit }]) => [key, textOf(key, commit, record)]);
   }
 
   head(): StoreHead {
     const digest = this.#digest.toString(16).padStart(32, "0");
-    return { schema: storeSchema, diskId: this.diskId, commit: this.#commit, records: this.#held.size, digest };
+    return { schema: storeSchema, diskId: this.diskId, commit: this.#commit, records: this.#entries.size, digest };
   }
 
   /** Applies the next commit and returns its changes. If a key occurs twice, its last record wins. */
@@ -86,7 +86,7 @@ export class StoreContents {
         changes.push({ type: "del", key });
       } else {
         const value = textOf(key, this.#commit, record);
-        this.#hold(key, value, { record, commit: this.#commit });
+        this.#set(key, value, { record, commit: this.#commit });
         changes.push({ type: "put", key, value });
       }
     }
@@ -110,25 +110,25 @@ export class StoreContents {
     if (text === undefined) return `the record ${JSON.stringify(key)} is damaged: its checksum does not match`;
     const space = text.indexOf(" ");
     const record = JSON.parse(text.slice(space + 1)) as DurableRecord;
-    this.#hold(key, value, { record, commit: Number(text.slice(0, space)) });
+    this.#set(key, value, { record, commit: Number(text.slice(0, space)) });
     return undefined;
   }
 
-  #hold(key: string, value: string, what: Pick<Held, "record" | "commit">): void {
+  #set(key: string, value: string, what: Pick<StoredEntry, "record" | "commit">): void {
     this.#forget(key);
     const hash = hashOf(key, value);
     const bytes = key.length + value.length;
-    this.#held.set(key, { ...what, hash, bytes });
+    this.#entries.set(key, { ...what, hash, bytes });
     this.#digest ^= hash;
     this.#bytes += bytes;
   }
 
   #forget(key: string): void {
-    const held = this.#held.get(key);
+    const held = this.#entries.get(key);
     if (held === undefined) return;
     this.#digest ^= held.hash;
     this.#bytes -= held.bytes;
-    this.#held.delete(key);
+    this.#entries.delete(key);
   }
 }
 

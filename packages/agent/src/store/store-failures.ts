@@ -3,7 +3,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 /**
  * Matches the strerror(3) messages for a disk that is unusable for now. Any other LevelDB error counts as corruption.
  */
-const unusableWords =
+const unusablePattern =
   /no space left|quota exceeded|permission denied|read-only file system|too many open files|cannot allocate memory|input\/output error/i;
 
 export function levelFailure(path: string, error: unknown): AgentError {
@@ -11,7 +11,7 @@ export function levelFailure(path: string, error: unknown): AgentError {
   const code = (cause as { code?: unknown }).code;
   if (code === "LEVEL_LOCKED") return locked(path, error);
   const text = reasonOf(cause);
-  return unusableWords.test(text) ? unavailable(path, cause) : corrupt(path, `LevelDB: ${text}`, error);
+  return unusablePattern.test(text) ? unavailable(path, cause) : corrupt(path, `LevelDB: ${text}`, error);
 }
 
 export function corrupt(path: string, why: string, cause?: unknown): AgentError {

@@ -26,7 +26,7 @@ export function storePaths(path: string): {
  * Creates an empty store with a new disk ID. The store is built in a temporary directory and renamed, so that a crash
  * leaves no partial store. The caller holds the store's lock. LevelDB and file system errors propagate.
  */
-export async function foundStore(path: string): Promise<void> {
+export async function createStore(path: string): Promise<void> {
   const draft = `${path}.founding`;
   await rm(draft, { recursive: true, force: true });
   await mkdir(draft, { mode: 0o700 });
@@ -37,7 +37,7 @@ export async function foundStore(path: string): Promise<void> {
   const head = new StoreContents({ diskId, commit: 0 }).head();
   await level.put(headKey, encodeHead(head), { sync: true });
   await level.close();
-  await WriteAheadLog.found(paths.journals);
+  await WriteAheadLog.create(paths.journals);
   await writeMarker(paths.marker, { schema: storeSchema, diskId });
   await syncDirectory(draft);
   await rename(draft, path);

@@ -100,8 +100,8 @@ async function readContents(path: string, level: Level<string, string>, marker: 
   return contents;
 }
 
-function differenceOf(said: StoreHead, found: StoreHead): string | undefined {
-  if (said.records !== found.records) return `${said.records} records were written, but only ${found.records} remain`;
-  if (said.digest !== found.digest) return "a record is older than the last one written under its key";
+function differenceOf(expected: StoreHead, found: StoreHead): string | undefined {
+  if (expected.records !== found.records) return `${expected.records} records were written, but only ${found.records} remain`;
+  if (expected.digest !== found.digest) return "a record is older than the last one written under its key";
   return undefined;
 }

@@ -11,7 +11,7 @@
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { encodeEntry, type JournalEntry, pageBytes, pagesOf, readEntries } from "./journal-entry.ts";
+import { encodeEntry, type LogEntry, pageBytes, pagesOf, readEntries } from "./journal-entry.ts";
 
 /** Pages per half. @default 64: a checkpoint is awaited about once per 64 small commits, and a file takes half a MiB */
 export const halfPages = 64;
@@ -20,8 +20,8 @@ const fileBytes = 2 * halfPages * pageBytes;
 /**
  * The merged entries of both files by commit number, with the latest number in `last`; or why the files are unusable.
  */
-export type JournalReading =
-  | { readonly kind: "entries"; readonly entries: ReadonlyMap<number, JournalEntry>; readonly last: number }
+export type LogReading =
+  | { readonly kind: "entries"; readonly entries: ReadonlyMap<number, LogEntry>; readonly last: number }
   | { readonly kind: "damaged"; readonly why: string };
 
 /** The open write-ahead log. Appends must not overlap. */
@@ -30,15 +30,15 @@ export class WriteAheadLog {
   readonly #diskId: string;
   /** Position of the next entry: the current half, and the number of pages used in it. */
   #half = 0;
-  #taken = 0;
+  #pagesUsed = 0;
 
-  private constructor(components: { readonly files: readonly FileHandle[]; readonly diskId: string }) {
-    this.#files = components.files;
-    this.#diskId = components.diskId;
+  private constructor(options: { readonly files: readonly FileHandle[]; readonly diskId: string }) {
+    this.#files = options.files;
+    this.#diskId = options.diskId;
   }
 
   /** Creates the files of a new store. File system errors propagate. */
-  static async found(paths: readonly string[]): Promise<void> {
+  static async create(paths: readonly string[]): Promise<void> {
     for (const path of paths) {
       const file = await open(path, "wx", 0o600);
       try {
@@ -66,8 +66,8 @@ export class WriteAheadLog {
   }
 
   /** Reads both files, and positions the log so that the next entry does not overwrite the latest one. */
-  async read(): Promise<JournalReading> {
-    const entries = new Map<number, JournalEntry>();
+  async read(): Promise<LogReading> {
+    const entries = new Map<number, LogEntry>();
     let last = 0;
     for (const file of this.#files) {
       const bytes = await file.readFile();
@@ -87,24 +87,24 @@ export class WriteAheadLog {
     return pagesOf(bytes) <= halfPages;
   }
 
-  hasRoom(bytes: number): boolean {
-    return this.#taken + pagesOf(bytes) <= halfPages;
+  hasSpace(bytes: number): boolean {
+    return this.#pagesUsed + pagesOf(bytes) <= halfPages;
   }
 
   /** Switches to the other half, whose entries must already be in LevelDB. */
-  turn(): void {
+  switchHalf(): void {
     this.#half = 1 - this.#half;
-    this.#taken = 0;
+    this.#pagesUsed = 0;
   }
 
   /** Appends an entry durably to both files. The entry must fit into the current half. */
   async append(bytes: Buffer): Promise<void> {
-    const at = (this.#half * halfPages + this.#taken) * pageBytes;
+    const at = (this.#half * halfPages + this.#pagesUsed) * pageBytes;
     await Promise.all(this.#files.map((file) => writeAll(file, bytes, at)));
-    this.#taken += pagesOf(bytes.length);
+    this.#pagesUsed += pagesOf(bytes.length);
   }
 
-  encode(entry: JournalEntry): Buffer {
+  encode(entry: LogEntry): Buffer {
     return encodeEntry(entry, this.#diskId);
   }
 

@@ -7,15 +7,15 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
 import { type RunningApi, startApi } from "../../src/api/start-api.ts";
-import { fakeAgent, keptLog } from "./fake-agent.ts";
+import { fakeAgent, recordingLog } from "./fake-agent.ts";
 
 /** Create one per test; it cleans up when the test ends. */
 export class ApiFixture {
-  readonly folder = mkdtempSync(join(tmpdir(), "berth-api-"));
-  socketPath = join(this.folder, "agent.sock");
+  readonly directory = mkdtempSync(join(tmpdir(), "berth-api-"));
+  socketPath = join(this.directory, "agent.sock");
 
   constructor() {
-    onTestFinished(() => rmSync(this.folder, { recursive: true }));
+    onTestFinished(() => rmSync(this.directory, { recursive: true }));
   }
 
   /** Starts the API for a fake agent, and closes it when the test ends. */
@@ -30,7 +30,7 @@ export class ApiFixture {
   ) {
     const { socketPath } = this;
     const { agent = fakeAgent(), httpListen = "", httpNames = [], socketGroup = "", observerGroup = "" } = change;
-    const { log, lines } = keptLog();
+    const { log, lines } = recordingLog();
     const api: RunningApi = await startApi({
       agent,
       config: { socketPath, socketGroup, observerGroup, httpListen, httpNames },
@@ -57,15 +57,15 @@ export class ApiFixture {
   /** Sends one HTTP request over the socket, bypassing the client. */
   raw(method: string, path: string, body?: string): Promise<{ status: number; text: string }> {
     return new Promise((resolve, reject) => {
-      const asked = request({ socketPath: this.socketPath, method, path, agent: false }, (response) => {
+      const clientRequest = request({ socketPath: this.socketPath, method, path, agent: false }, (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (chunk: string) => {
           text += chunk;
         });
         response.on("end", () => resolve({ status: response.statusCode ?? 0, text }));
       });
-      asked.on("error", reject);
-      asked.end(body);
+      clientRequest.on("error", reject);
+      clientRequest.end(body);
     });
   }
 

@@ -10,7 +10,7 @@ import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 export interface FakeAgent extends RunningAgent {
   readonly operated: RecordedOperations["operated"];
   readonly ordered: RecordedOperations["ordered"];
-  say(event: AgentEvent): void;
+  emit(event: AgentEvent): void;
   /** The number of registered event listeners. */
   readonly listeners: number;
 }
@@ -102,7 +102,7 @@ export function fakeAgent(snapshot: () => AgentSnapshot = oneHost): FakeAgent {
     leaves: false,
     stop: async () => {},
     ended: new Promise(() => {}),
-    say: (event) => {
+    emit: (event) => {
       events.push(event);
       for (const listener of listeners) listener(event);
     },
@@ -120,7 +120,7 @@ export interface LogLine {
 }
 
 /** Creates a log that records its lines. */
-export function keptLog(): { readonly log: AgentLog; readonly lines: LogLine[] } {
+export function recordingLog(): { readonly log: AgentLog; readonly lines: LogLine[] } {
   const lines: LogLine[] = [];
   const write =
     (level: string) =>

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { checksummedLine } from "@berth/runtime/state/checksummed-line";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { hookAnswer } from "../../src/api/hook/hook-answer.ts";
+import { requestHookVerdict } from "../../src/api/hook/hook-answer.ts";
 import { ownedGuestsPath } from "../../src/store/owned-guests-file.ts";
 import { promisedGuestsPath, writePromisedGuests } from "../../src/store/promised-guests-file.ts";
 
@@ -15,26 +15,26 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true }));
 
-const answer = (guest: string, operation = "prepare", subOperation = "begin") =>
-  hookAnswer({ guest, operation, subOperation, agent: defaultAgentConfig(directory), stateDir: directory });
+const verdictFor = (guest: string, operation = "prepare", subOperation = "begin") =>
+  requestHookVerdict({ guest, operation, subOperation, agent: defaultAgentConfig(directory), stateDir: directory });
 
 describe("libvirt's hook without an agent", () => {
   test("allows a guest that is unknown to Berth", async () => {
-    expect(await answer("web1")).toEqual({ kind: "allowed" });
+    expect(await verdictFor("web1")).toEqual({ kind: "allowed" });
   });
 
   test("refuses a guest that this host owned, with a reason", async () => {
     writeFileSync(ownedGuestsPath(directory), `${checksummedLine(JSON.stringify(["web1"]))}\n`);
-    const refused = await answer("web1");
+    const refused = await verdictFor("web1");
     expect(refused).toMatchObject({ kind: "refused" });
     expect(JSON.stringify(refused)).toMatch(/web1 may run on another host.*is not responding.*start the agent first/);
-    expect(await answer("web2")).toEqual({ kind: "allowed" });
+    expect(await verdictFor("web2")).toEqual({ kind: "allowed" });
   });
 
   test("refuses a guest that policy promised in the last agent run, even before a reboot", async () => {
     writePromisedGuests(directory, ["web1"]);
-    expect(await answer("web1")).toMatchObject({ kind: "refused" });
-    expect(await answer("web2")).toEqual({ kind: "allowed" });
+    expect(await verdictFor("web1")).toMatchObject({ kind: "refused" });
+    expect(await verdictFor("web2")).toEqual({ kind: "allowed" });
   });
 
   test.each([
@@ -42,7 +42,7 @@ describe("libvirt's hook without an agent", () => {
     ["promised", promisedGuestsPath],
   ])("refuses every guest while the list of %s guests is damaged", async (_, pathOf) => {
     writeFileSync(pathOf(directory), "00000000 []\n");
-    expect(await answer("web1")).toMatchObject({ kind: "refused" });
+    expect(await verdictFor("web1")).toMatchObject({ kind: "refused" });
   });
 
   test.each([
@@ -52,18 +52,18 @@ describe("libvirt's hook without an agent", () => {
     ["started", "begin"],
   ])("allows the operation %s %s", async (operation, subOperation) => {
     writePromisedGuests(directory, ["web1"]);
-    expect(await answer("web1", operation, subOperation)).toEqual({ kind: "allowed" });
+    expect(await verdictFor("web1", operation, subOperation)).toEqual({ kind: "allowed" });
   });
 });
 
 test("a guest that is neither owned nor promised starts even if the agent hangs", async () => {
   const agent = { ...defaultAgentConfig(directory), socketPath: join(directory, "agent.sock") };
-  const asked: string[] = [];
-  const silent = createServer((socket) => socket.on("data", (data) => asked.push(String(data))));
-  await new Promise<void>((done) => silent.listen(agent.socketPath, done));
+  const received: string[] = [];
+  const hungAgent = createServer((socket) => socket.on("data", (data) => received.push(String(data))));
+  await new Promise<void>((done) => hungAgent.listen(agent.socketPath, done));
   const xml = "<domain/>";
-  const question = { guest: "stray", operation: "prepare", subOperation: "begin", xml, agent, stateDir: directory };
-  expect(await hookAnswer(question)).toEqual({ kind: "allowed" });
-  expect(asked.join("")).toContain('"xml":"<domain/>"');
-  silent.close();
+  const request = { guest: "stray", operation: "prepare", subOperation: "begin", xml, agent, stateDir: directory };
+  expect(await requestHookVerdict(request)).toEqual({ kind: "allowed" });
+  expect(received.join("")).toContain('"xml":"<domain/>"');
+  hungAgent.close();
 });

@@ -1,7 +1,7 @@
 import type { GossipEntry, PromisedGuest } from "@berth/claims";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
-import { type IdentityQuestion, identityConflict, startIdentity } from "../../src/api/hook/hook-identity.ts";
+import { type IdentityCheck, identityConflict, startIdentity } from "../../src/api/hook/hook-identity.ts";
 
 const uuid = "11111111-2222-4333-8444-555555555555";
 const promised = (guest: string, more: Partial<PromisedGuest>): PromisedGuest => ({
@@ -15,7 +15,7 @@ const promised = (guest: string, more: Partial<PromisedGuest>): PromisedGuest =>
   },
   ...{ placementKey: "any", classMatch: true, eligible: true, memoryKib: 1, ...more },
 });
-const said = (origin: string, guest: string, epoch: number, owner: string | null, ofUuid = uuid): GossipEntry => ({
+const advert = (origin: string, guest: string, epoch: number, owner: string | null, ofUuid = uuid): GossipEntry => ({
   ...{ origin, life: 1, seq: 1, key: `guest/${guest}` },
   body: {
     ...{ kind: "guest", guest, uuid: ofUuid, promised: true, mode: "quorum", owner, inc: 1, epoch, runId: "r" },
@@ -23,9 +23,9 @@ const said = (origin: string, guest: string, epoch: number, owner: string | null
   },
 });
 
-function conflict(question: Partial<IdentityQuestion>): string | undefined {
+function conflict(overrides: Partial<IdentityCheck>): string | undefined {
   return identityConflict({
-    ...{ guest: "copy", self: "h1", uuid, disks: ["d"], promised: [], ownerOf: () => "h2", gossip: [], ...question },
+    ...{ guest: "copy", self: "h1", uuid, disks: ["d"], promised: [], ownerOf: () => "h2", gossip: [], ...overrides },
   });
 }
 
@@ -36,16 +36,16 @@ describe("a guest that policy does not name", () => {
   });
 
   test("is refused if only other hosts' adverts mention its name or UUID", () => {
-    expect(conflict({ gossip: [said("h2", "copy", 3, "h2", "another")] })).toContain("copy is owned by h2, not by h1");
-    expect(conflict({ gossip: [said("h2", "web1", 3, "h2")] })).toContain("the UUID of web1, which h2 owns");
+    expect(conflict({ gossip: [advert("h2", "copy", 3, "h2", "another")] })).toContain("copy is owned by h2, not by h1");
+    expect(conflict({ gossip: [advert("h2", "web1", 3, "h2")] })).toContain("the UUID of web1, which h2 owns");
   });
 
   test("is allowed if the matching guest has no owner, is owned by this host, or was released in a later epoch", () => {
     const guests = [promised("web1", { uuid, disks: ["d"] })];
     expect(conflict({ promised: guests, ownerOf: () => undefined })).toBeUndefined();
     expect(conflict({ promised: guests, ownerOf: () => "h1" })).toBeUndefined();
-    expect(conflict({ gossip: [said("h2", "web1", 3, "h2"), said("h3", "web1", 4, null)] })).toBeUndefined();
-    expect(conflict({ gossip: [said("h2", "stray", 0, null)] })).toBeUndefined();
+    expect(conflict({ gossip: [advert("h2", "web1", 3, "h2"), advert("h3", "web1", 4, null)] })).toBeUndefined();
+    expect(conflict({ gossip: [advert("h2", "stray", 0, null)] })).toBeUndefined();
     expect(conflict({ promised: [promised("web1", {})] })).toBeUndefined();
   });
 });

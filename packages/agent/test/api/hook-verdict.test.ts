@@ -1,6 +1,6 @@
 import type { GuestView } from "@berth/claims";
 import { describe, expect, test } from "vitest";
-import { type HookQuestion, hookVerdict } from "../../src/api/hook/hook-verdict.ts";
+import { type HookInput, hookVerdict } from "../../src/api/hook/hook-verdict.ts";
 import { guestPromise } from "../drivers/guest-promise.ts";
 
 const claim = (owner: string | null) => ({ owner, inc: 1, epoch: 3, runId: "r" });
@@ -13,7 +13,7 @@ const view = (differences: Partial<GuestView>): GuestView => ({
 });
 const promise = guestPromise("web1", { action: { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } });
 
-function verdict(differences: Partial<HookQuestion>): string {
+function verdict(differences: Partial<HookInput>): string {
   const result = hookVerdict({
     ...{ guest: "web1", self: "h1", promise, view: undefined, isOwnStart: false, leased: true },
     ...{ policyKnown: true, promisedBefore: false, isGuarded: false },

@@ -4,9 +4,9 @@ import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { ApiFixture } from "./api-fixture.ts";
 import { fakeAgent } from "./fake-agent.ts";
 
-let ground: ApiFixture;
+let fixture: ApiFixture;
 beforeEach(() => {
-  ground = new ApiFixture();
+  fixture = new ApiFixture();
 });
 
 describe("hostile requests", () => {
@@ -25,36 +25,36 @@ describe("hostile requests", () => {
     ["POST", "/v1/status", 404],
     ["POST", "/v1/members", 404],
   ])("responds to %s %s with %i", async (method, path, status) => {
-    await ground.serve();
-    expect((await ground.raw(method, path)).status).toBe(status);
+    await fixture.serve();
+    expect((await fixture.raw(method, path)).status).toBe(status);
   });
 
   it("refuses a declared body of 100 MB before it is sent", async () => {
-    const { agent } = await ground.serve();
-    const answer = await ground.rawBytes("POST /v1/operate HTTP/1.1\r\nHost: x\r\nContent-Length: 104857600\r\n\r\n{");
-    expect(answer).toMatch(/^HTTP\/1\.1 413 /);
+    const { agent } = await fixture.serve();
+    const response = await fixture.rawBytes("POST /v1/operate HTTP/1.1\r\nHost: x\r\nContent-Length: 104857600\r\n\r\n{");
+    expect(response).toMatch(/^HTTP\/1\.1 413 /);
     expect(agent.operated).toEqual([]);
   });
 
   it("closes a connection with an endless chunked body", async () => {
-    const { client } = await ground.serve();
+    const { client } = await fixture.serve();
     const chunk = `10000\r\n${"x".repeat(65_536)}\r\n`;
-    await ground.rawBytes(
+    await fixture.rawBytes(
       `POST /v1/operate HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${chunk.repeat(20)}`,
     );
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
   it("refuses oversized headers and data that is not HTTP", async () => {
-    const { client } = await ground.serve();
-    expect(await ground.rawBytes(`GET / HTTP/1.1\r\nX: ${"x".repeat(40_000)}\r\n\r\n`)).toMatch(/^HTTP\/1\.1 431 /);
-    expect(await ground.rawBytes("\x16\x03\x01 hello\r\n\r\n")).toMatch(/^HTTP\/1\.1 400 /);
+    const { client } = await fixture.serve();
+    expect(await fixture.rawBytes(`GET / HTTP/1.1\r\nX: ${"x".repeat(40_000)}\r\n\r\n`)).toMatch(/^HTTP\/1\.1 431 /);
+    expect(await fixture.rawBytes("\x16\x03\x01 hello\r\n\r\n")).toMatch(/^HTTP\/1\.1 400 /);
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
   it("audits every policy reload", async () => {
     const audited: unknown[] = [];
-    const { client } = await ground.serve({
+    const { client } = await fixture.serve({
       agent: { ...fakeAgent(), audit: (...entry) => void audited.push(entry) },
     });
     await client.reload("ada");
@@ -68,15 +68,15 @@ describe("hostile requests", () => {
   it("turns an internal error into an error response and a log line, and keeps running", async () => {
     const agent = fakeAgent();
     const broken = { ...agent, reload: () => Promise.reject(new TypeError("the disk is on fire")) };
-    const { client, lines } = await ground.serve({ agent: broken });
+    const { client, lines } = await fixture.serve({ agent: broken });
     await expect(client.reload()).rejects.toMatchObject({ code: "OPERATION_FAILED", message: /disk is on fire/ });
     expect(lines).toContainEqual(expect.objectContaining({ code: "API_FAILED", level: "error" }));
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
   it("disconnects a client that follows events without reading them", async () => {
-    const { agent } = await ground.serve();
-    const socket = connect(ground.socketPath, () =>
+    const { agent } = await fixture.serve();
+    const socket = connect(fixture.socketPath, () =>
       socket.write("GET /v1/events?follow=1 HTTP/1.1\r\nHost: x\r\n\r\n"),
     );
     socket.on("error", () => {});
@@ -85,7 +85,7 @@ describe("hostile requests", () => {
     await expect.poll(() => agent.listeners).toBe(2);
     const text = "x".repeat(100_000);
     for (let id = 1; id <= 30; id += 1)
-      agent.say({ id, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X", text });
+      agent.emit({ id, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X", text });
     await expect.poll(() => agent.listeners).toBe(1);
   });
 });

@@ -8,29 +8,29 @@ import { isServedName, parseHttpAddress } from "../../src/api/http-address.ts";
 import { ApiFixture } from "./api-fixture.ts";
 import { fakeAgent, oneHost } from "./fake-agent.ts";
 
-let ground: ApiFixture;
+let fixture: ApiFixture;
 beforeEach(() => {
-  ground = new ApiFixture();
+  fixture = new ApiFixture();
 });
 
 describe("the HTTP listener", () => {
   const get = async (address: string, path: string, headers: Record<string, string> = {}, method = "GET") => {
     const [host, port] = address.split(":");
     return await new Promise<{ status: number; text: string }>((resolve, reject) => {
-      const asked = request({ host, port, path, headers, method, agent: false }, (response) => {
+      const clientRequest = request({ host, port, path, headers, method, agent: false }, (response) => {
         let text = "";
         response.setEncoding("utf8").on("data", (chunk: string) => {
           text += chunk;
         });
         response.on("end", () => resolve({ status: response.statusCode ?? 0, text }));
       });
-      asked.on("error", reject);
-      asked.end();
+      clientRequest.on("error", reject);
+      clientRequest.end();
     });
   };
 
   it("serves health, readiness and metrics, but not the API", async () => {
-    const { api } = await ground.serve({ httpListen: "127.0.0.1:0" });
+    const { api } = await fixture.serve({ httpListen: "127.0.0.1:0" });
     const address = api.httpAddress ?? "";
     expect(await get(address, "/healthz")).toEqual({ status: 200, text: "ok\n" });
     expect(await get(address, "/readyz")).toEqual({ status: 200, text: "ready\n" });
@@ -40,13 +40,13 @@ describe("the HTTP listener", () => {
   });
 
   it("refuses a request with an unknown Host header", async () => {
-    const { api } = await ground.serve({ httpListen: "127.0.0.1:0" });
+    const { api } = await fixture.serve({ httpListen: "127.0.0.1:0" });
     expect((await get(api.httpAddress ?? "", "/metrics", { host: "evil.example" })).status).toBe(403);
     expect((await get(api.httpAddress ?? "", "/metrics", { host: "localhost:7948" })).status).toBe(200);
   });
 
   it("accepts host names that the configuration adds, such as that of a proxy", async () => {
-    const { api } = await ground.serve({ httpListen: "127.0.0.1:0", httpNames: ["berth.example.org"] });
+    const { api } = await fixture.serve({ httpListen: "127.0.0.1:0", httpNames: ["berth.example.org"] });
     expect((await get(api.httpAddress ?? "", "/healthz", { host: "Berth.example.org" })).status).toBe(200);
   });
 
@@ -62,8 +62,8 @@ describe("the HTTP listener", () => {
   });
 
   it("rejects a listen address that is not host:port", async () => {
-    await expect(ground.serve({ httpListen: "7948" })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
-    expect(existsSync(ground.socketPath)).toBe(false);
+    await expect(fixture.serve({ httpListen: "7948" })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+    expect(existsSync(fixture.socketPath)).toBe(false);
   });
 
   it("logs an error and keeps the API running if its port is in use", async () => {
@@ -71,7 +71,7 @@ describe("the HTTP listener", () => {
     onTestFinished(() => void taken.close());
     await once(taken, "listening");
     const { port } = taken.address() as AddressInfo;
-    const { api, lines, client } = await ground.serve({ httpListen: `127.0.0.1:${port}` });
+    const { api, lines, client } = await fixture.serve({ httpListen: `127.0.0.1:${port}` });
     expect(api.httpAddress).toBeUndefined();
     expect(lines).toContainEqual(expect.objectContaining({ code: "HTTP_LISTEN", level: "error" }));
     expect((await client.status()).asSeenBy).toBe("h1");
@@ -79,7 +79,7 @@ describe("the HTTP listener", () => {
 
   it("lists the reasons why a host is not ready", async () => {
     const agent = fakeAgent(() => oneHost({ hypervisorProblem: "no libvirtd", deadMan: { sign: "silent" } }));
-    const { api } = await ground.serve({ agent, httpListen: "127.0.0.1:0" });
+    const { api } = await fixture.serve({ agent, httpListen: "127.0.0.1:0" });
     expect(await get(api.httpAddress ?? "", "/readyz")).toEqual({
       status: 503,
       text: "hypervisor: no libvirtd\ndead-man: silent\n",

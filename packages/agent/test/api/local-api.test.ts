@@ -7,56 +7,56 @@ import { agentClient } from "../../src/api/client.ts";
 import { ApiFixture } from "./api-fixture.ts";
 import { fakeAgent, oneHost } from "./fake-agent.ts";
 
-let ground: ApiFixture;
+let fixture: ApiFixture;
 beforeEach(() => {
-  ground = new ApiFixture();
+  fixture = new ApiFixture();
 });
 
 describe("the socket", () => {
   it("is accessible to its owner and group, and is removed on close", async () => {
-    const { api } = await ground.serve();
-    expect(statSync(ground.socketPath).mode & 0o777).toBe(0o660);
+    const { api } = await fixture.serve();
+    expect(statSync(fixture.socketPath).mode & 0o777).toBe(0o660);
     await api.close();
-    expect(existsSync(ground.socketPath)).toBe(false);
+    expect(existsSync(fixture.socketPath)).toBe(false);
   });
 
   it("replaces a stale socket file left by a dead agent", async () => {
-    const dead = createServer().listen(ground.socketPath);
-    await expect.poll(() => existsSync(ground.socketPath)).toBe(true);
+    const dead = createServer().listen(fixture.socketPath);
+    await expect.poll(() => existsSync(fixture.socketPath)).toBe(true);
     // Keep the socket file after its listener is gone, as after a power failure.
-    const kept = join(ground.folder, "kept");
+    const kept = join(fixture.directory, "kept");
     const { linkSync, renameSync } = await import("node:fs");
-    linkSync(ground.socketPath, kept);
+    linkSync(fixture.socketPath, kept);
     await new Promise((resolve) => dead.close(resolve));
-    renameSync(kept, ground.socketPath);
-    const { client } = await ground.serve();
+    renameSync(kept, fixture.socketPath);
+    const { client } = await fixture.serve();
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
   it("refuses to start if another agent listens, and leaves that agent running", async () => {
-    const { client } = await ground.serve();
-    await expect(ground.serve()).rejects.toMatchObject({ code: "STATE_FILE_LOCKED" });
+    const { client } = await fixture.serve();
+    await expect(fixture.serve()).rejects.toMatchObject({ code: "STATE_FILE_LOCKED" });
     expect((await client.status()).asSeenBy).toBe("h1");
   });
 
   it("does not replace a file that is not a socket", async () => {
-    writeFileSync(ground.socketPath, "precious");
-    await expect(ground.serve()).rejects.toMatchObject({ code: "CONFIG_INVALID" });
-    expect(statSync(ground.socketPath).size).toBe(8);
+    writeFileSync(fixture.socketPath, "precious");
+    await expect(fixture.serve()).rejects.toMatchObject({ code: "CONFIG_INVALID" });
+    expect(statSync(fixture.socketPath).size).toBe(8);
   });
 
   it("rejects a path that exceeds the kernel's limit, and names the limit", async () => {
-    ground.socketPath = join(ground.folder, "x".repeat(120));
-    await expect(ground.serve()).rejects.toMatchObject({
+    fixture.socketPath = join(fixture.directory, "x".repeat(120));
+    await expect(fixture.serve()).rejects.toMatchObject({
       code: "CONFIG_INVALID",
       message: expect.stringContaining("107 bytes"),
     });
   });
 
   it("keeps its original group and logs a warning if the configured group is unknown", async () => {
-    const { lines } = await ground.serve({ socketGroup: "no-such-group" });
+    const { lines } = await fixture.serve({ socketGroup: "no-such-group" });
     expect(lines).toContainEqual(expect.objectContaining({ code: "SOCKET_GROUP", level: "warn" }));
-    expect(statSync(ground.socketPath).gid).toBe(process.getgid?.());
+    expect(statSync(fixture.socketPath).gid).toBe(process.getgid?.());
   });
 });
 
@@ -66,7 +66,7 @@ describe("the client", () => {
       typeof oneHost
     >["facts"];
     const secret = oneHost({ facts, hypervisorProblem: `<graphics passwd='hunter2' port="1"/>` });
-    const { client } = await ground.serve({ agent: fakeAgent(() => secret) });
+    const { client } = await fixture.serve({ agent: fakeAgent(() => secret) });
     const { hypervisorProblem, ...rest } = await client.snapshot();
     const { hypervisorProblem: _, ...expected } = secret;
     expect(rest).toEqual(expected);
@@ -74,7 +74,7 @@ describe("the client", () => {
   });
 
   it("returns the hook's verdict, with the reason for a refusal", async () => {
-    const { client } = await ground.serve();
+    const { client } = await fixture.serve();
     expect(await client.hook("web1", "prepare")).toEqual({ kind: "allowed" });
     expect(await client.hook("web2", "prepare")).toEqual({
       kind: "refused",
@@ -83,26 +83,26 @@ describe("the client", () => {
   });
 
   it("times out if the agent accepts the connection but does not respond", async () => {
-    await ground.foreign(() => {});
-    const asked = agentClient({ socketPath: ground.socketPath, deadlineMs: 50 }).status();
-    await expect(asked).rejects.toMatchObject({
+    await fixture.foreign(() => {});
+    const pending = agentClient({ socketPath: fixture.socketPath, deadlineMs: 50 }).status();
+    await expect(pending).rejects.toMatchObject({
       code: "AGENT_UNREACHABLE",
       message: expect.stringContaining("0.05 s"),
     });
   });
 
   it("reports AGENT_UNREACHABLE for a missing socket and for a listener that is not an agent", async () => {
-    const client = agentClient({ socketPath: ground.socketPath });
+    const client = agentClient({ socketPath: fixture.socketPath });
     await expect(client.status()).rejects.toMatchObject({
       code: "AGENT_UNREACHABLE",
       message: /the socket does not exist/,
     });
-    await ground.foreign((socket) => socket.end("SSH-2.0-OpenSSH\r\n"));
+    await fixture.foreign((socket) => socket.end("SSH-2.0-OpenSSH\r\n"));
     await expect(client.status()).rejects.toMatchObject({ code: "AGENT_UNREACHABLE" });
   });
 
   it("preserves the error codes of the agent's refusals", async () => {
-    const { client } = await ground.serve();
+    const { client } = await fixture.serve();
     await expect(client.describe("guest", "web9")).rejects.toMatchObject({ code: "NOT_FOUND" });
     await expect(client.explain("web1", "h9")).rejects.toMatchObject({
       code: "NOT_FOUND",
@@ -117,28 +117,28 @@ describe("the client", () => {
     const agent = fakeAgent();
     const at = "2026-05-17T12:00:00.000Z";
     for (let id = 1; id <= 10_000; id += 1)
-      agent.say({ id, life: 1, at, level: "info", code: "X", text: "x".repeat(300) });
-    const { client } = await ground.serve({ agent });
+      agent.emit({ id, life: 1, at, level: "info", code: "X", text: "x".repeat(300) });
+    const { client } = await fixture.serve({ agent });
     const stop = new AbortController();
     const seen: number[] = [];
     for await (const { id } of client.follow({}, stop.signal)) {
       seen.push(id);
-      if (id === 5_000) agent.say({ id: 10_001, life: 1, at, level: "info", code: "X", text: "meanwhile" });
+      if (id === 5_000) agent.emit({ id: 10_001, life: 1, at, level: "info", code: "X", text: "meanwhile" });
       if (id === 10_001) stop.abort();
     }
     expect(seen).toEqual(Array.from({ length: 10_001 }, (_, index) => index + 1));
   });
 
   it("follows events until aborted, after which the agent removes its listener", async () => {
-    const { client, agent } = await ground.serve();
-    const note = { life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X", text: "x" } as const;
-    agent.say({ ...note, id: 1, guest: "web1" });
-    agent.say({ ...note, id: 2 });
+    const { client, agent } = await fixture.serve();
+    const event = { life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X", text: "x" } as const;
+    agent.emit({ ...event, id: 1, guest: "web1" });
+    agent.emit({ ...event, id: 2 });
     const stop = new AbortController();
     const seen: number[] = [];
     for await (const { id } of client.follow({ guest: "web1" }, stop.signal)) {
       seen.push(id);
-      if (id === 1) agent.say({ ...note, id: 3, guest: "web1" });
+      if (id === 1) agent.emit({ ...event, id: 3, guest: "web1" });
       else stop.abort();
     }
     expect(seen).toEqual([1, 3]);
@@ -148,7 +148,7 @@ describe("the client", () => {
 
 describe("operator commands", () => {
   it("are logged with all their arguments", async () => {
-    const { client, agent, lines } = await ground.serve();
+    const { client, agent, lines } = await fixture.serve();
     await client.operate({ command: { kind: "confirm-dead", host: "h2", operator: "ann" } });
     expect(agent.operated).toEqual([{ kind: "confirm-dead", host: "h2", operator: "ann" }]);
     expect(lines.find(({ code }) => code === "OPERATOR_COMMAND")?.fields).toEqual({
@@ -170,8 +170,8 @@ describe("operator commands", () => {
     ["no JSON", "{kind:drain}"],
     ["a __proto__ key", '{"__proto__":{"kind":"drain"}}'],
   ])("rejects a request with %s before it reaches the agent", async (_what, body) => {
-    const { agent } = await ground.serve();
-    const { status, text } = await ground.raw("POST", "/v1/operate", body);
+    const { agent } = await fixture.serve();
+    const { status, text } = await fixture.raw("POST", "/v1/operate", body);
     expect({ status, operated: agent.operated }).toEqual({ status: 400, operated: [] });
     expect(JSON.parse(text).error.code).toBe("OPERATION_INVALID");
   });
@@ -179,13 +179,13 @@ describe("operator commands", () => {
 
 describe("a user without permission", () => {
   it("gets NOT_AUTHORISED, whether the socket's mode or the agent refuses", async () => {
-    await ground.foreign((socket) => socket.end("HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\n{}"));
-    await expect(agentClient({ socketPath: ground.socketPath }).status()).rejects.toMatchObject({
+    await fixture.foreign((socket) => socket.end("HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\n{}"));
+    await expect(agentClient({ socketPath: fixture.socketPath }).status()).rejects.toMatchObject({
       code: "NOT_AUTHORISED",
     });
-    chmodSync(ground.folder, 0o711);
-    chmodSync(ground.socketPath, 0o600);
-    expect(await codeOfAnotherUser(ground.socketPath)).toBe("NOT_AUTHORISED");
+    chmodSync(fixture.directory, 0o711);
+    chmodSync(fixture.socketPath, 0o600);
+    expect(await codeOfAnotherUser(fixture.socketPath)).toBe("NOT_AUTHORISED");
   });
 });
 

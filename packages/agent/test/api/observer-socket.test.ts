@@ -5,9 +5,9 @@ import { agentClient } from "../../src/api/client.ts";
 import { ApiFixture } from "./api-fixture.ts";
 
 it("an observer can read the fleet's state, but cannot send commands or read the snapshot", async () => {
-  const ground = new ApiFixture();
-  const { agent, client } = await ground.serve({ observerGroup: String(process.getgid?.()) });
-  const observer = agentClient({ socketPath: observerSocket(ground.socketPath) });
+  const fixture = new ApiFixture();
+  const { agent, client } = await fixture.serve({ observerGroup: String(process.getgid?.()) });
+  const observer = agentClient({ socketPath: observerSocket(fixture.socketPath) });
   expect(await observer.list("guests")).toEqual(await client.list("guests"));
   const refused = { code: "NOT_AUTHORISED" };
   await expect(observer.operate({ command: { kind: "drain" } })).rejects.toMatchObject(refused);
@@ -19,7 +19,7 @@ it("an observer can read the fleet's state, but cannot send commands or read the
 });
 
 it("creates no observer socket if no observer group is configured", async () => {
-  const ground = new ApiFixture();
-  await ground.serve();
-  expect(existsSync(observerSocket(ground.socketPath))).toBe(false);
+  const fixture = new ApiFixture();
+  await fixture.serve();
+  expect(existsSync(observerSocket(fixture.socketPath))).toBe(false);
 });

@@ -1,14 +1,14 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { expect, it } from "vitest";
-import { oneEachTurn } from "../../src/api/one-each-turn.ts";
+import { createReadThrottle } from "../../src/api/one-each-turn.ts";
 
 it("yields to the event loop between read requests, and serves POST requests first", async () => {
-  const inTurn = oneEachTurn();
+  const throttle = createReadThrottle();
   const done: string[] = [];
-  const answering = inTurn(({ url = "" }) => void done.push(url));
-  const ask = (method: string, url: string) => answering({ method, url } as IncomingMessage, {} as ServerResponse);
-  for (const url of ["a", "b", "c"]) ask("GET", url);
-  ask("POST", "order");
+  const handler = throttle(({ url = "" }) => void done.push(url));
+  const send = (method: string, url: string) => handler({ method, url } as IncomingMessage, {} as ServerResponse);
+  for (const url of ["a", "b", "c"]) send("GET", url);
+  send("POST", "order");
   const work = () => {
     done.push("agent");
     if (!done.includes("c")) setImmediate(work);

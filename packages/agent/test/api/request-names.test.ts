@@ -29,14 +29,14 @@ it("leaves a name unchanged if it matches two guests", () => {
 });
 
 it("resolves the guest name of a command, but passes the name from libvirt's hook unchanged", async () => {
-  const shown = fakeAgent(() => fleetOf(stored));
-  const asked: string[] = [];
-  const hook: typeof shown.hook = (guest, ...rest) => {
-    asked.push(guest);
-    return shown.hook(guest, ...rest);
+  const agent = fakeAgent(() => fleetOf(stored));
+  const hookNames: string[] = [];
+  const hook: typeof agent.hook = (guest, ...rest) => {
+    hookNames.push(guest);
+    return agent.hook(guest, ...rest);
   };
-  const { client } = await new ApiFixture().serve({ agent: { ...shown, hook } });
+  const { client } = await new ApiFixture().serve({ agent: { ...agent, hook } });
   await client.operate({ command: { kind: "retry", guest: typed } });
   await client.hook(typed, "prepare");
-  expect([shown.operated, asked]).toEqual([[{ kind: "retry", guest: stored }], [typed]]);
+  expect([agent.operated, hookNames]).toEqual([[{ kind: "retry", guest: stored }], [typed]]);
 });

@@ -9,10 +9,10 @@ const manyFields = Array.from({ length: fields + 1 }, (_, at): [string, string] 
 it.each(routes.map(({ method, path }) => [method, path]))(
   "%s %s refuses a request that exceeds a limit, and names the limit",
   async (method, path) => {
-    const ground = new ApiFixture();
-    await ground.serve();
+    const fixture = new ApiFixture();
+    await fixture.serve();
     const head = (target: string, more = "") =>
-      ground.rawBytes(`${method} ${target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${more}\r\n`);
+      fixture.rawBytes(`${method} ${target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${more}\r\n`);
     const refusal = (status: number, limit: number) =>
       new RegExp(`^HTTP/1.1 ${status} .*"message":".* ${limit}\\b`, "s");
     expect(await head(path, `Content-Length: ${bodyBytes + 1}\r\n`)).toMatch(refusal(413, bodyBytes));
@@ -24,7 +24,7 @@ it.each(routes.map(({ method, path }) => [method, path]))(
       [JSON.stringify(Object.fromEntries(manyFields)), fields],
       [`${'{"a":'.repeat(20_000)}1${"}".repeat(20_000)}`, depth],
     ] as const) {
-      expect(await ground.raw(method, path, body)).toMatchObject({
+      expect(await fixture.raw(method, path, body)).toMatchObject({
         status: 400,
         text: expect.stringContaining(` ${limit}`),
       });

@@ -8,7 +8,7 @@ import { oneHost } from "./fake-agent.ts";
 type Gossip = AgentSnapshot["gossip"][number];
 
 /** The fleet to build a snapshot of. */
-export interface Moment {
+export interface FleetLayout {
   /** The host names. The snapshot is that of the first host. */
   readonly hosts: readonly string[];
   /** Where each guest runs; null for nowhere. */
@@ -25,7 +25,7 @@ export interface Moment {
 }
 
 /** Builds a host's advert for a guest that it owns. */
-export function guestWord(origin: string, guest: string, change: Partial<GuestAdvert> = {}): Gossip {
+export function guestAdvertEntry(origin: string, guest: string, change: Partial<GuestAdvert> = {}): Gossip {
   const body: GuestAdvert = {
     ...{ kind: "guest", guest, uuid: `uuid-${guest}`, promised: true, mode: "quorum" },
     ...{ owner: origin, inc: 1, epoch: 1, runId: `${origin}/1`, startedAtMs: 0, state: "running", classMatch: true },
@@ -34,7 +34,7 @@ export function guestWord(origin: string, guest: string, change: Partial<GuestAd
   return { ageMs: 100, what: { origin, life: 1, seq: 1, key: `guest/${guest}`, body } };
 }
 
-function hostWord(origin: string, change: Partial<HostAdvert> = {}): Gossip {
+function hostAdvertEntry(origin: string, change: Partial<HostAdvert> = {}): Gossip {
   const body: HostAdvert = {
     ...{ kind: "host", inc: 1, weight: 1, memoryFreeKib: 2 ** 23, load: 1, draining: false, hypervisor: true },
     ...{ matches: ["any"], leased: true },
@@ -49,8 +49,8 @@ const domain = (name: string): ObservedDomain => ({
 });
 
 /** Returns the first host's snapshot. The fleet is healthy unless `layout` specifies otherwise. */
-export function buildSnapshot(moment: Moment): AgentSnapshot {
-  const { hosts, guests, silent = {}, heardBy = {}, voters = hosts.slice(0, 3), gossip = [], advert = {} } = moment;
+export function buildSnapshot(layout: FleetLayout): AgentSnapshot {
+  const { hosts, guests, silent = {}, heardBy = {}, voters = hosts.slice(0, 3), gossip = [], advert = {} } = layout;
   const [self = ""] = hosts;
   const base = oneHost();
   const members = hosts.map((hostId) => ({ hostId, peerId: `key-${hostId}`, addresses: [], role: "voter" as const }));
@@ -66,10 +66,10 @@ export function buildSnapshot(moment: Moment): AgentSnapshot {
     },
     peers: members.slice(1).map((member) => {
       const seconds = silent[member.hostId];
-      const heard = { features: [], queuedBytes: 0, heardBy: heardBy[member.hostId] ?? [] };
+      const common = { features: [], queuedBytes: 0, heardBy: heardBy[member.hostId] ?? [] };
       if (seconds === undefined)
-        return { member, state: "up", stateAgeMs: 60_000, heardAgeMs: 100, roundTripMs: 1, ...heard };
-      return { member, state: "down", stateAgeMs: seconds * 1000, heardAgeMs: seconds * 1000, ...heard };
+        return { member, state: "up", stateAgeMs: 60_000, heardAgeMs: 100, roundTripMs: 1, ...common };
+      return { member, state: "down", stateAgeMs: seconds * 1000, heardAgeMs: seconds * 1000, ...common };
     }),
     claims: {
       ...base.claims,
@@ -84,14 +84,14 @@ export function buildSnapshot(moment: Moment): AgentSnapshot {
     },
     policy: { ...base.policy, promises: placed.map(([name]) => guestPromise(name)) },
     gossip: [
-      ...hosts.map((host) => hostWord(host, advert[host])),
-      ...placed.flatMap(([guest, host]) => (host === null ? [] : [guestWord(host, guest)])),
+      ...hosts.map((host) => hostAdvertEntry(host, advert[host])),
+      ...placed.flatMap(([guest, host]) => (host === null ? [] : [guestAdvertEntry(host, guest)])),
       ...gossip,
     ],
     observation: {
       ageMs: 100,
       what: { domains: placed.flatMap(([guest, host]) => (host === self ? [domain(guest)] : [])), networks: [] },
     },
-    ...moment.change,
+    ...layout.change,
   };
 }

@@ -1,9 +1,9 @@
 /** Tests of the status page's markup and timelines, without a browser. */
 import { describe, expect, it } from "vitest";
 import { escaped, html, prose } from "../../src/api/page/markup.ts";
-import { outages, type StoryEntry } from "../../src/api/page/outages.ts";
+import { outages, type TimelineEntry } from "../../src/api/page/outages.ts";
 
-const entry = (by: string, seconds: number, code: string, about: Partial<StoryEntry> = {}): StoryEntry => ({
+const entry = (by: string, seconds: number, code: string, about: Partial<TimelineEntry> = {}): TimelineEntry => ({
   ...{ by, code, ms: seconds * 1000, level: "info" },
   ...about,
 });
@@ -31,7 +31,7 @@ describe("outage timelines", () => {
   it("merge the events of several hosts into one outage, without duplicate steps", () => {
     const [one, ...rest] = outages(takeover);
     expect(rest).toEqual([]);
-    expect(one?.beats.map(({ text }) => text)).toEqual([
+    expect(one?.steps.map(({ text }) => text)).toEqual([
       "h3 became unreachable",
       "h2 took over web3",
       "h1 took over web6",

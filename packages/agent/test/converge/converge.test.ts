@@ -27,7 +27,7 @@ afterEach(async () => {
 
 const xml = (name: string, extra = "") =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os>${extra}</domain>`;
-const deaf = "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>";
+const ignoresShutdown = "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>";
 const guest = (name: string, state: string, extra: Readonly<Record<string, string>> = {}): GuestLine => ({
   name,
   type: "kvm",
@@ -226,7 +226,7 @@ test("a later run in the same process sees changes to the policy and the hypervi
 });
 
 test("SIGTERM ends the run early, with a report of the unfinished promises", async () => {
-  const lines = [{ ...guest("deaf", "create"), resources: { env_spec: xml("deaf", deaf) } }, guest("waits", "delete")];
+  const lines = [{ ...guest("deaf", "create"), resources: { env_spec: xml("deaf", ignoresShutdown) } }, guest("waits", "delete")];
   await converge(lines);
   const file = policyFile([{ ...lines[0], state: "down" } as GuestLine, guest("next", "create")]);
   const script = new URL("./converge-process.ts", import.meta.url).pathname;

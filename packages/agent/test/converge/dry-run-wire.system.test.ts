@@ -74,7 +74,7 @@ beforeAll(async () => {
       { name: "runs", type: "kvm", state: "create", resources: { env_spec: tinyGuestXml({ name: "runs" }) } },
       { name: "sleeps", type: "kvm", state: "suspended", resources: { env_spec: tinyGuestXml({ name: "sleeps" }) } },
       { name: "old", type: "kvm", state: "create", resources: { env_spec: tinyGuestXml({ name: "old" }) } },
-      { name: "shown", type: "kvm", state: "create", resources: { env_spec: shown(32) } },
+      { name: "shown", type: "kvm", state: "create", resources: { env_spec: withDisplay(32) } },
       { name: "net-old", type: "kvm_net", state: "create", resources: { env_spec: network("net-old") } },
     ]),
   );
@@ -91,7 +91,7 @@ beforeAll(async () => {
         state: "suspended",
         resources: { env_spec: tinyGuestXml({ name: "changed", vcpus: 2 }) },
       },
-      { name: "shown", type: "kvm", state: "create", resources: { env_spec: shown(48) } },
+      { name: "shown", type: "kvm", state: "create", resources: { env_spec: withDisplay(48) } },
       { name: "new", type: "kvm", state: "create", resources: { env_spec: tinyGuestXml({ name: "new" }) } },
       {
         name: "built",
@@ -115,7 +115,7 @@ function network(name: string): string {
 }
 
 /** A guest with a display password, which makes even a dry run open a read-write connection. */
-function shown(memoryMib: number): string {
+function withDisplay(memoryMib: number): string {
   return tinyGuestXml({
     name: "shown",
     memoryMib,

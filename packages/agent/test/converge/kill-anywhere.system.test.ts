@@ -36,7 +36,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-interface Ground {
+interface Fixture {
   readonly config: BerthConfig;
   readonly type: "kvm" | "test";
   readonly guests: number;
@@ -48,19 +48,19 @@ const guestStates = ["create", "running", "suspended", "down", "delete"] as cons
 /**
  * Generates a random policy. Every guest has XML, so that `running` and `suspended` are reachable even if it is absent.
  */
-function randomFleet(ground: Ground, random: () => number): GuestLine[] {
+function randomFleet(fixture: Fixture, random: () => number): GuestLine[] {
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)] as Item;
-  const guests = Array.from({ length: ground.guests }, (_, index): GuestLine => {
+  const guests = Array.from({ length: fixture.guests }, (_, index): GuestLine => {
     const name = `guest-${index}`;
     const vcpus = pick([1, 2]);
-    return { name, type: ground.type, state: pick(guestStates), resources: { env_spec: ground.guestXml(name, vcpus) } };
+    return { name, type: fixture.type, state: pick(guestStates), resources: { env_spec: fixture.guestXml(name, vcpus) } };
   });
   const networks = ["net-0", "net-1"].map(
     (name): GuestLine => ({
       name,
-      type: `${ground.type}_net`,
+      type: `${fixture.type}_net`,
       state: pick(["create", "delete", "down"]),
-      resources: { env_spec: ground.networkXml(name) },
+      resources: { env_spec: fixture.networkXml(name) },
     }),
   );
   return [...networks, ...guests];
@@ -86,25 +86,25 @@ class WaitingPass {
   }
 
   /** Starts the run, and kills it `delayMs` after it has printed `marker`. */
-  async killAfter(word: "begin" | "step", delayMs: number): Promise<Ending> {
+  async killAfter(marker: "begin" | "step", delayMs: number): Promise<ExitResult> {
     const exited = once(this.child, "exit");
     let timer: NodeJS.Timeout | undefined;
-    const saidMs = new Map<string, number>();
+    const printedAtMs = new Map<string, number>();
     this.#lines.on("line", (line) => {
-      saidMs.set(line, performance.now());
-      if (line === word) timer = setTimeout(() => this.child.kill("SIGKILL"), delayMs);
+      printedAtMs.set(line, performance.now());
+      if (line === marker) timer = setTimeout(() => this.child.kill("SIGKILL"), delayMs);
     });
     this.child.stdin?.write("go\n");
     const [, signal] = (await exited) as [number | null, string | null];
     clearTimeout(timer);
     this.#lines.close();
-    const sinceMs = (from: string) => performance.now() - (saidMs.get(from) ?? performance.now());
+    const sinceMs = (from: string) => performance.now() - (printedAtMs.get(from) ?? performance.now());
     return { killed: signal === "SIGKILL", beginMs: sinceMs("begin"), stepMs: sinceMs("step") };
   }
 }
 
 /** Whether a process was killed, and the time from its `begin` and `step` lines to its exit. */
-interface Ending {
+interface ExitResult {
   readonly killed: boolean;
   readonly beginMs: number;
   readonly stepMs: number;
@@ -120,42 +120,42 @@ interface Tally {
  * Runs the kill rounds. Where a kill lands depends on chance and on load, so up to three times `rounds` are run until
  * enough runs were killed, and enough of them halfway.
  */
-async function killRounds(ground: Ground, rounds: number, enough: Tally, random: () => number): Promise<Tally> {
+async function killRounds(fixture: Fixture, rounds: number, enough: Tally, random: () => number): Promise<Tally> {
   const tally = { killed: 0, halfway: 0 };
-  const goesOn = (round: number) =>
+  const continues = (round: number) =>
     round < rounds || (round < 3 * rounds && (tally.killed < enough.killed || tally.halfway < enough.halfway));
   // The duration of a complete run and of its steps alone, updated by every run that finishes.
-  let whole = await wholePass(ground, random);
-  await using host = new BerthHost({ config: ground.config });
+  let complete = await completePass(fixture, random);
+  await using host = new BerthHost({ config: fixture.config });
   const files = [join(directory, "even.cf"), join(directory, "odd.cf")] as const;
   const prepare = async (round: number) => {
     const file = files[round % 2 === 0 ? 0 : 1];
-    writeFileSync(file, fleetPolicy(randomFleet(ground, random)));
-    const pass = new WaitingPass(ground.config, file);
+    writeFileSync(file, fleetPolicy(randomFleet(fixture, random)));
+    const pass = new WaitingPass(fixture.config, file);
     await pass.ready();
     return { file, pass };
   };
   // The next process starts during the current round, because startup takes longer than a round.
   let next = prepare(0);
   try {
-    for (let round = 0; goesOn(round); round += 1) {
+    for (let round = 0; continues(round); round += 1) {
       const { file, pass } = await next;
       next = prepare(round + 1);
       const options = { files: [file], ignoreLocks: true };
       const planned = stepsIn(await host.converge({ ...options, dryRun: true }));
       // Most kills are aimed at the steps, where state can be left inconsistent; the rest at any time after the start.
-      const [word, spanMs] = random() < 0.7 ? (["step", whole.stepMs] as const) : (["begin", whole.beginMs] as const);
+      const [marker, spanMs] = random() < 0.7 ? (["step", complete.stepMs] as const) : (["begin", complete.beginMs] as const);
       const ending =
-        planned === 0 ? await pass.killAfter("begin", 60_000) : await pass.killAfter(word, random() * spanMs * 1.15);
+        planned === 0 ? await pass.killAfter("begin", 60_000) : await pass.killAfter(marker, random() * spanMs * 1.15);
       if (ending.killed) tally.killed += 1;
-      else if (planned > 0) whole = ending;
+      else if (planned > 0) complete = ending;
       const repaired = await host.converge(options);
       if (stepsIn(repaired) > 0 && stepsIn(repaired) < planned) tally.halfway += 1;
       const again = await host.converge(options);
       const about = `seed ${seed}, round ${round}`;
-      const troubles = [...repaired.promises, ...again.promises].filter(({ outcome }) => !isFine(outcome));
+      const failures = [...repaired.promises, ...again.promises].filter(({ outcome }) => !isFine(outcome));
       expect(
-        troubles.map(({ name, reason }) => `${name}: ${reason}`),
+        failures.map(({ name, reason }) => `${name}: ${reason}`),
         about,
       ).toEqual([]);
       expect(
@@ -174,10 +174,10 @@ function stepsIn(report: PassReport): number {
 }
 
 /** Runs one convergence run without a kill, to measure its duration and fill the compile cache. */
-async function wholePass(ground: Ground, random: () => number): Promise<Ending> {
+async function completePass(fixture: Fixture, random: () => number): Promise<ExitResult> {
   const file = join(directory, "whole.cf");
-  writeFileSync(file, fleetPolicy(randomFleet(ground, random)));
-  const pass = new WaitingPass(ground.config, file);
+  writeFileSync(file, fleetPolicy(randomFleet(fixture, random)));
+  const pass = new WaitingPass(fixture.config, file);
   await pass.ready();
   const ending = await pass.killAfter("begin", 60_000);
   expect(ending.killed).toBe(false);
@@ -189,7 +189,7 @@ function isFine(outcome: string): boolean {
 }
 
 test("converges after a run on the embedded hypervisor is killed at any point (50 rounds)", async () => {
-  const ground: Ground = {
+  const fixture: Fixture = {
     config: { ...defaultConfig, embedded: true, stateDir: join(directory, "embedded"), shutdownTimeoutMs: 0 },
     type: "kvm",
     guests: 12,
@@ -197,14 +197,14 @@ test("converges after a run on the embedded hypervisor is killed at any point (5
     networkXml: (name) => `<network><name>${name}</name></network>`,
   };
   const enough = { killed: 21, halfway: 6 };
-  const tally = await killRounds(ground, 50, enough, randomFrom(seed));
+  const tally = await killRounds(fixture, 50, enough, randomFrom(seed));
   expect(tally.killed).toBeGreaterThanOrEqual(enough.killed);
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);
 
 test("converges after a run on libvirt's test driver is killed at any point (30 rounds)", async () => {
   await using libvirtd: PrivateLibvirtd = await startTestDriverLibvirtd();
-  const ground: Ground = {
+  const fixture: Fixture = {
     config: { ...defaultConfig, uris: { test: libvirtd.testUri() }, stateDir: join(directory, "test-driver") },
     type: "test",
     guests: 12,
@@ -212,14 +212,14 @@ test("converges after a run on libvirt's test driver is killed at any point (30 
     networkXml: (name) => `<network><name>${name}</name></network>`,
   };
   const enough = { killed: 13, halfway: 4 };
-  const tally = await killRounds(ground, 30, enough, randomFrom(seed + 1));
+  const tally = await killRounds(fixture, 30, enough, randomFrom(seed + 1));
   expect(tally.killed).toBeGreaterThanOrEqual(enough.killed);
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);
 
 test("converges after a run on QEMU is killed at any point (20 rounds)", async () => {
   await using libvirtd: PrivateLibvirtd = await startLibvirtd();
-  const ground: Ground = {
+  const fixture: Fixture = {
     config: {
       ...defaultConfig,
       uris: { kvm: libvirtd.qemuUri() },
@@ -232,7 +232,7 @@ test("converges after a run on QEMU is killed at any point (20 rounds)", async (
     networkXml: (name) => `<network><name>${name}</name><bridge name='${name}'/></network>`,
   };
   const enough = { killed: 7, halfway: 3 };
-  const tally = await killRounds(ground, 20, enough, randomFrom(seed + 2));
+  const tally = await killRounds(fixture, 20, enough, randomFrom(seed + 2));
   expect(tally.killed).toBeGreaterThanOrEqual(enough.killed);
   expect(tally.halfway).toBeGreaterThanOrEqual(enough.halfway);
 }, 240_000);

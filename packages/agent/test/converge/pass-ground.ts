@@ -21,15 +21,15 @@ class CountingHypervisor extends EmbeddedHypervisor {
   interfaces = 0;
 
   override async networkXml(names: readonly string[], view: XmlView): Promise<XmlResults> {
-    const answers = await super.networkXml(names, view);
-    if (view !== "active" || this.interfaces === 0) return answers;
+    const results = await super.networkXml(names, view);
+    if (view !== "active" || this.interfaces === 0) return results;
     const counted = (xml: string) => xml.replace("<network", `<network connections='${this.interfaces}'`);
-    return { ...answers, texts: new Map([...answers.texts].map(([name, xml]) => [name, counted(xml)])) };
+    return { ...results, texts: new Map([...results.texts].map(([name, xml]) => [name, counted(xml)])) };
   }
 }
 
 /** Runs `FleetPass` for one host, with guest ownership controlled by the test. */
-export class PassGround {
+export class PassFixture {
   readonly #directory = mkdtempSync(join(tmpdir(), "berth-pass-"));
   readonly #config = {
     ...defaultConfig,
@@ -75,7 +75,7 @@ export class PassGround {
     await this.hypervisor.perform(stepOf(step));
   }
 
-  async look(): Promise<Observation> {
+  async observe(): Promise<Observation> {
     return this.hypervisor.observe();
   }
 

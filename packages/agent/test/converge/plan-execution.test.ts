@@ -20,11 +20,11 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-const xml = (name: string, deaf = false) =>
+const xml = (name: string, ignoresShutdown = false) =>
   `<domain type='kvm'><name>${name}</name><memory>32768</memory><os><type>hvm</type></os>${
-    deaf ? "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>" : ""
+    ignoresShutdown ? "<metadata><berth:embedded xmlns:berth='urn:berth:embedded' on-shutdown='ignore'/></metadata>" : ""
   }</domain>`;
-const define = (domain: string, deaf = false) => stepOf({ kind: "define-domain", domain, xml: xml(domain, deaf) });
+const define = (domain: string, ignoresShutdown = false) => stepOf({ kind: "define-domain", domain, xml: xml(domain, ignoresShutdown) });
 const start = (domain: string) => stepOf({ kind: "start-domain", domain, paused: false, discardSave: false });
 const shutdown = (domain: string, timeoutMs: number) => stepOf({ kind: "shutdown-domain", domain, timeoutMs });
 
@@ -123,7 +123,7 @@ test("respects the hypervisor's concurrency limits, which are separate for stops
     perform: (step: Step) => hypervisor.perform(step),
   });
   let now = { starts: 0, stops: 0 };
-  const most = { starts: 0, stops: 0 };
+  const peak = { starts: 0, stops: 0 };
   const items = [
     ...Array.from({ length: 6 }, (_, index) => item(`s${index}`, 1, [shutdown(`s${index}`, 30)])),
     ...Array.from({ length: 6 }, (_, index) => item(`d${index}`, 1, [define(`d${index}`)])),
@@ -132,8 +132,8 @@ test("respects the hypervisor's concurrency limits, which are separate for stops
     onStep: (_, step, report) => {
       const kind = step.kind === "shutdown-domain" ? "stops" : "starts";
       now = { ...now, [kind]: now[kind] + (report === undefined ? 1 : -1) };
-      most[kind] = Math.max(most[kind], now[kind]);
+      peak[kind] = Math.max(peak[kind], now[kind]);
     },
   });
-  expect(most).toEqual({ starts: 2, stops: 3 });
+  expect(peak).toEqual({ starts: 2, stops: 3 });
 });

@@ -24,7 +24,7 @@ const web = guestPromise("web");
 const isFree = async (promise = web) => (await locks.take([promise])).get(promise)?.held === false;
 const evaluate = async (promise = web) => {
   await locks.take([promise]);
-  await locks.giveBack([promise], new Set([promise]));
+  await locks.release([promise], new Set([promise]));
 };
 
 test("a promise is evaluated again when ifelapsed minutes have passed, and not before", async () => {
@@ -54,7 +54,7 @@ test("an edited promise counts as new, but one that only moved in the file does 
 
 test("a promise that was locked but not evaluated can be evaluated immediately", async () => {
   await locks.take([web]);
-  await locks.giveBack([web], new Set());
+  await locks.release([web], new Set());
   expect(await isFree()).toBe(true);
 });
 

@@ -26,7 +26,7 @@ const result = (results: readonly ("done" | "failed" | "not-run")[], interrupted
   waiting: [],
   interrupted,
 });
-const said = (input: Parameters<typeof reportItem>[0]) => {
+const summarize = (input: Parameters<typeof reportItem>[0]) => {
   const { outcome, reason, failure } = reportItem(input);
   return [outcome, reason, failure?.code];
 };
@@ -66,7 +66,7 @@ test.each([
   ],
   ["a promise in a dry run is skipped", { item: item() }, ["skipped", "dry run", undefined]],
 ] as const)("%s", (_, input, expected) => {
-  expect(said({ ...input, explain: false })).toEqual(expected);
+  expect(summarize({ ...input, explain: false })).toEqual(expected);
 });
 
 test("a promise defines the classes of its own outcome and no others", () => {

@@ -27,23 +27,23 @@ async function hostOf() {
   const hypervisor: Hypervisor = new EmbeddedHypervisor({ store: new StateStore(join(stateDir, "embedded.json")) });
   const xml = xmlOf(32, " passwd='s3cret'");
   await hypervisor.perform(stepOf({ kind: "define-domain", domain: "web1", xml }));
-  const state = { isTold: false };
-  const shy: Hypervisor = Object.assign(Object.create(hypervisor) as Hypervisor, {
+  const state = { showsSecrets: false };
+  const redacting: Hypervisor = Object.assign(Object.create(hypervisor) as Hypervisor, {
     observe: () => hypervisor.observe(),
     perform: (...step: Parameters<Hypervisor["perform"]>) => hypervisor.perform(...step),
-    volumeBytes: (...asked: Parameters<Hypervisor["volumeBytes"]>) => hypervisor.volumeBytes(...asked),
+    volumeBytes: (...args: Parameters<Hypervisor["volumeBytes"]>) => hypervisor.volumeBytes(...args),
     efiImages: (paths: readonly string[]) => hypervisor.efiImages(paths),
     existingVolumes: (paths: readonly string[]) => hypervisor.existingVolumes(paths),
-    networkXml: (...asked: Parameters<Hypervisor["networkXml"]>) => hypervisor.networkXml(...asked),
-    domainXml: async (...asked: Parameters<Hypervisor["domainXml"]>) => {
-      const answers = await hypervisor.domainXml(...asked);
-      if (state.isTold) return answers;
-      const texts = [...answers.texts].map(([name, text]) => [name, text.replace(" passwd='s3cret'", "")] as const);
-      return { ...answers, texts: new Map(texts), redacted: new Set(answers.texts.keys()) };
+    networkXml: (...args: Parameters<Hypervisor["networkXml"]>) => hypervisor.networkXml(...args),
+    domainXml: async (...args: Parameters<Hypervisor["domainXml"]>) => {
+      const results = await hypervisor.domainXml(...args);
+      if (state.showsSecrets) return results;
+      const texts = [...results.texts].map(([name, text]) => [name, text.replace(" passwd='s3cret'", "")] as const);
+      return { ...results, texts: new Map(texts), redacted: new Set(results.texts.keys()) };
     },
   });
   const config = { ...defaultConfig, embedded: true, stateDir };
-  const connections = new HypervisorConnections({ config, open: async () => shy });
+  const connections = new HypervisorConnections({ config, open: async () => redacting });
   const run = async (dryRun: boolean) => {
     const init = { dryRun, explain: false, onEvent: () => {} };
     const pass = new Pass({ config, connections, caches: new ConnectionCaches(config) }, init);
@@ -60,7 +60,7 @@ test("a definition is not changed while its password cannot be read", async () =
   const { run, definition, state } = await hostOf();
   expect(await run(false)).toMatchObject({ outcome: "failed", failure: { code: "XML_NOT_FETCHED" } });
   expect(await definition()).toContain("passwd='s3cret'");
-  state.isTold = true;
+  state.showsSecrets = true;
   expect(await run(false)).toMatchObject({ outcome: "repaired" });
   expect(await definition()).toMatch(/>65536<[\s\S]*passwd='s3cret'/);
 });

@@ -12,21 +12,21 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { EventFile, type KeptEvent } from "../../src/core/events/event-file.ts";
+import { EventFile, type StoredEvent } from "../../src/core/events/event-file.ts";
 import { EventLog, type EventLogInit } from "../../src/core/events/event-log.ts";
-import { keptLog } from "../api/fake-agent.ts";
+import { recordingLog } from "../api/fake-agent.ts";
 
 let directory = "";
 let path = "";
 /** Closed before their directory is removed, because reading may also write an entry. */
-let journals: EventLog[] = [];
+let eventLogs: EventLog[] = [];
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), "berth-journal-"));
   path = join(directory, "events.jsonl");
   const opened: EventLog[] = [];
-  journals = opened;
+  eventLogs = opened;
   onTestFinished(async () => {
-    for (const journal of opened) await journal.close();
+    for (const eventLog of opened) await eventLog.close();
     rmSync(directory, { recursive: true });
   });
 });
@@ -36,14 +36,14 @@ const noonMs = Date.UTC(2026, 4, 17, 12);
 const hourMs = 3_600_000;
 
 function open(change: Partial<EventLogInit> = {}): EventLog {
-  const { log } = keptLog();
-  const journal = new EventLog({ log, path, bootId: "boot-1", bootMs: () => hourMs, wallMs: () => noonMs, ...change });
-  journals.push(journal);
-  return journal;
+  const { log } = recordingLog();
+  const eventLog = new EventLog({ log, path, bootId: "boot-1", bootMs: () => hourMs, wallMs: () => noonMs, ...change });
+  eventLogs.push(eventLog);
+  return eventLog;
 }
 
 const note = (text: string) => ({ level: "info", code: "NOTE", text }) as const;
-const texts = (journal: EventLog, id = 0, sinceMs?: number) => journal.since(id, sinceMs).map(({ text }) => text);
+const texts = (eventLog: EventLog, id = 0, sinceMs?: number) => eventLog.since(id, sinceMs).map(({ text }) => text);
 
 describe("EventLog", () => {
   it("returns the entries of earlier agent runs first, with their run numbers and increasing ids", async () => {
@@ -54,10 +54,10 @@ describe("EventLog", () => {
     const second = open();
     second.write(note("c"));
     await second.close();
-    const told = open().since(0);
-    expect(told.map(({ life, text }) => `${life} ${text}`)).toEqual(["1 a", "1 b", "2 c"]);
-    expect(told.map(({ id }) => id)).toEqual([1, 2, 1001]);
-    expect(Object.keys(told[0] ?? {}).sort()).toEqual(["at", "code", "id", "level", "life", "text"]);
+    const entries = open().since(0);
+    expect(entries.map(({ life, text }) => `${life} ${text}`)).toEqual(["1 a", "1 b", "2 c"]);
+    expect(entries.map(({ id }) => id)).toEqual([1, 2, 1001]);
+    expect(Object.keys(entries[0] ?? {}).sort()).toEqual(["at", "code", "id", "level", "life", "text"]);
   });
 
   it("never reuses an id, even if a crash lost the last entries", async () => {
@@ -74,9 +74,9 @@ describe("EventLog", () => {
   });
 
   it("starts at id 1 and agent run 1 if there is no file", () => {
-    const journal = open();
-    journal.write(note("a"));
-    expect(journal.since(0)).toMatchObject([{ id: 1, life: 1, text: "a" }]);
+    const eventLog = open();
+    eventLog.write(note("a"));
+    expect(eventLog.since(0)).toMatchObject([{ id: 1, life: 1, text: "a" }]);
   });
 
   it("reads only the end of an oversized file", async () => {
@@ -118,13 +118,13 @@ describe("EventLog", () => {
   });
 
   it("works without a writable file, and logs that once", async () => {
-    const { log, lines } = keptLog();
-    const journal = open({ log, path: join(directory, "absent", "events.jsonl") });
-    journal.write(note("a"));
-    await journal.close();
-    journal.write(note("b"));
-    await journal.close();
-    expect(texts(journal)).toEqual(["a", "b"]);
+    const { log, lines } = recordingLog();
+    const eventLog = open({ log, path: join(directory, "absent", "events.jsonl") });
+    eventLog.write(note("a"));
+    await eventLog.close();
+    eventLog.write(note("b"));
+    await eventLog.close();
+    expect(texts(eventLog)).toEqual(["a", "b"]);
     expect(lines.filter(({ code }) => code === "EVENTS_NOT_KEPT")).toHaveLength(1);
   });
 });
@@ -152,7 +152,7 @@ describe("the age of an entry", () => {
 });
 
 describe("the event log's files", () => {
-  const event = (id: number): KeptEvent => ({
+  const event = (id: number): StoredEvent => ({
     ...{ id, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "X" },
     ...{ text: "x".repeat(200), boot: "boot-1", bootMs: 1 },
   });
@@ -188,7 +188,7 @@ describe("the event log's files", () => {
     const away = join(directory, "away");
     const problems: number[] = [];
     const file = new EventFile({ path: join(away, "e"), onProblem: (_error, dropped) => void problems.push(dropped) });
-    const event = (id: number): KeptEvent => ({ ...note("x"), id, life: 1, at: "t", boot: "b", bootMs: id });
+    const event = (id: number): StoredEvent => ({ ...note("x"), id, life: 1, at: "t", boot: "b", bootMs: id });
     file.append(event(1));
     await file.flush();
     expect(problems).toEqual([1]);

@@ -29,7 +29,7 @@ export function hostContext(self = "h2") {
     ...{ sent, logged, time, peers, network },
     home: { self, hypervisor: true, stateDir: "/nonexistent" } as FleetHome,
     clock: { now: () => ({ bootMs: time.ms, monoMs: time.ms }) },
-    eventLog: { write: (note: LogEvent) => void logged.push(note) },
+    eventLog: { write: (event: LogEvent) => void logged.push(event) },
     events: new EventEmitter<HostEvents>(),
     policy: new PolicyState(),
     domains: new DomainState(),

@@ -18,7 +18,7 @@ test("reports a crash of the lease thread, after which the protocol loop can sti
   await failed;
   expect(logged).toMatchObject([{ code: "LEASE_THREAD_ENDED" }]);
   expect(monitor.state.problems).toEqual([expect.stringContaining("restart the agent")]);
-  keeper.order({ kind: "revoke" });
+  keeper.send({ kind: "revoke" });
   expect(keeper.takeReports()).toEqual([]);
   await keeper.stop();
 });

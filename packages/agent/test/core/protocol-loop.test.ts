@@ -5,7 +5,7 @@ import { hostContext } from "./host-context.ts";
 
 const record = (guest: string): DurableRecord => ({ kind: "adopting", guest, value: true });
 const message = (life: number) => ({ kind: "prepare", life }) as unknown as Message;
-const act = (guest: string): Action => ({ id: 1, guest, kind: "suspend", why: "test" });
+const action = (guest: string): Action => ({ id: 1, guest, kind: "suspend", why: "test" });
 const feed = { bootId: "b", deadline: { bootMs: 0, monoMs: 0 }, killMs: 1, stopMs: 1, pollMs: 1, guests: [] };
 const nothing: Ready = { persist: [], send: [], act: [], notes: [] };
 
@@ -19,7 +19,7 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDepend
   const machine = {
     step: (event: HostEvent) => void events.push(event),
     takeReady: () => ({ ...nothing, ...rest.shift() }),
-    standing: () => ({ config: { profile: { renewMs } } }),
+    summary: () => ({ config: { profile: { renewMs } } }),
   } as unknown as Host;
   const bus = hostContext().events;
   bus.on("action", ({ kind, guest }) => done.push(`${kind} ${guest}`));
@@ -37,7 +37,7 @@ function loopOver(batches: readonly Partial<Ready>[], change: Partial<LoopDepend
       },
     },
     link: { writeFeed: () => void done.push("feed") },
-    keeper: { order: () => {}, takeReports: () => [], stop: async () => {} },
+    extender: { send: () => {}, takeReports: () => [], stop: async () => {} },
     network: {
       self: "h1",
       members: () => [],
@@ -60,7 +60,7 @@ const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 describe("the protocol loop", () => {
   test("executes a batch in order: disk, dead-man, messages, actions", async () => {
-    const batch = { persist: [record("a")], feed, send: [{ to: "h2", message: message(1) }], act: [act("a")] };
+    const batch = { persist: [record("a")], feed, send: [{ to: "h2", message: message(1) }], act: [action("a")] };
     const { loop, done, writes } = loopOver([batch]);
     loop.handle({ kind: "wake" });
     expect(done).toEqual(["write 1"]);
@@ -129,7 +129,7 @@ describe("the protocol loop", () => {
 
   test("stops after a failed write, and executes nothing of that batch or later ones", async () => {
     const { loop, done, events, failures, writes } = loopOver([
-      { persist: [record("a")], feed, send: [{ to: "h2", message: message(1) }], act: [act("a")] },
+      { persist: [record("a")], feed, send: [{ to: "h2", message: message(1) }], act: [action("a")] },
       { send: [{ to: "*", message: message(1) }] },
     ]);
     loop.handle({ kind: "wake" });

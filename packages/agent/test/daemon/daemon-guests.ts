@@ -7,6 +7,6 @@ export function builtGuest(name: string, extra: Partial<GuestLine> = {}): GuestL
 }
 
 /** A guest that policy only promises to run; its definition must already exist on a host. */
-export function standingGuest(name: string, extra: Partial<GuestLine> = {}): GuestLine {
+export function predefinedGuest(name: string, extra: Partial<GuestLine> = {}): GuestLine {
   return { name, type: "kvm", state: "running", ...extra };
 }

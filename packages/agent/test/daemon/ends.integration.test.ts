@@ -67,10 +67,10 @@ describe("a restarted agent", () => {
     await fleet.settled(["web1"]);
     await fleet.stopAgent("h1");
     await fleet.startAgent("h1");
-    const told = fleet.agent("h1").events();
-    const lives = told.filter(({ code }) => code.startsWith("LIFE_")).map(({ life, code }) => `${life} ${code}`);
-    expect(lives).toEqual(["1 LIFE_BEGINS", "1 LIFE_ENDS", "2 LIFE_BEGINS"]);
-    expect(told.some(({ life, code, guest }) => life === 1 && code === "GUEST_STARTED" && guest === "web1")).toBe(true);
+    const events = fleet.agent("h1").events();
+    const runs = events.filter(({ code }) => code.startsWith("LIFE_")).map(({ life, code }) => `${life} ${code}`);
+    expect(runs).toEqual(["1 LIFE_BEGINS", "1 LIFE_ENDS", "2 LIFE_BEGINS"]);
+    expect(events.some(({ life, code, guest }) => life === 1 && code === "GUEST_STARTED" && guest === "web1")).toBe(true);
   });
 });
 

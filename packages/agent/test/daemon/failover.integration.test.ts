@@ -3,14 +3,14 @@ import { profiles } from "@berth/claims";
 import { describe, expect, test } from "vitest";
 import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { DaemonFleet } from "./daemon-fleet.ts";
-import { builtGuest, standingGuest } from "./daemon-guests.ts";
+import { builtGuest, predefinedGuest } from "./daemon-guests.ts";
 
 /**
  * Promises a guest that runs on `host`. That host gets the policy first, because another host with a definition could
  * otherwise claim the guest.
  */
 async function adopt(fleet: DaemonFleet, host: string, guest: string): Promise<void> {
-  const policy = fleetPolicy([standingGuest(guest)]);
+  const policy = fleetPolicy([predefinedGuest(guest)]);
   fleet.writePolicy(policy, host);
   await fleet.until(() => fleet.snapshot(host).claims.guests.find((view) => view.guest === guest)?.owned, true);
   fleet.writePolicy(policy);

@@ -11,8 +11,8 @@ test("refuses a rolled-back store in the same boot, after a reboot, and after a 
   const { config, agentConfig } = fleet.host("h3");
   const store = join(config.stateDir, "store");
   const backup = `${store}.backup`;
-  const hears = () => fleet.snapshot("h1").troubles?.has("h3") && fleet.snapshot("h3").troubles?.has("h1");
-  const putBack = () => {
+  const haveExchangedStatus = () => fleet.snapshot("h1").troubles?.has("h3") && fleet.snapshot("h3").troubles?.has("h1");
+  const restoreBackup = () => {
     rmSync(store, { recursive: true });
     cpSync(backup, store, { recursive: true });
   };
@@ -24,7 +24,7 @@ test("refuses a rolled-back store in the same boot, after a reboot, and after a 
   await fleet.stopAgent("h3");
   cpSync(store, backup, { recursive: true });
   // A store that was only copied while its agent was stopped is accepted.
-  putBack();
+  restoreBackup();
   await fleet.startAgent("h3");
   // From here on, the backup looks like one that was made while the agent was running.
   cpSync(join(store, "born"), join(backup, "born"));
@@ -38,12 +38,12 @@ test("refuses a rolled-back store in the same boot, after a reboot, and after a 
   // A host publishes its store's commit index as soon as it is up.
   await fleet.stopAgent("h3");
   await fleet.startAgent("h3");
-  await fleet.until(hears, true);
+  await fleet.until(haveExchangedStatus, true);
   await fleet.stopAgent("h3");
 
-  putBack();
+  restoreBackup();
   await expect(fleet.startAgent("h3")).rejects.toMatchObject(refused("and was at"));
-  putBack();
+  restoreBackup();
   reboot();
   await expect(fleet.startAgent("h3")).rejects.toMatchObject(refused("is a copy"));
   // Simulate a machine snapshot, which restores the very same files.

@@ -46,8 +46,8 @@ describe("an operator on another host", () => {
     await h3.operate({ host: other, command: { kind: "cordon" }, operator: "ann" });
     await fleet.until(() => hostItems(fleet.snapshot("h3")).find(({ name }) => name === other)?.cordoned, true);
     expect(audit(fleet, other)).toContainEqual(expect.objectContaining({ act: "take no new guests (cordon)" }));
-    const told = fleet.agent(owner).events();
-    expect(told.some(({ text }) => text === "ann on h3 asked this host to give its guests up (drain): accepted")).toBe(
+    const events = fleet.agent(owner).events();
+    expect(events.some(({ text }) => text === "ann on h3 asked this host to give its guests up (drain): accepted")).toBe(
       true,
     );
   });

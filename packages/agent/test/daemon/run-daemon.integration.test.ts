@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { defaultAgentConfig } from "@berth/runtime/config/agent-config";
 import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { agentClient } from "../../src/api/client.ts";
-import { foundFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
+import { createFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
 import { fleetPolicy } from "../dead-man/fleet-policy.ts";
 import { builtGuest } from "./daemon-guests.ts";
 
@@ -34,7 +34,7 @@ let directory: string;
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), "berth-daemon-"));
-  await foundFleet(directory, { host: "h1", listen: ["/ip4/127.0.0.1/tcp/0"], advertise: [] });
+  await createFleet(directory, { host: "h1", listen: ["/ip4/127.0.0.1/tcp/0"], advertise: [] });
   // Retry, because the agent may still be writing there until SIGKILL reaches it.
   return () => rmSync(directory, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 });

@@ -38,7 +38,7 @@ async function stateOf(hypervisor: ContainerHypervisor, name: string): Promise<s
   return (await hypervisor.observe()).domains.find((domain) => domain.name === name)?.state;
 }
 
-async function seen(guest: string): Promise<string | undefined> {
+async function polledState(guest: string): Promise<string | undefined> {
   // The driver caches its scan for one turn of the event loop.
   await nextTurn();
   return (await driver.poll([named(guest)]))[0]?.state;
@@ -59,7 +59,7 @@ it("reports a container as off if libvirt missed its exit, and corrects libvirt 
   expect(await stateOf(blind, "brief"), "where no group was ever seen, libvirt is believed").toBe("running");
   await hypervisor.perform(stepOf({ kind: "start-domain", domain: "brief", paused: false, discardSave: false }));
   expect(performed.mock.calls[0]?.[0].kind).toBe("destroy-domain");
-  expect(await seen("brief")).toBe("running");
+  expect(await polledState("brief")).toBe("running");
   await hypervisor.close();
 });
 
@@ -70,7 +70,7 @@ it("retries a shutdown request that a starting container cannot take yet, before
   const performed = vi.spyOn(libvirt, "perform").mockRejectedValueOnce(new AgentError("ABORTED", "not yet"));
   await hypervisor.perform(stepOf({ kind: "shutdown-domain", domain: "young", timeoutMs: 5_000 }));
   expect(performed.mock.calls[1]?.[0].kind).toBe("shutdown-domain");
-  expect(await seen("young")).toBe("off");
+  expect(await polledState("young")).toBe("off");
   await hypervisor.close();
 });
 
@@ -80,15 +80,15 @@ describe("the fencing driver for containers", () => {
     await libvirtd.stopDaemon("SIGKILL");
     expect(driver.has?.(named("web1"))).toBe(true);
     expect(driver.has?.(named("web"))).toBe(false);
-    expect(await seen("web1")).toBe("running");
+    expect(await polledState("web1")).toBe("running");
     expect(await driver.suspend(named("web1"))).toBe("done");
-    expect(await seen("web1")).toBe("paused");
+    expect(await polledState("web1")).toBe("paused");
     await libvirtd.startDaemon();
     const hypervisor = await open();
     expect(await stateOf(hypervisor, "web1")).toBe("paused");
     await hypervisor.perform(stepOf({ kind: "resume-domain", domain: "web1" }));
     expect(await stateOf(hypervisor, "web1")).toBe("running");
-    expect(await seen("web1")).toBe("running");
+    expect(await polledState("web1")).toBe("running");
     await hypervisor.close();
   });
 
@@ -96,7 +96,7 @@ describe("the fencing driver for containers", () => {
     const hypervisor = await started("web2");
     await driver.suspend(named("web2"));
     expect(driver.kill(named("web2"), undefined)).toBe("done");
-    await expect.poll(() => seen("web2")).toBe("off");
+    await expect.poll(() => polledState("web2")).toBe("off");
     await expect.poll(() => stateOf(hypervisor, "web2")).toBe("shutoff");
     await hypervisor.close();
   });
@@ -109,9 +109,9 @@ describe("the fencing driver for containers", () => {
     expect(await libvirtd.virsh("domstate", "web3")).toBe("shut off");
     const hypervisor = await open();
     expect(await stateOf(hypervisor, "web3")).toBe("running");
-    expect(await seen("web3")).toBe("running");
+    expect(await polledState("web3")).toBe("running");
     await hypervisor.perform(stepOf({ kind: "destroy-domain", domain: "web3" }));
-    await expect.poll(() => seen("web3")).toBe("off");
+    await expect.poll(() => polledState("web3")).toBe("off");
     expect(await stateOf(hypervisor, "web3")).toBe("shutoff");
     await hypervisor.close();
   });
@@ -147,10 +147,10 @@ describe("identifies a container by attributes that it cannot change", () => {
     expect(driver.has?.({ guest: name, uuid })).toBe(true);
     expect(driver.has?.({ guest: name, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8" })).toBe(false);
     expect(await driver.suspend({ guest: name, uuid })).toBe("done");
-    expect([await seen(name), await stateOf(hypervisor, name)]).toEqual(["paused", "paused"]);
+    expect([await polledState(name), await stateOf(hypervisor, name)]).toEqual(["paused", "paused"]);
     expect(driver.kill({ guest: name, uuid }, undefined)).toBe("done");
-    await expect.poll(() => seen(name), { timeout: 20_000 }).toBe("off");
-    expect([await seen("bystander"), await stateOf(hypervisor, "bystander")]).toEqual(["running", "running"]);
+    await expect.poll(() => polledState(name), { timeout: 20_000 }).toBe("off");
+    expect([await polledState("bystander"), await stateOf(hypervisor, "bystander")]).toEqual(["running", "running"]);
     await hypervisor.close();
   });
 
@@ -167,7 +167,7 @@ describe("identifies a container by attributes that it cannot change", () => {
     const start = stepOf({ kind: "start-domain", domain: "db_1", paused: false, discardSave: false });
     for (const step of [start, stepOf({ kind: "destroy-domain", domain: "db1" })])
       await expect(hypervisor.perform(step)).rejects.toThrow(/is unknown: libvirt has lost track/);
-    expect(await seen("db_1")).toBe("running");
+    expect(await polledState("db_1")).toBe("running");
     expect(driver.kill(named("db_1"), undefined)).toBe("done");
     await expect.poll(() => stateOf(hypervisor, "db_1")).toBe("shutoff");
     await hypervisor.close();

@@ -34,7 +34,7 @@ function at(ms: number, sleptMs = 0): Now {
   return { bootMs: ms + sleptMs, monoMs: ms };
 }
 
-function beat(more: Partial<DeadManHeartbeat>): DeadManHeartbeat {
+function heartbeatOf(more: Partial<DeadManHeartbeat>): DeadManHeartbeat {
   const base = { pid: 7, poll: 1, bootId: "boot1", at: at(1_000), expired: false, libvirtUp: true } as const;
   return { ...base, watchdog: "absent", degraded: [], ...more };
 }
@@ -54,13 +54,13 @@ describe("the dead-man's feed", () => {
     const link = openDeadManLink(runDir, "boot1");
     link.writeFeed(feed);
     const file = deadManPaths(runDir).feed;
-    const whole = readFileSync(file);
-    for (let i = 0; i < whole.length - 1; i += 5) {
-      const changed = Buffer.from(whole);
+    const original = readFileSync(file);
+    for (let i = 0; i < original.length - 1; i += 5) {
+      const changed = Buffer.from(original);
       changed[i] = (changed[i] ?? 0) ^ 1;
       writeFileSync(file, changed);
       expect(link.readFeed(), `byte ${i}`).toBeUndefined();
-      writeFileSync(file, whole.subarray(0, i));
+      writeFileSync(file, original.subarray(0, i));
       expect(link.readFeed(), `cut at ${i}`).toBeUndefined();
     }
   });
@@ -76,27 +76,27 @@ describe("the dead-man's feed", () => {
 
 describe("the dead-man's liveness", () => {
   it.each<[string, DeadManHeartbeat, Now, string]>([
-    ["alive after a recent poll", beat({}), at(1_090), "alive"],
-    ["silent if the last poll is old", beat({}), at(3_100), "silent"],
-    ["absent if the heartbeat is from another boot", beat({ bootId: "boot0" }), at(1_090), "absent"],
-    ["alive if both clocks count the same system suspend", beat({ at: at(1_000, 60_000) }), at(1_090, 60_000), "alive"],
-    ["silent if the machine was suspended after the last poll", beat({}), at(1_090, 60_000), "silent"],
-    ["a clock mismatch if the heartbeat's time is in the future", beat({ at: at(9_000) }), at(1_090), "other-clocks"],
-    ["a clock mismatch if only the heartbeat's clock counts a suspend", beat({ at: at(900, 150) }), at(1_090), "other-clocks"],
+    ["alive after a recent poll", heartbeatOf({}), at(1_090), "alive"],
+    ["silent if the last poll is old", heartbeatOf({}), at(3_100), "silent"],
+    ["absent if the heartbeat is from another boot", heartbeatOf({ bootId: "boot0" }), at(1_090), "absent"],
+    ["alive if both clocks count the same system suspend", heartbeatOf({ at: at(1_000, 60_000) }), at(1_090, 60_000), "alive"],
+    ["silent if the machine was suspended after the last poll", heartbeatOf({}), at(1_090, 60_000), "silent"],
+    ["a clock mismatch if the heartbeat's time is in the future", heartbeatOf({ at: at(9_000) }), at(1_090), "other-clocks"],
+    ["a clock mismatch if only the heartbeat's clock counts a suspend", heartbeatOf({ at: at(900, 150) }), at(1_090), "other-clocks"],
   ])("is %s", (_case, heartbeat, now, kind) => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
-    expect(link.sign(() => now)).toEqual({ kind: "absent" });
+    expect(link.checkLiveness(() => now)).toEqual({ kind: "absent" });
     replaceTmpfsFile(deadManPaths(runDir).heartbeat, heartbeat);
-    expect(link.sign(() => now).kind).toBe(kind);
+    expect(link.checkLiveness(() => now).kind).toBe(kind);
   });
 
   it("is reported alive once per poll, and again after a restart of the dead-man", () => {
     const runDir = newRun();
     const link = openDeadManLink(runDir, "boot1");
-    const kinds = [beat({}), beat({}), beat({ poll: 2 }), beat({ pid: 8, poll: 1 })].map((heartbeat) => {
+    const kinds = [heartbeatOf({}), heartbeatOf({}), heartbeatOf({ poll: 2 }), heartbeatOf({ pid: 8, poll: 1 })].map((heartbeat) => {
       replaceTmpfsFile(deadManPaths(runDir).heartbeat, heartbeat);
-      return link.sign(() => at(1_010)).kind;
+      return link.checkLiveness(() => at(1_010)).kind;
     });
     expect(kinds).toEqual(["alive", "silent", "alive", "alive"]);
   });
@@ -134,19 +134,19 @@ describe("process identification", () => {
 
   it("reports a domain that libvirt lists as paused, matching by UUID if one is known", () => {
     const domains = [{ name: "web1", uuid: "u1", state: "paused" }] as const;
-    const look = (uuid: string) => pollGuests([{ guest: "web1", uuid }], domains)[0]?.state;
-    expect([look(""), look("u1"), look("u2")]).toEqual(["paused", "paused", "off"]);
+    const stateOf = (uuid: string) => pollGuests([{ guest: "web1", uuid }], domains)[0]?.state;
+    expect([stateOf(""), stateOf("u1"), stateOf("u2")]).toEqual(["paused", "paused", "off"]);
   });
 });
 
 describe("the dead-man's log", () => {
   it("buffers up to a limit for a slow reader, and then reports how many lines it dropped", () => {
-    const taken: string[] = [];
+    const written: string[] = [];
     let proceed = () => {};
     const slow = new Writable({
       decodeStrings: false,
       write(chunk: string, _encoding, done) {
-        taken.push(chunk);
+        written.push(chunk);
         proceed = done;
       },
     });
@@ -156,8 +156,8 @@ describe("the dead-man's log", () => {
     while (slow.writableLength > 0) proceed();
     log("last");
     while (slow.writableLength > 0) proceed();
-    expect(taken.at(-2)).toMatch(/^warning LOG_DROPPED \d+ lines/);
-    expect(taken.at(-1)).toBe("last\n");
+    expect(written.at(-2)).toMatch(/^warning LOG_DROPPED \d+ lines/);
+    expect(written.at(-1)).toBe("last\n");
   });
 });
 

@@ -27,7 +27,7 @@ export interface SeenEvent {
 }
 
 /** Feed timeouts that are long enough for a loaded machine, so that no guest is killed that could have been paused. */
-export const patient = { killMs: 5_000, stopMs: 10_000, pollMs: 50 };
+export const generousTimeouts = { killMs: 5_000, stopMs: 10_000, pollMs: 50 };
 
 /** The private host of one test file. */
 export class DeadManHost {
@@ -38,10 +38,10 @@ export class DeadManHost {
   readonly seen: SeenEvent[] = [];
   #runs = 0;
 
-  constructor(parts: { libvirtd: PrivateLibvirtd; clock: HostClock; connection: Connection }) {
-    this.libvirtd = parts.libvirtd;
-    this.clock = parts.clock;
-    this.connection = parts.connection;
+  constructor(deps: { libvirtd: PrivateLibvirtd; clock: HostClock; connection: Connection }) {
+    this.libvirtd = deps.libvirtd;
+    this.clock = deps.clock;
+    this.connection = deps.connection;
   }
 
   static async start(): Promise<DeadManHost> {
@@ -127,7 +127,7 @@ export class DeadManRun {
 
   feed(leaseMs: number, guests: readonly FeedGuest[], times: Partial<DeadManFeed> = {}): Now {
     const deadline = after(this.#host.clock.now(), leaseMs);
-    this.link.writeFeed({ bootId: this.#host.bootId, deadline, ...patient, guests, ...times });
+    this.link.writeFeed({ bootId: this.#host.bootId, deadline, ...generousTimeouts, guests, ...times });
     return deadline;
   }
 

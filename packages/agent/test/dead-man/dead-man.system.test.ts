@@ -146,15 +146,15 @@ describe("the dead-man", () => {
     run = host.newRun();
     await host.guests("e1");
     const { stdout } = await host.libvirtd.run("sh", "-c", "sleep 300 >&- 2>&- & echo $!");
-    const stranger = host.identity(Number(stdout));
+    const unrelated = host.identity(Number(stdout));
     const present = host.processOf("e1");
-    const recycled = { pid: stranger.pid, startTicks: stranger.startTicks - 1 };
+    const recycled = { pid: unrelated.pid, startTicks: unrelated.startTicks - 1 };
     run.feed(0, [listed("e1", { process: recycled, onIsolated: { kind: "down" } })]);
     await startDeadMan();
     await vi.waitFor(() => expect(host.isRunning(present), run.log).toBe(false), generous);
     await vi.waitFor(() => expect(run.log).toContain("KILLED e1"), generous);
-    expect(host.isRunning(stranger)).toBe(true);
-    await host.libvirtd.run("sh", "-c", `kill ${stranger.pid}`);
+    expect(host.isRunning(unrelated)).toBe(true);
+    await host.libvirtd.run("sh", "-c", `kill ${unrelated.pid}`);
   });
 
   it("after a restart, suspends guests only if the deadline has passed", async () => {

@@ -219,8 +219,8 @@ describe("a guest whose network storage hangs when the lease expires", () => {
     await isolate("served");
     expect(await host.stateOf("served")).toBe("paused");
     // QEMU may have reconnected, but its socket queues must be empty.
-    const left = (await host.libvirtd.run("ss", "-tnH", "dport", "=", ":10809")).stdout;
-    for (const line of left.split("\n").filter((text) => text !== "")) expect(line).toMatch(/^\S+\s+0\s+0\s/);
+    const sockets = (await host.libvirtd.run("ss", "-tnH", "dport", "=", ":10809")).stdout;
+    for (const line of sockets.split("\n").filter((text) => text !== "")) expect(line).toMatch(/^\S+\s+0\s+0\s/);
     await host.libvirtd.run("kill", "-CONT", pid.trim());
     // The wrapper process stopped together with qemu-nbd and must be continued separately.
     server.kill("SIGCONT");

@@ -15,12 +15,12 @@ test("the dead-man remembers a guest's process until the guest leaves the feed",
     onIsolated: { kind: "pause" },
   });
   let guests = [listed("web")];
-  const asked: TrackedGuest[] = [];
+  const polled: TrackedGuest[] = [];
   const driver: FenceDriver = {
     up: true,
     degraded: [],
     poll: async (tracked) => {
-      asked.push(...tracked);
+      polled.push(...tracked);
       return tracked.map(({ guest }) => ({ guest, state: "paused", process }));
     },
     suspend: async () => "done",
@@ -46,9 +46,9 @@ test("the dead-man remembers a guest's process until the guest leaves the feed",
   ).start();
   const pollsWith = async (guest: string) => {
     guests = [listed(guest)];
-    asked.length = 0;
+    polled.length = 0;
     await vi.advanceTimersByTimeAsync(5_000);
-    return asked;
+    return polled;
   };
   expect((await pollsWith("web")).at(-1)).toEqual({ guest: "web", uuid: "", process });
   await pollsWith("db");

@@ -43,7 +43,7 @@ export function containerPaths({ outsidePath }: PrivateLibvirtd) {
  * requests.
  */
 export const containerXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vcpusMaximum = vcpus, deaf } = {}) => {
-  const hears = deaf === true ? "" : "trap 'exit 0' TERM; ";
+  const trap = deaf === true ? "" : "trap 'exit 0' TERM; ";
   return `<domain type='lxc'>
   <name>${name}</name>
   ${uuid === undefined ? "" : `<uuid>${uuid}</uuid>`}
@@ -51,7 +51,7 @@ export const containerXml: MatrixHost["guestXml"] = (name, { uuid, vcpus = 1, vc
   <vcpu current='${vcpus}'>${vcpusMaximum}</vcpu>
   <os>
     <type>exe</type>
-    <init>/bin/sh</init><initarg>-c</initarg><initarg>${hears}while :; do sleep 1000 &amp; wait; done</initarg>
+    <init>/bin/sh</init><initarg>-c</initarg><initarg>${trap}while :; do sleep 1000 &amp; wait; done</initarg>
   </os>
   <devices>
     <filesystem type='mount'><source dir='/'/><target dir='/'/></filesystem>

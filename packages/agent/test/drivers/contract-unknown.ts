@@ -7,10 +7,10 @@ import type { ContractGround } from "../../../../test/support/drivers/contract-h
 const name = "unknowable";
 const polls: readonly PollOptions[] = [{ brief: true }, {}, { skipMonitor: true }, { sizes: true }];
 
-export function testUnknownState(ground: ContractGround): void {
+export function testUnknownState(fixture: ContractGround): void {
   const poll = async (options: PollOptions): Promise<string> => {
     try {
-      const domain = (await ground.hypervisor.observe(options)).domains.find((one) => one.name === name);
+      const domain = (await fixture.hypervisor.observe(options)).domains.find((one) => one.name === name);
       if (domain?.state !== "unknown") return domain?.state ?? "absent";
       return domain.unknownReason ? "unknown" : "unknown without a reason";
     } catch (error) {
@@ -20,8 +20,8 @@ export function testUnknownState(ground: ContractGround): void {
   };
 
   test("a guest whose state cannot be read is unknown or fails the poll, and is known again afterwards", async () => {
-    const { arrangeUnknown } = ground.host;
-    await ground.arrange(name, "running");
+    const { arrangeUnknown } = fixture.host;
+    await fixture.arrange(name, "running");
     expect(await poll({})).toBe("running");
     if (arrangeUnknown !== undefined) {
       const undo = await arrangeUnknown(name);
@@ -30,9 +30,9 @@ export function testUnknownState(ground: ContractGround): void {
       } finally {
         await undo();
       }
-      await ground.reconnect();
+      await fixture.reconnect();
       await expect.poll(() => poll({}), { timeout: 20_000 }).toBe("running");
     }
-    await ground.remove(name);
+    await fixture.remove(name);
   });
 }

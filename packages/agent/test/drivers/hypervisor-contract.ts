@@ -13,7 +13,7 @@ import {
 import { inWords } from "../../../../test/support/drivers/domain-words.ts";
 import { guestCells, networkCells, same } from "./contract-cells.ts";
 import { testDefinitions } from "./contract-definitions.ts";
-import { testLives } from "./contract-lives.ts";
+import { testLifecycle } from "./contract-lives.ts";
 import { testUnknownState } from "./contract-unknown.ts";
 
 export function describeHypervisorContract(
@@ -22,14 +22,14 @@ export function describeHypervisorContract(
   traits: ContractTraits = { guestsPowerOff: false },
 ): void {
   describe(title, () => {
-    const ground = new ContractGround();
-    beforeAll(() => ground.open(startHost));
-    afterAll(() => ground.close());
-    testSteps(ground);
-    if (traits.inCloud !== true && traits.inVsphere !== true) testNetworkSteps(ground);
-    if (traits.inCloud !== true) testDefinitions(ground, traits);
-    testLives(ground, traits);
-    testUnknownState(ground);
+    const fixture = new ContractGround();
+    beforeAll(() => fixture.open(startHost));
+    afterAll(() => fixture.close());
+    testSteps(fixture);
+    if (traits.inCloud !== true && traits.inVsphere !== true) testNetworkSteps(fixture);
+    if (traits.inCloud !== true) testDefinitions(fixture, traits);
+    testLifecycle(fixture, traits);
+    testUnknownState(fixture);
   });
 }
 
@@ -37,30 +37,30 @@ export function describeHypervisorContract(
  * Returns the expected results on this host. A step that its hypervisor does not support fails for every existing
  * guest.
  */
-function expectedHere(ground: ContractGround, kind: string, expected: Readonly<Record<StartState, string>>) {
-  const isRefused = ground.host.refuses?.[kind] !== undefined;
-  const own = ground.host.differs?.[kind];
+function expectedHere(fixture: ContractGround, kind: string, expected: Readonly<Record<StartState, string>>) {
+  const isRefused = fixture.host.refuses?.[kind] !== undefined;
+  const own = fixture.host.differs?.[kind];
   const outcome = (state: StartState) =>
     own?.[state] ?? (isRefused && state !== "absent" ? "OPERATION_FAILED" : expected[state]);
-  return Object.fromEntries(ground.states.map((state) => [state, outcome(state)]));
+  return Object.fromEntries(fixture.states.map((state) => [state, outcome(state)]));
 }
 
-function testSteps(ground: ContractGround): void {
+function testSteps(fixture: ContractGround): void {
   for (const [kind, stepFor, expected] of guestCells) {
     test(`${kind} gives the expected result from each start state, and can be repeated`, async () => {
       const outcomes = await Promise.all(
-        ground.states.map(async (state, index) => {
+        fixture.states.map(async (state, index) => {
           const name = `${kind.replaceAll(" ", "-")}-${index}`;
-          await ground.arrange(name, state);
+          await fixture.arrange(name, state);
           const step = stepFor(name);
-          const look = async () => inWords(await ground.domainNamed(name));
-          const first = await ground.outcomeOf(step, look);
-          const repeated = await ground.outcomeOf(step, look);
-          await ground.remove(name);
+          const readState = async () => inWords(await fixture.domainNamed(name));
+          const first = await fixture.outcomeOf(step, readState);
+          const repeated = await fixture.outcomeOf(step, readState);
+          await fixture.remove(name);
           return [state, first, repeated] as const;
         }),
       );
-      const here = expectedHere(ground, kind, expected);
+      const here = expectedHere(fixture, kind, expected);
       expect(Object.fromEntries(outcomes.map(([state, first]) => [state, first]))).toEqual(here);
       expect(Object.fromEntries(outcomes.map(([state, , repeated]) => [state, repeated]))).toEqual(here);
     });
@@ -68,39 +68,39 @@ function testSteps(ground: ContractGround): void {
 
   test("define-domain makes a guest persistent from any start state, without changing its power state", async () => {
     const outcomes = await Promise.all(
-      ground.states.map(async (state, index) => {
+      fixture.states.map(async (state, index) => {
         const name = `define-${index}`;
-        await ground.arrange(name, state);
-        const uuid = (await ground.domainNamed(name))?.uuid;
-        const xml = ground.host.guestXml(name, { vcpusMaximum: 2, ...(uuid !== undefined && { uuid }) });
-        await ground.perform({ kind: "define-domain", domain: name, xml });
-        const after = await ground.domainNamed(name);
-        await ground.remove(name);
+        await fixture.arrange(name, state);
+        const uuid = (await fixture.domainNamed(name))?.uuid;
+        const xml = fixture.host.guestXml(name, { vcpusMaximum: 2, ...(uuid !== undefined && { uuid }) });
+        await fixture.perform({ kind: "define-domain", domain: name, xml });
+        const after = await fixture.domainNamed(name);
+        await fixture.remove(name);
         return [state, inWords(after)] as const;
       }),
     );
     expect(Object.fromEntries(outcomes)).toEqual(
-      expectedHere(ground, "define-domain", { ...same, absent: "off", transient: "running" }),
+      expectedHere(fixture, "define-domain", { ...same, absent: "off", transient: "running" }),
     );
   });
 }
 
-function testNetworkSteps(ground: ContractGround): void {
+function testNetworkSteps(fixture: ContractGround): void {
   for (const [kind, stepFor, expected] of networkCells) {
     test(`${kind} gives the expected result from each start state, and can be repeated`, async () => {
       const outcomes: [string, string][] = [];
       const repeats: [string, string][] = [];
       for (const [index, state] of networkStates.entries()) {
         const name = `${kind}-${index}`;
-        await ground.arrangeNetwork(name, state);
-        const look = () => ground.networkInWords(name);
-        outcomes.push([state, await ground.outcomeOf(stepFor(name), look)]);
-        repeats.push([state, await ground.outcomeOf(stepFor(name), look)]);
-        await ground.perform({ kind: "stop-network", network: name });
-        await ground.perform({ kind: "undefine-network", network: name });
+        await fixture.arrangeNetwork(name, state);
+        const readState = () => fixture.networkInWords(name);
+        outcomes.push([state, await fixture.outcomeOf(stepFor(name), readState)]);
+        repeats.push([state, await fixture.outcomeOf(stepFor(name), readState)]);
+        await fixture.perform({ kind: "stop-network", network: name });
+        await fixture.perform({ kind: "undefine-network", network: name });
       }
       const here =
-        kind === "undefine-network" ? { ...expected, active: ground.host.undefineOfActiveNetwork } : expected;
+        kind === "undefine-network" ? { ...expected, active: fixture.host.undefineOfActiveNetwork } : expected;
       expect(Object.fromEntries(outcomes)).toEqual(here);
       expect(Object.fromEntries(repeats)).toEqual(here);
     });

@@ -25,7 +25,7 @@ import {
   type AttributeTrial,
   attributeSupport,
   attributeTrials,
-  settleSupport,
+  checkOrRecordSupport,
 } from "./support-record.ts";
 
 /** A contract host with the configuration that convergence runs need. */
@@ -173,9 +173,9 @@ export function describeStateMatrix(
         converge([{ name: "attributes", type: host.type, state: "create", ...trial }], berth, true);
       const attributes: Record<string, AttributeSupport> = {};
       const trials = attributeTrials({ resources, baseline, network, spec: host.guestXml("attributes") });
-      for (const [name, [without, having]] of trials)
-        attributes[name] = attributeSupport(await plan(without), await plan(having));
-      settleSupport(supportName, { states, attributes });
+      for (const [name, [without, withAttribute]] of trials)
+        attributes[name] = attributeSupport(await plan(without), await plan(withAttribute));
+      checkOrRecordSupport(supportName, { states, attributes });
     });
 
     // The remaining tests assume host-local guests and networks. Cloud and vSphere guests have their own tests.
@@ -273,8 +273,8 @@ export function describeStateMatrix(
 
 /** Asserts that every promise was kept, without steps or pending changes. */
 export function expectQuiet(report: PassReport): void {
-  const loud = report.promises.filter(
+  const notQuiet = report.promises.filter(
     ({ outcome, steps, pending }) => outcome !== "kept" || steps.length > 0 || pending.length > 0,
   );
-  expect(loud).toEqual([]);
+  expect(notQuiet).toEqual([]);
 }

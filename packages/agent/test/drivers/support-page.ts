@@ -3,15 +3,15 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 const page = join(import.meta.dirname, "../../../../docs/policy.md");
-const marks = /(<!-- types: written by npm run support-table -->\n)(.*?)(\n<!-- end of types -->)/s;
+const markers = /(<!-- types: written by npm run support-table -->\n)(.*?)(\n<!-- end of types -->)/s;
 
 export function tableInPage(): string | undefined {
-  return marks.exec(readFileSync(page, "utf8"))?.[2];
+  return markers.exec(readFileSync(page, "utf8"))?.[2];
 }
 
 export function writeTable(table: string): void {
   writeFileSync(
     page,
-    readFileSync(page, "utf8").replace(marks, (_all, start, _old, end) => start + table + end),
+    readFileSync(page, "utf8").replace(markers, (_all, start, _old, end) => start + table + end),
   );
 }

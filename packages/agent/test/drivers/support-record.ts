@@ -14,7 +14,7 @@ const directory = join(import.meta.dirname, "support");
  * The observed support of one hypervisor: the state that each promise led to, and the effect of each attribute. Stored
  * as JSON.
  */
-export interface SupportSeen {
+export interface ObservedSupport {
   readonly states: Readonly<Record<string, string>>;
   readonly attributes: Readonly<Record<string, AttributeSupport>>;
 }
@@ -23,18 +23,18 @@ export interface SupportSeen {
 export type AttributeSupport = "yes" | "no" | "noted";
 
 /** Compares the observed support with the recorded file, or rewrites the file if BERTH_SUPPORT is `write`. */
-export function settleSupport(hypervisor: string, seen: SupportSeen): void {
+export function checkOrRecordSupport(hypervisor: string, observed: ObservedSupport): void {
   const file = join(directory, `${hypervisor}.json`);
   if (process.env.BERTH_SUPPORT === "write") {
     mkdirSync(directory, { recursive: true });
-    writeFileSync(file, `${JSON.stringify(seen, undefined, 2)}\n`);
+    writeFileSync(file, `${JSON.stringify(observed, undefined, 2)}\n`);
     return;
   }
   const written = existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
-  expect(seen, `${hypervisor} does something else than docs/policy.md says: npm run support-table`).toEqual(written);
+  expect(observed, `${hypervisor} does something else than docs/policy.md says: npm run support-table`).toEqual(written);
 }
 
-export function writtenSupport(): ReadonlyMap<string, SupportSeen> {
+export function recordedSupport(): ReadonlyMap<string, ObservedSupport> {
   const files = readdirSync(directory).sort();
   return new Map(
     files.map((file) => [file.replace(/\.json$/, ""), JSON.parse(readFileSync(join(directory, file), "utf8"))]),
@@ -75,8 +75,8 @@ export function attributeTrials(
 }
 
 /** Compares dry runs without and with an attribute. The attribute is supported if it changes the plan. */
-export function attributeSupport(without: PassReport, having: PassReport): AttributeSupport {
-  const [before, after] = [planText(without), planText(having)];
+export function attributeSupport(without: PassReport, withAttribute: PassReport): AttributeSupport {
+  const [before, after] = [planText(without), planText(withAttribute)];
   if (after === undefined || after === before) return "no";
   const bare = (text = "") => text.replace(/<metadata>.*?<\/metadata>/s, "").replace(/\s|\\n/g, "");
   return bare(before) === bare(after) ? "noted" : "yes";
@@ -90,15 +90,15 @@ function planText({ promises: [first], diagnostics }: PassReport): string | unde
 
 const order = ["kvm", "test", "xen", "zone", "esx", "ec2", "embedded"];
 
-export function supportTable(seen: ReadonlyMap<string, SupportSeen>): string {
-  const names = [...seen.keys()].sort((left, right) => order.indexOf(left) - order.indexOf(right));
+export function supportTable(observed: ReadonlyMap<string, ObservedSupport>): string {
+  const names = [...observed.keys()].sort((left, right) => order.indexOf(left) - order.indexOf(right));
   const row = (title: string, cells: readonly string[]) => `| ${[title, ...cells].join(" | ")} |`;
-  const rowsOf = (part: keyof SupportSeen) => {
-    const keys = [...new Set(names.flatMap((name) => Object.keys(seen.get(name)?.[part] ?? {})))];
+  const rowsOf = (part: keyof ObservedSupport) => {
+    const keys = [...new Set(names.flatMap((name) => Object.keys(observed.get(name)?.[part] ?? {})))];
     return keys.map((key) =>
       row(
         `\`${key}\``,
-        names.map((name) => seen.get(name)?.[part][key] ?? "no"),
+        names.map((name) => observed.get(name)?.[part][key] ?? "no"),
       ),
     );
   };

@@ -2,7 +2,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 
 /** Reply payloads by procedure number (libvirt's `remote_protocol.x`). */
-const answers = (version: number): ReadonlyMap<number, readonly number[]> =>
+const replyPayloads = (version: number): ReadonlyMap<number, readonly number[]> =>
   new Map([
     [66, [1, 0]], // AUTH_LIST: one method, "none"
     [60, [0]], // CONNECT_SUPPORTS_FEATURE: no keepalive
@@ -20,12 +20,12 @@ export class VersionDaemon {
   readonly #sockets = new Set<Socket>();
 
   private constructor(version: number) {
-    const payloads = answers(version);
+    const payloads = replyPayloads(version);
     this.#server = createServer((socket) => {
       this.#sockets.add(socket);
       socket.on("error", () => {});
       socket.on("data", (chunk) => {
-        for (let at = 0; at < chunk.length; at += chunk.readUInt32BE(at)) socket.write(answer(chunk, at, payloads));
+        for (let at = 0; at < chunk.length; at += chunk.readUInt32BE(at)) socket.write(reply(chunk, at, payloads));
       });
     });
   }
@@ -48,7 +48,7 @@ export class VersionDaemon {
 }
 
 /** Builds the reply to the call at byte offset `at`: the call's header marked as a reply, and the payload. */
-function answer(call: Buffer, at: number, payloads: ReadonlyMap<number, readonly number[]>): Buffer {
+function reply(call: Buffer, at: number, payloads: ReadonlyMap<number, readonly number[]>): Buffer {
   const [, program, version, procedure = 0, , serial] = Array.from({ length: headerWords }, (_, word) =>
     call.readUInt32BE(at + 4 * word),
   );

@@ -42,7 +42,7 @@ describe("a fleet that manages vSphere guests", () => {
   });
 
   /** Returns the power state and boot time of each guest named web1. */
-  const lives = async () => {
+  const runs = async () => {
     const paths = ["name", "runtime.powerState", "summary.runtime.bootTime"];
     const found = await session.retrieveAll("VirtualMachine", paths);
     return found.flatMap(({ properties }) => {
@@ -57,8 +57,8 @@ describe("a fleet that manages vSphere guests", () => {
     });
 
   test("one host creates the guest, and another takes over its management after a failure and applies later policy", async () => {
-    await expect.poll(lives, { timeout: 60_000 }).toEqual([expect.stringMatching(/^poweredOn/)]);
-    const [life] = await lives();
+    await expect.poll(runs, { timeout: 60_000 }).toEqual([expect.stringMatching(/^poweredOn/)]);
+    const [firstRun] = await runs();
     await fleet.until(() => managers().length, 1);
     const [first = ""] = managers();
     const second = first === "h1" ? "h2" : "h1";
@@ -69,9 +69,9 @@ describe("a fleet that manages vSphere guests", () => {
     await fleet.cutPower(first);
     await fleet.until(managers, [second], 60_000);
     fleet.writePolicy(fleetPolicy(promises("suspended")));
-    await expect.poll(lives, { timeout: 60_000 }).toEqual([expect.stringMatching(/^suspended/)]);
-    expect(life).toMatch(/^poweredOn 2/);
+    await expect.poll(runs, { timeout: 60_000 }).toEqual([expect.stringMatching(/^suspended/)]);
+    expect(firstRun).toMatch(/^poweredOn 2/);
     fleet.writePolicy(fleetPolicy(promises("delete")));
-    await expect.poll(lives, { timeout: 60_000 }).toEqual([]);
+    await expect.poll(runs, { timeout: 60_000 }).toEqual([]);
   });
 });

@@ -11,11 +11,11 @@ import type { PassReport } from "../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../dead-man/fleet-policy.ts";
 
 /** A Berth host connected to one simulated vSphere server through a relay. */
-export class Ground {
+export class VsphereFixture {
   readonly vsphere: SimulatedVsphere;
   readonly relay: VsphereRelay;
   readonly hypervisor: Hypervisor;
-  readonly folder = mkdtempSync(join(tmpdir(), "berth-vsphere-guests-"));
+  readonly directory = mkdtempSync(join(tmpdir(), "berth-vsphere-guests-"));
   host: BerthHost;
 
   private constructor(vsphere: SimulatedVsphere, relay: VsphereRelay, hypervisor: Hypervisor) {
@@ -26,7 +26,7 @@ export class Ground {
   }
 
   #newHost(): BerthHost {
-    const config = { ...defaultConfig, stateDir: join(this.folder, "state"), uris: { esx: this.hypervisor.uri } };
+    const config = { ...defaultConfig, stateDir: join(this.directory, "state"), uris: { esx: this.hypervisor.uri } };
     return new BerthHost({ config });
   }
 
@@ -36,15 +36,15 @@ export class Ground {
     this.host = this.#newHost();
   }
 
-  static async start(kind: "host" | "vcenter", datastore: string, path = ""): Promise<Ground> {
+  static async start(kind: "host" | "vcenter", datastore: string, path = ""): Promise<VsphereFixture> {
     const vsphere = await startVsphere(kind);
     const relay = await startRelay(vsphere);
     const uri = `${relay.uri.replace("/?", `/${path}?`)}&datastore=${datastore}`;
-    return new Ground(vsphere, relay, await openVsphere(uri));
+    return new VsphereFixture(vsphere, relay, await openVsphere(uri));
   }
 
   async converge(...lines: readonly Omit<GuestLine, "type">[]): Promise<PassReport> {
-    const file = join(this.folder, "policy.cf");
+    const file = join(this.directory, "policy.cf");
     const typed = lines.map((line) => ({ ...line, type: line.name.endsWith("-net") ? "esx_net" : "esx" }));
     writeFileSync(file, fleetPolicy(typed));
     return this.host.converge({ files: [file], ignoreLocks: true });
@@ -59,7 +59,7 @@ export class Ground {
     await this.hypervisor.close();
     this.relay.stop();
     await this.vsphere.stop();
-    rmSync(this.folder, { recursive: true, force: true });
+    rmSync(this.directory, { recursive: true, force: true });
   }
 }
 

@@ -21,22 +21,22 @@ import {
 } from "../../../../test/support/vsphere/relay.ts";
 import type { GuestLine } from "../dead-man/fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
-import { Ground, machine } from "./vsphere-ground.ts";
+import { VsphereFixture, machine } from "./vsphere-ground.ts";
 
 type Line = Omit<GuestLine, "type">;
 
-let ground: Ground;
+let fixture: VsphereFixture;
 let admin: VsphereSession;
 beforeAll(async () => {
-  ground = await Ground.start("vcenter", "LocalDS_0", "DC0/DC0_C0");
-  admin = await VsphereSession.open(readTarget(ground.vsphere.uri));
+  fixture = await VsphereFixture.start("vcenter", "LocalDS_0", "DC0/DC0_C0");
+  admin = await VsphereSession.open(readTarget(fixture.vsphere.uri));
 });
 afterEach(() => {
-  ground.relay.rule = undefined;
+  fixture.relay.rule = undefined;
 });
 afterAll(async () => {
   await admin?.close();
-  await ground?.stop();
+  await fixture?.stop();
 });
 
 const sized = (name: string, state = "create"): Line => ({ name, state, resources: { env_memory: "65536" } });
@@ -50,7 +50,7 @@ async function objectNamed(name: string, type = "VirtualMachine"): Promise<Manag
 }
 
 async function created(line: Line): Promise<ManagedObject> {
-  expect((await ground.converge(line)).promises).toMatchObject([{ outcome: "repaired" }]);
+  expect((await fixture.converge(line)).promises).toMatchObject([{ outcome: "repaired" }]);
   return objectNamed(line.name);
 }
 
@@ -68,16 +68,16 @@ async function rename(guest: ManagedObject, name: string): Promise<void> {
 
 /** Converges, and asserts that no call was sent that changes a machine. */
 async function untouched(line: Line) {
-  const first = ground.relay.calls.length;
-  const [report] = (await ground.converge(line)).promises;
-  const methods = ground.relay.calls.slice(first).map(({ method }) => method);
+  const first = fixture.relay.calls.length;
+  const [report] = (await fixture.converge(line)).promises;
+  const methods = fixture.relay.calls.slice(first).map(({ method }) => method);
   expect(methods.filter((method) => /VM|Guest/.test(method))).toEqual([]);
   return report;
 }
 
 const failure = (reason: string) => ({ outcome: "failed", reason: expect.stringContaining(reason) });
 const edit = ({ id }: ManagedObject, change: (guest: string) => string) => {
-  ground.relay.rule = editObjects(`>${id}</obj>`, change);
+  fixture.relay.rule = editObjects(`>${id}</obj>`, change);
 };
 
 describe("a guest whose data in vSphere is unreliable", () => {
@@ -113,7 +113,7 @@ describe("a guest whose data in vSphere is unreliable", () => {
     for (const state of ["create", "delete"])
       expect(await untouched(sized("shaky", state))).toMatchObject(failure(reason));
     const step = { kind: "destroy-domain", domain: "shaky", reason: "test", tag: "live" } as const;
-    await expect(ground.hypervisor.perform(step)).rejects.toThrow(reason);
+    await expect(fixture.hypervisor.perform(step)).rejects.toThrow(reason);
   });
 
   test("has no definition while its devices cannot be read", async () => {
@@ -121,16 +121,16 @@ describe("a guest whose data in vSphere is unreliable", () => {
     edit(guest, (text) =>
       text.includes(path) ? replaceProperty(text, path, missingProperty(path, "NoPermission")) : text,
     );
-    const { texts, refused } = await ground.hypervisor.domainXml(["shaky"], "inactive");
+    const { texts, refused } = await fixture.hypervisor.domainXml(["shaky"], "inactive");
     expect([texts.size, refused.get("shaky")]).toEqual([0, expect.stringContaining("NoPermission")]);
   });
 
   test("is not affected by another host that does not respond", async () => {
     const fault = missingProperty("config", "HostNotConnected");
-    ground.relay.rule = editObjects('HostAutoStartManager">boot-list', (text) =>
+    fixture.relay.rule = editObjects('HostAutoStartManager">boot-list', (text) =>
       text.includes("<name>config</name>") ? replaceProperty(text, "config", fault) : text,
     );
-    expectQuiet(await ground.converge(sized("shaky")));
+    expectQuiet(await fixture.converge(sized("shaky")));
   });
 });
 
@@ -141,7 +141,7 @@ describe("guest names", () => {
     await rename(second, "twin");
     expect(await untouched(sized("twin", "delete"))).toMatchObject(failure("2 guests of this name"));
     edit(second, (text) => replaceProperty(text, "config.ftInfo", property("config.ftInfo.role", "2")));
-    expectQuiet(await ground.converge({ name: "twin", state: "running" }));
+    expectQuiet(await fixture.converge({ name: "twin", state: "running" }));
   });
 
   test("a guest outside the cluster is neither touched nor created again", async () => {
@@ -153,7 +153,7 @@ describe("guest names", () => {
     const own = await created(sized("local"));
     const other = await objectNamed("DC0_H0_VM1");
     await rename(other, "local");
-    expect((await ground.converge(sized("local", "down"))).counts).toMatchObject({ repaired: 1 });
+    expect((await fixture.converge(sized("local", "down"))).counts).toMatchObject({ repaired: 1 });
     const found = await admin.retrieve([own, other], own.type, ["runtime.powerState", "config.uuid"]);
     expect(found.map((each) => textAt(each, "runtime.powerState"))).toEqual(["poweredOff", "poweredOn"]);
     const [uuid = ""] = found.map((each) => textAt(each, "config.uuid"));
@@ -180,10 +180,10 @@ describe("guest names", () => {
     await moveToFolder(guest);
     // The resource pool is looked up once to list the guests, and again for the creation.
     const hide = editObjects(`>${guest.id}</obj>`, () => "");
-    const hypervisor = await openVsphere(ground.relay.uri.replace("/?", "/DC0/DC0_C0?"));
+    const hypervisor = await openVsphere(fixture.relay.uri.replace("/?", "/DC0/DC0_C0?"));
     onTestFinished(() => hypervisor.close());
     let lookups = 0;
-    ground.relay.rule = (call) => {
+    fixture.relay.rule = (call) => {
       if (call.body.includes("<pathSet>resourcePool<")) lookups += 1;
       return lookups < 2 ? hide(call) : undefined;
     };
@@ -201,8 +201,8 @@ describe("guest names", () => {
   });
 
   test("a guest whose name vSphere escapes is found again", async () => {
-    expect((await ground.converge(sized("50%2f"))).counts).toMatchObject({ repaired: 1 });
-    expectQuiet(await ground.converge(sized("50%2f")));
+    expect((await fixture.converge(sized("50%2f"))).counts).toMatchObject({ repaired: 1 });
+    expectQuiet(await fixture.converge(sized("50%2f")));
   });
 });
 
@@ -214,9 +214,9 @@ describe("disks", () => {
   };
   const createdWithDisk = async (name: string) => {
     const step = { kind: "create-volume", domain: name, path: pathOf(name), capacityBytes: 1024 ** 2 } as const;
-    await ground.hypervisor.perform({ ...step, reason: "test", tag: "live" });
+    await fixture.hypervisor.perform({ ...step, reason: "test", tag: "live" });
     const guest = await created(withDisk(name));
-    expectQuiet(await ground.converge(withDisk(name)));
+    expectQuiet(await fixture.converge(withDisk(name)));
     return guest;
   };
   const waits = (why: string) => ({ pending: [{ why: expect.stringContaining(why) }] });
@@ -229,7 +229,7 @@ describe("disks", () => {
       const chain = link("-000002", `<parent>${link("-000001", `<parent>${link("")}</parent>`)}</parent>`);
       edit(guest, (text) => text.replace(link(""), chain).replace("DiskFlatVer2", `Disk${type}`));
       expect(await untouched(withDisk(type))).toMatchObject({ outcome: "kept", pending: [] });
-      expect(await ground.xmlOf(type)).toContain(pathOf(type));
+      expect(await fixture.xmlOf(type)).toContain(pathOf(type));
       expect((await untouched(withDisk(type, pathOf(type, "-000001"))))?.outcome).not.toBe("failed");
       expect(await untouched(withDisk(type, pathOf(type, "-000001")))).toMatchObject({ outcome: "kept", pending: [] });
       expect(await untouched(withDisk(type, pathOf(type), "sdb"))).toMatchObject(waits("has snapshots"));
@@ -240,7 +240,7 @@ describe("disks", () => {
     const guest = await createdWithDisk("moved");
     edit(guest, (text) => text.replace(pathOf("moved"), "[fast] moved/moved.vmdk"));
     expect(await untouched(withDisk("moved"))).toMatchObject({ drift: [{ what: expect.stringContaining("[fast]") }] });
-    ground.relay.rule = undefined;
+    fixture.relay.rule = undefined;
     expect(await untouched(withDisk("moved", pathOf("moved", "-new")))).toMatchObject(waits("is in use"));
   });
 
@@ -248,7 +248,7 @@ describe("disks", () => {
     await createdWithDisk("past");
     const [store] = await admin.retrieve([await objectNamed("LocalDS_0", "Datastore")], "Datastore", ["summary.url"]);
     writeFileSync(join(store === undefined ? "" : textAt(store, "summary.url"), "past/past-000001.vmdk"), "");
-    expect((await ground.converge(withDisk("past", undefined, "sda", "delete"))).counts).toMatchObject({ repaired: 1 });
+    expect((await fixture.converge(withDisk("past", undefined, "sda", "delete"))).counts).toMatchObject({ repaired: 1 });
     expect(await untouched(withDisk("past"))).toMatchObject(failure("past-000001.vmdk"));
   });
 });
@@ -258,14 +258,14 @@ describe("a guest that was moved to another datacenter", () => {
   const moved = async (guest: ManagedObject) => {
     const views: string[] = [];
     const hide = editObjects(`>${guest.id}</obj>`, () => "");
-    ground.relay.rule = async (call) => {
+    fixture.relay.rule = async (call) => {
       if (views.some((view) => call.body.includes(view))) return hide(call);
       if (call.method !== "CreateContainerView" || !call.body.includes("Datacenter")) return undefined;
-      const answer = await call.forward();
-      if (!call.body.includes(">Datacenter<")) views.push(/"ContainerView"(>[^<]+<)/.exec(answer)?.[1] ?? answer);
-      return answer;
+      const response = await call.forward();
+      if (!call.body.includes(">Datacenter<")) views.push(/"ContainerView"(>[^<]+<)/.exec(response)?.[1] ?? response);
+      return response;
     };
-    await ground.reconnect();
+    await fixture.reconnect();
   };
 
   test("is neither touched nor created again", async () => {
@@ -286,6 +286,6 @@ describe("a guest that was moved to another datacenter", () => {
     const other = await created(sized("foreign"));
     await rename(other, "native");
     await moved(other);
-    expectQuiet(await ground.converge(sized("native")));
+    expectQuiet(await fixture.converge(sized("native")));
   });
 });

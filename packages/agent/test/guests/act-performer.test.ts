@@ -3,17 +3,17 @@ import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { describe, expect, test, vi } from "vitest";
-import { type ActDependencies, ActionExecutor } from "../../src/guests/action-executor.ts";
+import { type ActionDependencies, ActionExecutor } from "../../src/guests/action-executor.ts";
 
 const later = { bootMs: 10_000, monoMs: 10_000 };
 let lastId = 0;
-function act(kind: Exclude<Action["kind"], "resume" | "fence-disk" | "move">, guest: string): Action {
+function action(kind: Exclude<Action["kind"], "resume" | "fence-disk" | "move">, guest: string): Action {
   lastId += 1;
   return { id: lastId, guest, kind, why: "test" };
 }
 
 /** Creates an executor on a fake hypervisor whose steps end when the test resolves them. */
-function performer(change: Partial<ActDependencies> = {}) {
+function createExecutor(change: Partial<ActionDependencies> = {}) {
   const begun: string[] = [];
   const ends = new Map<string, PromiseWithResolvers<void>>();
   const hypervisor = {
@@ -42,23 +42,23 @@ function performer(change: Partial<ActDependencies> = {}) {
 
 describe("ActionExecutor", () => {
   test("begins a suspend even while every start hangs", async () => {
-    const { acts, begun } = performer();
-    for (let guest = 0; guest < 20; guest += 1) void acts.perform(act("start-paused", `g${guest}`));
-    void acts.perform(act("suspend", "web1"));
+    const { acts, begun } = createExecutor();
+    for (let guest = 0; guest < 20; guest += 1) void acts.perform(action("start-paused", `g${guest}`));
+    void acts.perform(action("suspend", "web1"));
     await expect.poll(() => begun).toContain("suspend-domain web1");
   });
 
   test("delays a start under load until the event loop is responsive, but never a lone start or a suspend", async () => {
-    const calm = Promise.withResolvers<void>();
-    const { acts, begun } = performer({ loop: { whenResponsive: () => calm.promise } });
-    void acts.perform(act("start-paused", "alone"));
+    const responsive = Promise.withResolvers<void>();
+    const { acts, begun } = createExecutor({ loop: { whenResponsive: () => responsive.promise } });
+    void acts.perform(action("start-paused", "alone"));
     await expect.poll(() => begun).toEqual(["start-domain alone"]);
-    for (let guest = 0; guest < 4; guest += 1) void acts.perform(act("shutdown", `g${guest}`));
+    for (let guest = 0; guest < 4; guest += 1) void acts.perform(action("shutdown", `g${guest}`));
     await expect.poll(() => begun).toHaveLength(5);
-    void acts.perform(act("start-paused", "web1"));
-    void acts.perform(act("suspend", "web2"));
+    void acts.perform(action("start-paused", "web1"));
+    void acts.perform(action("suspend", "web2"));
     await expect.poll(() => begun.slice(5)).toEqual(["suspend-domain web2"]);
-    calm.resolve();
+    responsive.resolve();
     await expect.poll(() => begun.slice(6)).toEqual(["start-domain web1"]);
   });
 
@@ -76,10 +76,10 @@ describe("ActionExecutor", () => {
         resumed.add(step.domain);
       },
     } as unknown as Hypervisor;
-    const whenResponsive = async (mostMs = 3_000) => {
-      nowMs += mostMs;
+    const whenResponsive = async (maxMs = 3_000) => {
+      nowMs += maxMs;
     };
-    const { acts } = performer({ clock: { now }, hypervisorOf: async () => hypervisor, loop: { whenResponsive } });
+    const { acts } = createExecutor({ clock: { now }, hypervisorOf: async () => hypervisor, loop: { whenResponsive } });
     const guests = Array.from({ length: 40 }, (_, guest) => `g${guest}`);
     // Retry failed resumes shortly afterwards, as the protocol does.
     for (let round = 0; round < 10; round += 1) {
@@ -94,20 +94,20 @@ describe("ActionExecutor", () => {
   });
 
   test("repeated suspends of an unresponsive guest do not block other guests", async () => {
-    const { acts, begun } = performer();
-    for (let time = 0; time < 20; time += 1) void acts.perform(act("suspend", "frozen"));
-    void acts.perform(act("suspend", "web1"));
+    const { acts, begun } = createExecutor();
+    for (let time = 0; time < 20; time += 1) void acts.perform(action("suspend", "frozen"));
+    void acts.perform(action("suspend", "web1"));
     await expect.poll(() => begun).toEqual(["suspend-domain frozen", "suspend-domain web1"]);
   });
 
   test("a repeated action completes with the original and is marked as a repeat", async () => {
-    const { acts, begun, ends } = performer();
-    const orders = [act("suspend", "web1"), act("suspend", "web1"), act("destroy", "web1")];
-    const told = Promise.all(orders.map((order) => acts.perform(order)));
+    const { acts, begun, ends } = createExecutor();
+    const actions = [action("suspend", "web1"), action("suspend", "web1"), action("destroy", "web1")];
+    const results = Promise.all(actions.map((each) => acts.perform(each)));
     await expect.poll(() => begun).toEqual(["suspend-domain web1", "destroy-domain web1"]);
     for (const end of ends.values()) end.resolve();
-    expect(await told).toEqual([{ outcome: "done" }, { outcome: "done", isRepeat: true }, { outcome: "done" }]);
-    const next = acts.perform(act("suspend", "web1"));
+    expect(await results).toEqual([{ outcome: "done" }, { outcome: "done", isRepeat: true }, { outcome: "done" }]);
+    const next = acts.perform(action("suspend", "web1"));
     await expect.poll(() => begun).toHaveLength(3);
     ends.get("suspend-domain web1")?.resolve();
     expect(await next).toEqual({ outcome: "done" });
@@ -121,8 +121,8 @@ describe("ActionExecutor", () => {
         throw new AgentError("ABORTED", "'web1' has not shut down yet");
       },
     } as unknown as Hypervisor;
-    const { acts } = performer({ hypervisorOf: async () => hypervisor, shutdownTimeoutMs: 60_000 });
-    expect(await acts.perform(act("shutdown", "web1"))).toEqual({
+    const { acts } = createExecutor({ hypervisorOf: async () => hypervisor, shutdownTimeoutMs: 60_000 });
+    expect(await acts.perform(action("shutdown", "web1"))).toEqual({
       outcome: "done",
       reason: "'web1' has not shut down yet",
     });
@@ -130,10 +130,10 @@ describe("ActionExecutor", () => {
   });
 
   test("a destroy does not wait for the guest's pending shutdown", async () => {
-    const { acts, begun, ends } = performer();
-    const shutdown = acts.perform(act("shutdown", "web1"));
+    const { acts, begun, ends } = createExecutor();
+    const shutdown = acts.perform(action("shutdown", "web1"));
     await expect.poll(() => begun).toEqual(["shutdown-domain web1"]);
-    const destroy = acts.perform(act("destroy", "web1"));
+    const destroy = acts.perform(action("destroy", "web1"));
     await expect.poll(() => begun).toContain("destroy-domain web1");
     ends.get("destroy-domain web1")?.resolve();
     expect(await destroy).toEqual({ outcome: "done" });
@@ -146,7 +146,7 @@ describe("ActionExecutor", () => {
       { bootMs: 100, monoMs: 10_000 },
       { bootMs: 10_000, monoMs: 100 },
     ]) {
-      const { acts, begun } = performer();
+      const { acts, begun } = createExecutor();
       const end = await acts.perform({ id: 1, guest: "web1", kind: "resume", why: "test", notAfter });
       expect(end.outcome).toBe("too-late");
       expect(begun).toEqual([]);
@@ -155,7 +155,7 @@ describe("ActionExecutor", () => {
 
   test("does not begin a resume whose lease expired while it was queued", async () => {
     let now = { bootMs: 100, monoMs: 100 };
-    const { acts, begun, ends } = performer({ clock: { now: () => now } });
+    const { acts, begun, ends } = createExecutor({ clock: { now: () => now } });
     void acts.perform({ id: 1, guest: "first", kind: "resume", why: "test", notAfter: later });
     const second = acts.perform({ id: 2, guest: "second", kind: "resume", why: "test", notAfter: later });
     await expect.poll(() => begun).toEqual(["resume-domain first"]);
@@ -169,7 +169,7 @@ describe("ActionExecutor", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
     try {
       const connection = Promise.withResolvers<Hypervisor>();
-      const { acts, begun, hypervisor } = performer({ hypervisorOf: () => connection.promise });
+      const { acts, begun, hypervisor } = createExecutor({ hypervisorOf: () => connection.promise });
       const end = acts.perform({ id: 1, guest: "web1", kind: "resume", why: "test", notAfter: later });
       await vi.advanceTimersByTimeAsync(6_000);
       expect(await end).toMatchObject({ outcome: "failed" });
@@ -185,8 +185,8 @@ describe("ActionExecutor", () => {
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
     try {
       const prepared = Promise.withResolvers<void>();
-      const { acts, begun } = performer({ prepare: (_guest, _required, start) => prepared.promise.then(start) });
-      const end = acts.perform(act("start-paused", "web1"));
+      const { acts, begun } = createExecutor({ prepare: (_guest, _required, start) => prepared.promise.then(start) });
+      const end = acts.perform(action("start-paused", "web1"));
       await vi.advanceTimersByTimeAsync(56_000);
       expect(await end).toMatchObject({ outcome: "failed" });
       prepared.resolve();
@@ -201,8 +201,8 @@ describe("ActionExecutor", () => {
     'process exited: -device virtio-blk: Failed to get "write" lock\nIs another process using the image [/srv/web1.img]?',
     "resource busy: Lockspace resource '/srv/web1.img' is held",
   ])("reports a start that fails on another host's lock as waiting for a disk: %s", async (message) => {
-    const { acts, begun, ends } = performer();
-    const end = acts.perform(act("start-paused", "web1"));
+    const { acts, begun, ends } = createExecutor();
+    const end = acts.perform(action("start-paused", "web1"));
     await expect.poll(() => begun).toEqual(["start-domain web1"]);
     ends.get("start-domain web1")?.reject(new AgentError("OPERATION_FAILED", message));
     expect(await end).toMatchObject({ outcome: "failed", awaits: "disk" });
@@ -212,15 +212,15 @@ describe("ActionExecutor", () => {
     const steps: unknown[] = [];
     const domains = [{ name: "web1", managedSave: true }];
     const hypervisor = { observe: async () => ({ domains }), perform: async (step: unknown) => void steps.push(step) };
-    const { acts } = performer({ hypervisorOf: async () => hypervisor as unknown as Hypervisor });
-    await acts.perform(act("start-paused", "web1"));
+    const { acts } = createExecutor({ hypervisorOf: async () => hypervisor as unknown as Hypervisor });
+    await acts.perform(action("start-paused", "web1"));
     await acts.perform({ id: 1, guest: "web1", kind: "start-paused", restores: true, why: "test" });
     expect(steps).toMatchObject([{ discardSave: true }, { discardSave: false }]);
   });
 
   test("does not boot a guest whose memory an operator saved to a separate file", async () => {
     const hypervisor = { observe: async () => ({ domains: [{ name: "web1", managedSave: false }] }) };
-    const { acts } = performer({ hypervisorOf: async () => hypervisor as unknown as Hypervisor });
+    const { acts } = createExecutor({ hypervisorOf: async () => hypervisor as unknown as Hypervisor });
     const end = await acts.perform({ id: 1, guest: "web1", kind: "start-paused", restores: true, why: "test" });
     expect(end).toMatchObject({ outcome: "failed", awaits: "memory" });
   });
@@ -229,8 +229,8 @@ describe("ActionExecutor", () => {
     const prepare = async () => {
       throw new AgentError("OPERATION_FAILED", "there is no definition of it");
     };
-    const { acts, begun } = performer({ prepare });
-    expect(await acts.perform(act("start-paused", "web1"))).toEqual({
+    const { acts, begun } = createExecutor({ prepare });
+    expect(await acts.perform(action("start-paused", "web1"))).toEqual({
       outcome: "failed",
       reason: "there is no definition of it",
     });
@@ -238,15 +238,15 @@ describe("ActionExecutor", () => {
   });
 
   test("destroys a crashed guest before starting it", async () => {
-    const { acts, begun, ends } = performer({ stateOf: () => "crashed" });
-    void acts.perform(act("start-paused", "web1"));
+    const { acts, begun, ends } = createExecutor({ stateOf: () => "crashed" });
+    void acts.perform(action("start-paused", "web1"));
     await expect.poll(() => begun).toEqual(["destroy-domain web1"]);
     ends.get("destroy-domain web1")?.resolve();
     await expect.poll(() => begun).toEqual(["destroy-domain web1", "start-domain web1"]);
   });
 
   test("wakes a pm-suspended guest instead of resuming it", async () => {
-    const { acts, begun } = performer({ stateOf: () => "pm-suspended" });
+    const { acts, begun } = createExecutor({ stateOf: () => "pm-suspended" });
     void acts.perform({ id: 1, guest: "web1", kind: "resume", why: "test", notAfter: later });
     await expect.poll(() => begun).toEqual(["wake-domain web1"]);
   });

@@ -24,9 +24,9 @@ test("a guest that is shutting down or in an unknown state counts as running", (
 });
 
 test("reports why a guest is paused or off, and lists a stopped guest only if it has such a cause", () => {
-  const told = (differences: Partial<ObservedDomain>) =>
+  const causes = (differences: Partial<ObservedDomain>) =>
     guestObservations([domain(differences)], () => ({ startedAtMs: 1 })).map(({ state, cause }) => ({ state, cause }));
-  expect(told({ state: "paused", cause: "io-error", run: 7 })).toEqual([{ state: "paused", cause: "io-error" }]);
-  expect(told({ state: "shutoff", cause: "saved" })).toEqual([{ state: "off", cause: "saved" }]);
-  expect(told({ state: "shutoff" })).toEqual([]);
+  expect(causes({ state: "paused", cause: "io-error", run: 7 })).toEqual([{ state: "paused", cause: "io-error" }]);
+  expect(causes({ state: "shutoff", cause: "saved" })).toEqual([{ state: "off", cause: "saved" }]);
+  expect(causes({ state: "shutoff" })).toEqual([]);
 });

@@ -6,7 +6,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { HostHypervisors } from "../../src/guests/host-hypervisors.ts";
-import { knownTypesPath, mendKnownTypes } from "../../src/guests/known-types.ts";
+import { knownTypesPath, repairKnownTypes } from "../../src/guests/known-types.ts";
 import { hostContext } from "../core/host-context.ts";
 
 let stateDir = "";
@@ -31,14 +31,14 @@ test.each([
   ["k", ["qemu:///system"], "kvm\n", /truncated after "k"/],
   ["", ["qemu:///system"], "", /is empty/],
   ["kvm\r\nxen", ["qemu:///system", "xen:///system"], "kvm\r\nxen", undefined],
-])("recovers the hypervisor types from the truncated list %j", (text, uris, mended, told) => {
+])("recovers the hypervisor types from the truncated list %j", (text, uris, repaired, expectedMessage) => {
   writeFileSync(knownTypesPath(stateDir), text);
   expect(open().uris).toEqual(uris);
-  const said = mendKnownTypes(stateDir);
-  if (told === undefined) expect(said).toBeUndefined();
-  else expect(said).toMatch(told);
+  const message = repairKnownTypes(stateDir);
+  if (expectedMessage === undefined) expect(message).toBeUndefined();
+  else expect(message).toMatch(expectedMessage);
   expect(open().uris).toEqual(uris);
-  expect(readFileSync(knownTypesPath(stateDir), "utf8")).toBe(mended);
+  expect(readFileSync(knownTypesPath(stateDir), "utf8")).toBe(repaired);
 });
 
 test("rejects a hypervisor list with an unknown type, whose guests would otherwise count as off", () => {
@@ -54,23 +54,23 @@ test("lists the hypervisors that the dead-man does not watch", () => {
 });
 
 test("retries a failed event subscription on the next use of the connection", async () => {
-  let asked = 0;
+  let attempts = 0;
   const listeners: ((event: LifecycleEvent) => void)[] = [];
   const hypervisor = {
     alive: true,
     onLifecycle: async (listener: (event: LifecycleEvent) => void) => {
-      asked += 1;
-      if (asked === 1) throw new AgentError("HYPERVISOR_LOST", "the deadline passed");
+      attempts += 1;
+      if (attempts === 1) throw new AgentError("HYPERVISOR_LOST", "the deadline passed");
       listeners.push(listener);
     },
   } as unknown as Hypervisor;
-  const heard: string[] = [];
+  const received: string[] = [];
   const context = { ...hostContext(), config: { ...defaultConfig, stateDir } };
-  context.events.on("domain-event", ({ domain }) => heard.push(domain));
+  context.events.on("domain-event", ({ domain }) => received.push(domain));
   const hypervisors = new HostHypervisors({ ...context, openHypervisor: async () => hypervisor });
   await expect(hypervisors.calm("qemu:///system")).rejects.toThrow("the deadline passed");
   await hypervisors.calm("qemu:///system");
   await hypervisors.calm("qemu:///system");
   for (const listener of listeners) listener({ domain: "web1", uuid: "", change: "started" });
-  expect(heard).toEqual(["web1"]);
+  expect(received).toEqual(["web1"]);
 });

@@ -11,12 +11,12 @@ import { formatToken, parseToken, secretHash } from "../../src/membership/token-
 const good = "/ip4/192.0.2.7/tcp/7946";
 const secret = "s".repeat(43);
 const token: TokenRecord = { id: "t", hash: secretHash(secret), createdMs: 0, expiresMs: 1_000, role: "voter" };
-const founder: FleetMember = {
+const firstMember: FleetMember = {
   ...{ hostId: "h1", peerId: "peer-1", addresses: [good], role: "voter", disk: "d1", hypervisor: true },
 };
-const body: MemberDocumentBody = { fleet: "blue", number: 1, fleetKey: "k", rotations: [], members: [founder] };
+const body: MemberDocumentBody = { fleet: "blue", number: 1, fleetKey: "k", rotations: [], members: [firstMember] };
 
-const knock = (addresses: string[], host = "h2") =>
+const requestJoin = (addresses: string[], host = "h2") =>
   admit(
     body,
     [token],
@@ -26,8 +26,8 @@ const knock = (addresses: string[], host = "h2") =>
   );
 
 test("admits a host with valid addresses, and refuses one with an invalid address without using up its token", () => {
-  expect(knock([good]).change.kind).toBe("changed");
-  const refused = knock([good, "/evil"]);
+  expect(requestJoin([good]).change.kind).toBe("changed");
+  const refused = requestJoin([good, "/evil"]);
   expect(refused.change).toEqual({
     kind: "refused",
     why: expect.stringMatching(/no host can connect to h2: "\/evil"/),
@@ -36,15 +36,15 @@ test("admits a host with valid addresses, and refuses one with an invalid addres
 });
 
 test("requests a corrected member entry if the host's own entry has an invalid address", () => {
-  const members = [{ ...founder, addresses: ["/evil", good] }];
+  const members = [{ ...firstMember, addresses: ["/evil", good] }];
   const document = { ...body, members, signature: "" };
-  const truth = { disk: "d1", addresses: undefined };
-  expect(selfReport(document, "peer-1", truth)).toEqual({ disk: "d1", addresses: [good] });
-  expect(selfReport({ ...body, signature: "" }, "peer-1", truth)).toBeUndefined();
+  const actual = { disk: "d1", addresses: undefined };
+  expect(selfReport(document, "peer-1", actual)).toEqual({ disk: "d1", addresses: [good] });
+  expect(selfReport({ ...body, signature: "" }, "peer-1", actual)).toBeUndefined();
 });
 
 test("rejects a token without a usable address when parsing it, before any dialing", async () => {
   const { peerId } = await createHostKey();
-  const said = { fleet: "blue", fleetKeyHash: "ab".repeat(32), inviter: peerId, secret, expiresMs: 1 };
-  expect(() => parseToken(formatToken({ ...said, addresses: ["/evil"] }))).toThrow(/has no usable address: "\/evil"/);
+  const fields = { fleet: "blue", fleetKeyHash: "ab".repeat(32), inviter: peerId, secret, expiresMs: 1 };
+  expect(() => parseToken(formatToken({ ...fields, addresses: ["/evil"] }))).toThrow(/has no usable address: "\/evil"/);
 });

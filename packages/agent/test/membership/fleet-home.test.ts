@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { profiles } from "@berth/claims";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { foundFleet, openFleetHome, saveMembers } from "../../src/membership/fleet-home.ts";
+import { createFleet, openFleetHome, saveMembers } from "../../src/membership/fleet-home.ts";
 import { loadFleetKey } from "../../src/membership/fleet-key.ts";
 import { leaveFleet } from "../../src/membership/leave-fleet.ts";
 import { makeFleet } from "../../src/membership/make-fleet.ts";
@@ -30,7 +30,7 @@ async function recordsOf(stateDir: string) {
 
 describe("creating a fleet", () => {
   it("makes the host the only member and voter, and gives it the fleet key", async () => {
-    const home = await foundFleet(directory, { fleet: "blue", host: "h1", listen, profile: profiles.fast });
+    const home = await createFleet(directory, { fleet: "blue", host: "h1", listen, profile: profiles.fast });
     const { diskId, records } = await recordsOf(directory);
     const { peerId } = await loadHostKey(directory);
     expect(home).toMatchObject({
@@ -54,9 +54,9 @@ describe("creating a fleet", () => {
   });
 
   it("is refused if the host is already in a fleet", async () => {
-    await foundFleet(directory, { host: "h1", listen });
+    await createFleet(directory, { host: "h1", listen });
     const refused = { code: "FLEET_EXISTS", remedy: expect.stringContaining("leave") };
-    await expect(foundFleet(directory, { host: "h1", listen })).rejects.toMatchObject(refused);
+    await expect(createFleet(directory, { host: "h1", listen })).rejects.toMatchObject(refused);
   });
 
   it.each([
@@ -65,14 +65,14 @@ describe("creating a fleet", () => {
     [{ host: "h1", listen: ["127.0.0.1:7946"] }, /not an address/],
     [{ host: "h1", listen: ["/ip4/127.0.0.1"] }, /TCP port/],
   ])("is refused for %j, and does not make the host a member", async (init, message) => {
-    await expect(foundFleet(directory, { listen, ...init })).rejects.toThrow(message);
+    await expect(createFleet(directory, { listen, ...init })).rejects.toThrow(message);
     expect(() => openFleetHome(directory)).toThrow(expect.objectContaining({ code: "FLEET_ABSENT" }));
   });
 });
 
 describe("the stored member list", () => {
   it("is refused after a manual edit, as is a damaged fleet.json", async () => {
-    await foundFleet(directory, { host: "h1", listen });
+    await createFleet(directory, { host: "h1", listen });
     const path = join(directory, "members.json");
     const text = readFileSync(path, "utf8");
     writeFileSync(path, text.replace('"voter"', '"member"'));
@@ -83,7 +83,7 @@ describe("the stored member list", () => {
   });
 
   it("is replaced only by a newer list", async () => {
-    const { members } = await foundFleet(directory, { host: "h1", listen });
+    const { members } = await createFleet(directory, { host: "h1", listen });
     const key = loadFleetKey(directory);
     if (key === undefined) throw new RangeError("the founder has the fleet key");
     const { signature: _, ...body } = members;
@@ -114,7 +114,7 @@ describe("makeFleet", () => {
 
 describe("leaving a fleet", () => {
   it("moves the hook's list of promised guests and the state records out of the state directory", async () => {
-    await foundFleet(directory, { host: "h1", listen });
+    await createFleet(directory, { host: "h1", listen });
     writePromisedGuests(directory, ["web1"]);
     const definition = {
       guest: "web1",

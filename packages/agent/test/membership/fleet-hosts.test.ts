@@ -18,8 +18,8 @@ test("a member's classes are its qualified and its short name, as CFEngine write
 });
 
 test("a witness and an observer count as hosts without a hypervisor", () => {
-  const told = fleetHosts(list(member("w", { hypervisor: false }), member("o", { role: "observer" }), member("h")));
-  expect(told.map(({ host, hypervisor }) => [host, hypervisor])).toEqual([
+  const hosts = fleetHosts(list(member("w", { hypervisor: false }), member("o", { role: "observer" }), member("h")));
+  expect(hosts.map(({ host, hypervisor }) => [host, hypervisor])).toEqual([
     ["w", false],
     ["o", false],
     ["h", true],

@@ -8,7 +8,7 @@ import type { FleetHome } from "@berth/p2p/member-document";
 import type { PeerLogLine } from "@berth/p2p/peer-network";
 import { expect } from "vitest";
 import { ownLoopback } from "../../../../test/support/loopback.ts";
-import { foundFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
+import { createFleet, openFleetHome } from "../../src/membership/fleet-home.ts";
 import { invite } from "../../src/membership/invite.ts";
 import { type JoinInit, joinFleet } from "../../src/membership/join-fleet.ts";
 import { MembershipManager } from "../../src/membership/membership-manager.ts";
@@ -19,7 +19,7 @@ export interface RunningHost {
   readonly stateDir: string;
   readonly home: FleetHome;
   readonly network: Libp2pNetwork;
-  readonly keeper: MembershipManager;
+  readonly manager: MembershipManager;
   readonly operated: OperatorCommand[];
   readonly log: { readonly code: string; readonly text: string }[];
   readonly peerLog: PeerLogLine[];
@@ -33,15 +33,15 @@ export class MembershipFixture implements AsyncDisposable {
   #count = 0;
 
   /** Returns the path of an unused state directory. */
-  folder(): string {
+  newStateDir(): string {
     this.#count += 1;
     return join(this.#root, `h${this.#count}`);
   }
 
   /** Creates a fleet whose join listener has a real port. */
-  async found(host: string, fleet = "blue"): Promise<FleetHome> {
+  async create(host: string, fleet = "blue"): Promise<FleetHome> {
     const [listen, joinListen] = [freeAddress(), freeAddress()];
-    return await foundFleet(this.folder(), { fleet, host, listen, joinListen });
+    return await createFleet(this.newStateDir(), { fleet, host, listen, joinListen });
   }
 
   async start(stateDir: string, disk?: string): Promise<RunningHost> {
@@ -56,17 +56,17 @@ export class MembershipFixture implements AsyncDisposable {
     });
     await network.start();
     const write = (code: string, text: string) => void log.push({ code, text });
-    const keeper = new MembershipManager({
+    const manager = new MembershipManager({
       ...{ home, key, network, operate: (command) => operated.push(command), config: () => home.founding },
       disk: disk ?? (await diskOf(stateDir)),
       log: { info: write, warn: write, error: write },
     });
-    keeper.start();
+    manager.start();
     const host: RunningHost = {
-      ...{ stateDir, home, network, keeper, operated, log, peerLog },
+      ...{ stateDir, home, network, manager, operated, log, peerLog },
       stop: async () => {
         if (!this.#running.delete(host)) return;
-        await keeper.stop();
+        await manager.stop();
         await network.stop();
       },
     };
@@ -82,12 +82,12 @@ export class MembershipFixture implements AsyncDisposable {
   /** Joins the fleet under the given name, without starting the host. */
   async join(token: string, host: string, change: Partial<JoinInit> = {}): Promise<FleetHome> {
     const init = { token, host, release: "0.1.0", waitMs: 20_000, listen: freeAddress() };
-    return await joinFleet(this.folder(), { ...init, ...change });
+    return await joinFleet(this.newStateDir(), { ...init, ...change });
   }
 
   /** Starts a connected fleet of `count` hosts. The first has the fleet key. */
-  async grow(count: number): Promise<RunningHost[]> {
-    const first = await this.found("h1");
+  async startFleet(count: number): Promise<RunningHost[]> {
+    const first = await this.create("h1");
     const hosts = [await this.start(first.stateDir)];
     for (let index = 2; index <= count; index += 1) {
       const { stateDir } = await this.join(await this.token(first.stateDir), `h${index}`);

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import {
   createToken,
   isJoinExpected,
-  judgeSecret,
+  checkSecret,
   markUsed,
   readTokens,
   revokeTokens,
@@ -88,13 +88,13 @@ describe("the token store", () => {
 
   it("admits only one host per token, which may retry until the token is revoked", async () => {
     const { secret, record } = await make();
-    expect(judgeSecret(readTokens(directory), secret, h2, 10)).toEqual({ kind: "granted", token: record });
+    expect(checkSecret(readTokens(directory), secret, h2, 10)).toEqual({ kind: "granted", token: record });
     writeTokens(directory, markUsed(readTokens(directory), record.id, h2, 10), 10);
-    expect(judgeSecret(readTokens(directory), secret, h2, 20).kind).toBe("granted");
+    expect(checkSecret(readTokens(directory), secret, h2, 20).kind).toBe("granted");
     const other = { host: "h3", peerId: "peer-3", role: "voter" } as const;
-    expect(judgeSecret(readTokens(directory), secret, other, 20)).toMatchObject({ why: expect.stringMatching(/once/) });
+    expect(checkSecret(readTokens(directory), secret, other, 20)).toMatchObject({ why: expect.stringMatching(/once/) });
     writeTokens(directory, revokeUsedBy(readTokens(directory), "peer-2", 30), 30);
-    expect(judgeSecret(readTokens(directory), secret, h2, 40)).toMatchObject({ why: expect.stringMatching(/revoked/) });
+    expect(checkSecret(readTokens(directory), secret, h2, 40)).toMatchObject({ why: expect.stringMatching(/revoked/) });
   });
 
   it.each<[string, Parameters<typeof make>[0], Partial<typeof h2> & { role?: string }, number, RegExp]>([
@@ -103,7 +103,7 @@ describe("the token store", () => {
     ["for a lower role", { role: "observer" }, {}, 1, /as observer, not as voter/],
   ])("refuses a token %s", async (_title, init, _who, nowMs, why) => {
     const { secret } = await make(init);
-    expect(judgeSecret(readTokens(directory), secret, h2, nowMs)).toEqual({
+    expect(checkSecret(readTokens(directory), secret, h2, nowMs)).toEqual({
       kind: "refused",
       why: expect.stringMatching(why),
     });
@@ -111,7 +111,7 @@ describe("the token store", () => {
 
   it("refuses a secret that was created elsewhere", async () => {
     await make();
-    expect(judgeSecret(readTokens(directory), "x".repeat(43), h2, 1)).toMatchObject({
+    expect(checkSecret(readTokens(directory), "x".repeat(43), h2, 1)).toMatchObject({
       why: expect.stringMatching(/not know/),
     });
   });

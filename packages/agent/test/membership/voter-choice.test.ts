@@ -95,15 +95,15 @@ describe("voter selection", () => {
       fc.property(situation, ({ roles, voters, up }) => {
         const members = { members: roles.map((role, index) => member(`h${index + 1}`, role)) };
         const before = config(...voters.map((n) => `h${n}`));
-        const heard = new Set(up.map((n) => `h${n}`));
-        const chosen = chooseVoters({ members, config: before, up: heard });
+        const reachable = new Set(up.map((n) => `h${n}`));
+        const chosen = chooseVoters({ members, config: before, up: reachable });
         if (chosen === undefined) return;
         expect(isVoterCountAllowed(chosen.length)).toBe(true);
         for (const { host, voter } of chosen) {
           expect(members.members.find(({ hostId }) => hostId === host)).toMatchObject({ role: "voter", disk: voter });
-          if (!before.voters.some((one) => one.host === host)) expect(heard.has(host)).toBe(true);
+          if (!before.voters.some((one) => one.host === host)) expect(reachable.has(host)).toBe(true);
         }
-        expect(chooseVoters({ members, config: { ...before, voters: chosen }, up: heard })).toBe(undefined);
+        expect(chooseVoters({ members, config: { ...before, voters: chosen }, up: reachable })).toBe(undefined);
       }),
     );
   });

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Image, OfferedDisk } from "../../src/migration/calls.ts";
-import { directoryObstacle, imageAt, roomObstacle } from "../../src/migration/disks/disk-images.ts";
+import { directoryObstacle, imageAt, spaceObstacle } from "../../src/migration/disks/disk-images.ts";
 import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/migration/disks/disk-ledger.ts";
-import { diskWay } from "../../src/migration/disks/disk-way.ts";
+import { diskTransfer } from "../../src/migration/disks/disk-way.ts";
 
 const top: Image = { path: "/d/a", name: "a", local: true, isFile: true, inode: "7", bytes: 9, usedBytes: 9 };
 const base: Image = { ...top, path: "/d/base", name: "base" };
@@ -39,19 +39,19 @@ it.each<[string, Partial<OfferedDisk>, Image[], string]>([
   ["that several guests share", { access: "shared" }, [], "several guests"],
   ["that is encrypted", { encrypted: true }, [], "encrypted"],
 ])("diskTransfer classifies a disk %s", (_title, change, there, verdict) => {
-  const way = diskWay({ ...disk, ...change }, (path) => there.find((image) => image.path === path));
-  expect(typeof way === "string" ? way : way.why).toMatch(new RegExp(verdict));
+  const transfer = diskTransfer({ ...disk, ...change }, (path) => there.find((image) => image.path === path));
+  expect(typeof transfer === "string" ? transfer : transfer.why).toMatch(new RegExp(verdict));
 });
 
 it("a copied disk needs its directory and enough free space on the destination", async () => {
   const huge = { ...disk, path: join(tmpdir(), "a"), capacityBytes: 2 ** 52 };
-  expect((await roomObstacle([huge]))?.why).toMatch(/needs \d+ MiB more/);
-  expect(await roomObstacle([{ ...huge, format: "qcow2" }])).toBeUndefined();
+  expect((await spaceObstacle([huge]))?.why).toMatch(/needs \d+ MiB more/);
+  expect(await spaceObstacle([{ ...huge, format: "qcow2" }])).toBeUndefined();
   expect((await directoryObstacle([disk]))?.why).toBe("directory /d does not exist");
 });
 
 describe("the ledger of copied disks", () => {
-  async function noted() {
+  async function recordedEntry() {
     const directory = mkdtempSync(join(tmpdir(), "berth-ledger-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
     const paths = ["a", "b"].map((name) => join(directory, name));
@@ -69,7 +69,7 @@ describe("the ledger of copied disks", () => {
   }
 
   it("completes after a crash a handover that the first rename committed", async () => {
-    const { folder: directory, entry } = await noted();
+    const { folder: directory, entry } = await recordedEntry();
     expect(await isDecided(entry)).toBe(false);
     renameSync(join(directory, "a"), asidePath(entry, join(directory, "a")));
     expect(await Promise.all(new DiskLedger(directory).open.map(isDecided))).toEqual([true]);
@@ -78,7 +78,7 @@ describe("the ledger of copied disks", () => {
   });
 
   it("decides and renames nothing while it cannot determine whether a disk was renamed", async () => {
-    const { folder: directory, entry } = await noted();
+    const { folder: directory, entry } = await recordedEntry();
     const aside = asidePath(entry, join(directory, "a"));
     symlinkSync(aside, aside);
     await expect(isDecided(entry)).rejects.toThrow(/cannot be inspected/);
@@ -87,7 +87,7 @@ describe("the ledger of copied disks", () => {
   });
 
   it("rejects a damaged entry, since ignoring it could boot a guest from an incomplete disk", async () => {
-    const { folder: directory, entry } = await noted();
+    const { folder: directory, entry } = await recordedEntry();
     writeFileSync(new DiskLedger(directory).fileOf(entry.id), "{");
     expect(() => new DiskLedger(directory)).toThrow("c0ffee.json cannot be read");
   });

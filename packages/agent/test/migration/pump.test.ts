@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { pump } from "../../src/migration/link/pump.ts";
 
-const patience = { timeout: 30_000, interval: 5 };
+const waitOptions = { timeout: 30_000, interval: 5 };
 
 async function socketPair(): Promise<[Socket, Socket]> {
   const directory = mkdtempSync(join(tmpdir(), "berth-pump-"));
@@ -34,7 +34,7 @@ describe("pump", () => {
     const { writer, from, to, reader } = await sockets();
     const bytes = randomBytes(3 << 20);
     writer.end(bytes);
-    await vi.waitUntil(() => from.readableLength > 0, patience);
+    await vi.waitUntil(() => from.readableLength > 0, waitOptions);
     pump(from, to);
     expect(Buffer.concat(await reader.toArray()).equals(bytes)).toBe(true);
   });
@@ -42,7 +42,7 @@ describe("pump", () => {
   it.each(["", "last words"])("forwards an end of stream that arrived before pumping began, after %j", async (text) => {
     const { writer, from, to, reader } = await sockets();
     writer.end(text);
-    await vi.waitUntil(() => (text === "" ? from.readableEnded : from.readableLength > 0), patience);
+    await vi.waitUntil(() => (text === "" ? from.readableEnded : from.readableLength > 0), waitOptions);
     pump(from, to);
     expect((await reader.toArray()).join("")).toBe(text);
   });
@@ -52,7 +52,7 @@ describe("pump", () => {
     const bytes = randomBytes(16 << 20);
     pump(from, to);
     writer.end(bytes);
-    await vi.waitUntil(() => from.isPaused() && to.writableLength > 0, patience);
+    await vi.waitUntil(() => from.isPaused() && to.writableLength > 0, waitOptions);
     const chunks: Buffer[] = [];
     let lead = 0;
     for await (const chunk of reader) {

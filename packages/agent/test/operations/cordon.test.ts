@@ -6,11 +6,11 @@ import { isBlocked } from "../../src/status/views/failover-text.ts";
 import { knownGuests } from "../../src/status/views/fleet-guests.ts";
 import { hostItems } from "../../src/status/views/fleet-hosts.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot, type Moment } from "../api/snapshot-builder.ts";
+import { buildSnapshot, type FleetLayout } from "../api/snapshot-builder.ts";
 import { guestPromise } from "../drivers/guest-promise.ts";
 
 const cordoned = { draining: true, matches: ["~cordoned", "any"] };
-const fleet = (advert: Moment["advert"] = {}, silent = {}) =>
+const fleet = (advert: FleetLayout["advert"] = {}, silent = {}) =>
   buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, advert, silent });
 
 it("distinguishes a cordon from a drain, and shows both together", () => {

@@ -5,18 +5,18 @@ import { checkRequest } from "../../src/operations/check-request.ts";
 import type { AgentSnapshot } from "../../src/status/agent-snapshot.ts";
 import type { HoldRequest } from "../../src/status/items/hold-items.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot, type Moment } from "../api/snapshot-builder.ts";
+import { buildSnapshot, type FleetLayout } from "../api/snapshot-builder.ts";
 
-function heldFleet(orders: readonly HoldOrder[], more: Partial<Moment> = {}) {
-  const moment = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });
-  const peers = moment.peers.map((peer) => ({ ...peer, features: ["holds"] }));
-  return { ...moment, peers, claims: { ...moment.claims, holds: { orders, isSettled: true } } };
+function heldFleet(orders: readonly HoldOrder[], more: Partial<FleetLayout> = {}) {
+  const base = buildSnapshot({ hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web3: "h3" }, ...more });
+  const peers = base.peers.map((peer) => ({ ...peer, features: ["holds"] }));
+  return { ...base, peers, claims: { ...base.claims, holds: { orders, isSettled: true } } };
 }
 
 const checkHold = (snapshot: AgentSnapshot, request: HoldRequest) =>
   checkRequest({ command: { ...request, kind: "hold" } }, snapshot);
 
-const findings = (minutes: number, more?: Partial<Moment>) =>
+const findings = (minutes: number, more?: Partial<FleetLayout>) =>
   statusItem(heldFleet([{ subject: "host/h3", serial: 1, remainingMs: minutes * 60_000 }], more), []).findings;
 
 it("reports a hold as a finding that needs no attention", () => {

@@ -1,29 +1,29 @@
 import type { ObservedDomain } from "@berth/model";
 import { describe, expect, test } from "vitest";
 import { fakeHost } from "../../../../test/support/fake-disk-host.ts";
-import { type MeansContext, startResources } from "../../src/policy/start-resources.ts";
+import { type StartResourcesContext, startResources } from "../../src/policy/start-resources.ts";
 import { guestPromise } from "../drivers/guest-promise.ts";
 
 const domain = (name: string, persistent: boolean): ObservedDomain => ({
   ...{ name, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", state: "shutoff", persistent, autostart: false },
   ...{ managedSave: false, vcpus: { current: 1, maximum: 1 }, memoryKib: { current: 1024, maximum: 2048 } },
 });
-const context = (differences: Partial<MeansContext> = {}): MeansContext => ({
-  ...{ hypervisorUp: true, looked: true, domains: new Map(), travelled: () => undefined, identitySeed: "" },
+const context = (differences: Partial<StartResourcesContext> = {}): StartResourcesContext => ({
+  ...{ hypervisorUp: true, isPolled: true, domains: new Map(), recordOf: () => undefined, identitySeed: "" },
   managedUuid: () => "",
   disks: fakeHost(),
   ...differences,
 });
-const standing = () => guestPromise("db1", { state: "running" });
+const predefined = () => guestPromise("db1", { state: "running" });
 
 describe("startResources", () => {
   test("a guest without a definition in policy is definable only with a local or replicated definition", () => {
-    expect(startResources(standing(), context()).definable).toBe(false);
-    expect(startResources(standing(), context({ domains: new Map([["db1", domain("db1", true)]]) }))).toEqual({
+    expect(startResources(predefined(), context()).definable).toBe(false);
+    expect(startResources(predefined(), context({ domains: new Map([["db1", domain("db1", true)]]) }))).toEqual({
       ...{ reachable: true, definable: true, uuid: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", memoryKib: 2048, disks: [] },
     });
     const xml = "<domain><memory unit='MiB'>4</memory></domain>";
-    expect(startResources(standing(), context({ travelled: () => ({ disks: [], uuid: "u", xml }) }))).toEqual({
+    expect(startResources(predefined(), context({ recordOf: () => ({ disks: [], uuid: "u", xml }) }))).toEqual({
       ...{ reachable: true, definable: true, uuid: "u", memoryKib: 4096, disks: [] },
     });
   });
@@ -31,26 +31,26 @@ describe("startResources", () => {
   test("while the hypervisor is down, an active guest counts as reachable and a stopped one does not", () => {
     const away = (state: ObservedDomain["state"]) =>
       context({ hypervisorUp: false, domains: new Map([["db1", { ...domain("db1", true), state }]]) });
-    expect(startResources(standing(), away("running")).reachable).toBe(true);
-    expect(startResources(standing(), away("paused")).reachable).toBe(true);
-    expect(startResources(standing(), away("shutoff")).reachable).toBe(false);
-    expect(startResources(standing(), context({ hypervisorUp: false, looked: false })).reachable).toBe(true);
+    expect(startResources(predefined(), away("running")).reachable).toBe(true);
+    expect(startResources(predefined(), away("paused")).reachable).toBe(true);
+    expect(startResources(predefined(), away("shutoff")).reachable).toBe(false);
+    expect(startResources(predefined(), context({ hypervisorUp: false, isPolled: false })).reachable).toBe(true);
   });
 
   test("a guest counts as definable before the first observation, so that its owner does not release it", () => {
-    expect(startResources(standing(), context({ looked: false })).definable).toBe(true);
+    expect(startResources(predefined(), context({ isPolled: false })).definable).toBe(true);
   });
 
   test("a transient domain does not count as a definition", () => {
     const transient = new Map([["db1", domain("db1", false)]]);
-    expect(startResources(standing(), context({ domains: transient })).definable).toBe(false);
+    expect(startResources(predefined(), context({ domains: transient })).definable).toBe(false);
   });
 
   test("a guest that policy fully describes is always definable, with a stable UUID", () => {
     const built = () => guestPromise("web1", { resources: { memoryKib: 512 } });
-    const means = startResources(built(), context());
-    expect(means).toMatchObject({ definable: true, memoryKib: 512 });
-    expect(startResources(built(), context({ looked: false })).uuid).toBe(means.uuid);
+    const resources = startResources(built(), context());
+    expect(resources).toMatchObject({ definable: true, memoryKib: 512 });
+    expect(startResources(built(), context({ isPolled: false })).uuid).toBe(resources.uuid);
   });
 });
 
@@ -61,14 +61,14 @@ test("exclusive disks get the same identities from policy and from a replicated 
   const spec = { xml, position: { file: "p.cf", line: 1, column: 1 } };
   const stated = startResources(guestPromise("db1", { resources: { spec } }), context()).disks;
   expect(stated).toHaveLength(1);
-  expect(startResources(standing(), context({ travelled: () => ({ disks: [], uuid: "u", xml }) })).disks).toEqual(
+  expect(startResources(predefined(), context({ recordOf: () => ({ disks: [], uuid: "u", xml }) })).disks).toEqual(
     stated,
   );
 });
 
 test("a pool volume gets its identity as soon as its pool is known", () => {
   const promiseWith = (disk: string) => {
-    const spec = { xml: `<domain><devices><disk ${disk}</disk></devices></domain>`, position: standing().position };
+    const spec = { xml: `<domain><devices><disk ${disk}</disk></devices></domain>`, position: predefined().position };
     return guestPromise("db1", { resources: { spec } });
   };
   const byVolume = promiseWith("type='volume'><source pool='tank' volume='a'/>");

@@ -22,10 +22,10 @@ test("a host that matches thousands of long classes advertises them in a message
   host.step({ kind: "start", durable: [], bootId: "boot", config, nonce: "n" }, now);
   host.step({ kind: "policy", guests }, now);
   host.step({ kind: "observed", guests: [] }, now);
-  const said = host.takeReady().send.flatMap(({ message }) => (message.kind === "gossip-push" ? [message] : []));
-  const adverts = said.flatMap((push) => push.entries.filter(({ body }) => body?.kind === "host"));
+  const pushes = host.takeReady().send.flatMap(({ message }) => (message.kind === "gossip-push" ? [message] : []));
+  const adverts = pushes.flatMap((push) => push.entries.filter(({ body }) => body?.kind === "host"));
   expect(adverts).toHaveLength(1);
-  const message = { ...said[0], kind: "gossip-push", entries: adverts } as const;
+  const message = { ...pushes[0], kind: "gossip-push", entries: adverts } as const;
   const bytes = encodeFrame({ t: "message", m: message });
   expect(bytes.length).toBeLessThan(frameBytesMax);
   expect(decodeFrame(bytes, linkFrameSchema).kind).toBe("ok");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { createServerAsker } from "../../src/policy/policy-servers.ts";
+import { createServerQuery } from "../../src/policy/policy-servers.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "berth-servers-"));
 const files = [join(directory, "p.cf")] as const;
@@ -48,5 +48,5 @@ test("runs each query once without blocking the agent's thread", async () => {
 }, 30_000);
 
 test("returns undefined for a host that does not respond before the timeout", () => {
-  expect(createServerAsker(300)({ hosts: ["127.0.0.1"], port, query: "", bytes: 9 })).toEqual([undefined]);
+  expect(createServerQuery(300)({ hosts: ["127.0.0.1"], port, query: "", bytes: 9 })).toEqual([undefined]);
 });

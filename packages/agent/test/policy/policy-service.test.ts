@@ -22,7 +22,7 @@ beforeEach(() => {
 afterEach(() => rmSync(directory, { recursive: true }));
 
 function service() {
-  const told: string[][] = [];
+  const submitted: string[][] = [];
   const problems: string[] = [];
   const changed = vi.fn();
   const config = {
@@ -33,39 +33,39 @@ function service() {
   };
   const context = { ...hostContext(), config };
   context.events.on("policy-changed", changed);
-  const parts = new PolicyService({
+  const policyService = new PolicyService({
     ...context,
     agent: defaultAgentConfig(directory),
     eventLog: { write: ({ code }) => problems.push(code) },
-    protocol: { handle: (event) => event.kind === "policy" && told.push(event.guests.map(({ guest }) => guest)) },
+    protocol: { handle: (event) => event.kind === "policy" && submitted.push(event.guests.map(({ guest }) => guest)) },
     hypervisors: new HostHypervisors(context),
     managed: { prepare: async () => {} },
     records: { get: () => undefined },
   });
-  return { parts, told, problems, changed };
+  return { parts: policyService, told: submitted, problems, changed };
 }
 
 test("retries a failed write of the promised guest names at the next reload, although the policy is unchanged", async () => {
-  const { parts, told, problems } = service();
+  const { parts: policyService, told: submitted, problems } = service();
   mkdirSync(`${promisedGuestsPath(directory)}.new`);
-  await parts.reload();
+  await policyService.reload();
   expect(problems).toContain("POLICY_PROBLEM");
-  expect(told).toEqual([["web1"]]);
+  expect(submitted).toEqual([["web1"]]);
   expect(readPromisedGuests(directory)).toEqual({ kind: "absent" });
   rmSync(`${promisedGuestsPath(directory)}.new`, { recursive: true, force: true });
-  await parts.reload();
+  await policyService.reload();
   expect(readPromisedGuests(directory)).toEqual({ kind: "known", guests: ["web1"] });
-  expect(told).toEqual([["web1"]]);
+  expect(submitted).toEqual([["web1"]]);
 });
 
 test("submits the promised guests at the next reload if the hypervisor type could not be persisted before", async () => {
-  const { parts, told } = service();
+  const { parts: policyService, told: submitted } = service();
   mkdirSync(`${knownTypesPath(directory)}.new`);
-  await parts.reload();
-  expect(told).toEqual([]);
+  await policyService.reload();
+  expect(submitted).toEqual([]);
   rmSync(`${knownTypesPath(directory)}.new`, { recursive: true, force: true });
-  await parts.reload();
-  expect(told).toEqual([["web1"]]);
+  await policyService.reload();
+  expect(submitted).toEqual([["web1"]]);
   expect(readFileSync(knownTypesPath(directory), "utf8")).toBe("test\n");
 });
 
@@ -85,17 +85,17 @@ test("a policy that runs commands gets a new generation only if its promises cha
   const line = fleetPolicy([{ name: "web1", type: "test", state: "$(answer)" }]);
   const command = `vars: "answer" string => execresult("/bin/cat ${answer}", "noshell");`;
   writeFileSync(join(directory, "promises.cf"), line.replace("guest_environments:", `${command}\n$&`));
-  const { parts, changed } = service();
-  for (let pass = 0; pass < 3; pass += 1) expect(await parts.reload()).toMatchObject({ generation: 1, bad: false });
+  const { parts: policyService, changed } = service();
+  for (let pass = 0; pass < 3; pass += 1) expect(await policyService.reload()).toMatchObject({ generation: 1, bad: false });
   expect(changed).toHaveBeenCalledTimes(1);
   writeFileSync(answer, "down");
-  expect(await parts.reload()).toMatchObject({ generation: 2, promises: [{ state: "down" }] });
+  expect(await policyService.reload()).toMatchObject({ generation: 2, promises: [{ state: "down" }] });
   expect(changed).toHaveBeenCalledTimes(2);
 });
 
 test("two concurrent reloads put the policy in force once", async () => {
-  const { parts, problems, changed } = service();
-  await Promise.all([parts.reload(), parts.reload()]);
+  const { parts: policyService, problems, changed } = service();
+  await Promise.all([policyService.reload(), policyService.reload()]);
   expect(problems.filter((code) => code === "POLICY_IN_FORCE")).toHaveLength(1);
   expect(changed).toHaveBeenCalledOnce();
 });

@@ -85,10 +85,10 @@ test("looks up environment variables and names in the hosts file", () => {
 test("reads a policy from a pipe only once, and only if the caller allows that pipe", () => {
   const pipe = join(directory, "policy-pipe");
   spawnSync("mkfifo", [pipe]);
-  const patient = createPolicyWorld({}, [pipe]);
+  const pipeWorld = createPolicyWorld({}, [pipe]);
   const writer = spawn("sh", ["-c", `echo "bundle agent main {}" > ${pipe}`]);
-  expect(patient.readFile(pipe)).toEqual({ ok: true, text: "bundle agent main {}\n" });
-  expect(patient.readFile(pipe)).toMatchObject({ ok: true });
+  expect(pipeWorld.readFile(pipe)).toEqual({ ok: true, text: "bundle agent main {}\n" });
+  expect(pipeWorld.readFile(pipe)).toMatchObject({ ok: true });
   expect(world.readFile(pipe)).toEqual({ ok: false, error: expect.stringContaining("not a regular file") });
   writer.unref();
 });

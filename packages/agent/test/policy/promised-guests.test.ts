@@ -6,11 +6,11 @@ import { promisedGuests, type RuleSources } from "../../src/policy/promised-gues
 import { guestPromise } from "../drivers/guest-promise.ts";
 
 const fix = { policy: "fix", ifElapsedMinutes: 0, expireAfterMinutes: 1 } as const;
-const means = { reachable: true, definable: true, uuid: "u", memoryKib: 1024, disks: [] };
+const resources = { reachable: true, definable: true, uuid: "u", memoryKib: 1024, disks: [] };
 
-function mapped(promise: GuestPromise, rules: Partial<RuleSources> = {}, differences: Partial<typeof means> = {}) {
+function mapped(promise: GuestPromise, rules: Partial<RuleSources> = {}, differences: Partial<typeof resources> = {}) {
   const all = { ...defaultAgentConfig(), shutdownTimeoutMs: 300_000, ...rules };
-  return promisedGuests({ promises: [promise], guarded: [] }, all, () => ({ ...means, ...differences }));
+  return promisedGuests({ promises: [promise], guarded: [] }, all, () => ({ ...resources, ...differences }));
 }
 
 function only(promise: GuestPromise, rules: Partial<RuleSources> = {}, differences = {}): PromisedGuest | undefined {
@@ -62,7 +62,7 @@ describe("promisedGuests", () => {
       guestPromise("warned", { action: { ...fix, policy: "warn" } }),
     ];
     const promises = [guestPromise("both", { action: fix })];
-    const { guests } = promisedGuests({ promises, guarded }, rules, () => means);
+    const { guests } = promisedGuests({ promises, guarded }, rules, () => resources);
     expect(guests.map(({ guest, eligible, guarded: isGuarded }) => [guest, eligible, isGuarded])).toEqual([
       ["both", true, undefined],
       ["web1", false, true],

@@ -3,7 +3,7 @@ import { meaningAt, placeAt, suggestionsAt } from "@berth/policy";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, it } from "vitest";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { promisedPlaces } from "../../src/policy/promised-places.ts";
+import { promisedPlacements } from "../../src/policy/promised-places.ts";
 
 async function read(promises: string) {
   const text = `bundle agent main { vars: "dbs" slist => { "db1", "db2" }; classes: "ssd" expression => "any";
@@ -14,7 +14,7 @@ async function read(promises: string) {
     config: defaultConfig,
     openTexts: new Map([["/site.cf", text]]),
   });
-  const places = Object.fromEntries([...promisedPlaces(load)].map(([{ name }, place]) => [name, place]));
+  const places = Object.fromEntries([...promisedPlacements(load)].map(([{ name }, place]) => [name, place]));
   return { places, warnings: load.diagnostics.filter(({ severity }) => severity !== "info").map(({ code }) => code) };
 }
 

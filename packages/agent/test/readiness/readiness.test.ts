@@ -19,7 +19,7 @@ function host(uri = "qemu:///system") {
       report(guests, new Map(world.answers ? guests.map((guest) => [guest, verdict(guest)]) : []));
     },
   }));
-  const pass = (seconds: number) => {
+  const advance = (seconds: number) => {
     for (let second = 0; second < seconds; second += 1) {
       made.time.ms += 1_000;
       made.readiness.tick();
@@ -27,7 +27,7 @@ function host(uri = "qemu:///system") {
     }
   };
   const lastFed = () => made.fed.at(-1) as { host: string; obstacles: StartObstacle[] } | undefined;
-  return { ...made, world, pass, lastFed };
+  return { ...made, world, pass: advance, lastFed };
 }
 
 it("blocks a new guest immediately, and unblocks it after its first check", () => {
@@ -40,52 +40,52 @@ it("blocks a new guest immediately, and unblocks it after its first check", () =
 });
 
 it("runs no checks if the driver has no readiness check", () => {
-  const { setPolicy, pass, fed, world } = host("embedded:///");
+  const { setPolicy, pass: advance, fed, world } = host("embedded:///");
   setPolicy([guestPromise("web")]);
-  pass(60);
+  advance(60);
   expect([fed, world.checks]).toEqual([[], []]);
 });
 
 it("checks a guest every few seconds while its obstacle is new or keeps it off, and rarely otherwise", () => {
-  const { setPolicy, pass, world, lastFed, peers } = host();
+  const { setPolicy, pass: advance, world, lastFed, peers } = host();
   world.lacks.set("db", "no bridge");
   setPolicy([guestPromise("web"), guestPromise("db")]);
-  pass(60);
+  advance(60);
   const count = (name: string) => world.checks.filter((guest) => guest === name).length;
   expect([count("web"), count("db")]).toEqual([3, 13]);
-  pass(60);
+  advance(60);
   expect([count("web"), count("db")]).toEqual([5, 15]);
   peers[0] = peer("h1", { state: "down" });
   world.lacks.clear();
-  pass(5);
+  advance(5);
   expect(lastFed()?.obstacles).toEqual([]);
 });
 
 it("keeps its results while the hypervisor does not respond", () => {
-  const { setPolicy, pass, world, fed } = host();
+  const { setPolicy, pass: advance, world, fed } = host();
   world.lacks.set("db", "no bridge");
   setPolicy([guestPromise("web"), guestPromise("db")]);
-  pass(1);
+  advance(1);
   const before = fed.length;
   world.answers = false;
-  pass(60);
+  advance(60);
   expect(fed).toHaveLength(before);
 });
 
 it("rechecks a lost host's guests immediately, and fits thousands of obstacles into one notice", () => {
-  const { setPolicy, pass, world, readiness, sent, peers, lastFed } = host();
+  const { setPolicy, pass: advance, world, readiness, sent, peers, lastFed } = host();
   const promises = Array.from({ length: 2_000 }, (_, index) => guestPromise(`guest-${index}`));
   setPolicy(promises);
-  pass(1);
+  advance(1);
   for (const { name } of promises) world.lacks.set(name, "x".repeat(500));
   peers[0] = peer("h1", { state: "down" });
   readiness.onPeerDown("h1");
-  pass(1);
+  advance(1);
   const notice = noticeSchema.parse(sent.at(-1)?.notice);
   expect(notice).toHaveProperty("obstacles.length", 2_000);
   expect(JSON.stringify(notice).length).toBeLessThan(maxNoticeLength);
   world.lacks.clear();
-  pass(6);
+  advance(6);
   expect(lastFed()?.obstacles).toEqual([]);
 });
 

@@ -1,6 +1,6 @@
 import type { PingResult } from "@berth/drivers/guest-probes";
 import { expect, test } from "vitest";
-import { type Excuses, judgeSilence, type Moment, noSilence } from "../../src/status/health/agent-silence.ts";
+import { type Excuses, judgeSilence, type SilenceInput, noSilence } from "../../src/status/health/agent-silence.ts";
 
 const excuses: Excuses = {
   isPaused: false,
@@ -16,7 +16,7 @@ const ping = (result: PingResult, second: number) => ({ ping: { result, askedMs:
  * Returns the second at which the guest is restarted, given a 30 s timeout and a guest agent that responds until second
  * 9. `change` returns null to skip an evaluation.
  */
-function restartAt(change: (second: number) => Partial<Moment> | null | false = () => false): number | undefined {
+function restartAt(change: (second: number) => Partial<SilenceInput> | null | false = () => false): number | undefined {
   let silence = noSilence(0);
   for (let second = 1; second < 500; second += 1) {
     const changed = change(second);

@@ -13,7 +13,7 @@ const mebibyte = 1_048_576;
 const directory = mkdtempSync(join(tmpdir(), "berth-room-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskSpace => ({
+const space = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number): DiskSpace => ({
   freeBytes: freeMebibytes * mebibyte,
   totalBytes: totalMebibytes * mebibyte,
   freeFiles,
@@ -21,44 +21,44 @@ const room = (freeMebibytes: number, totalMebibytes = 10_000, freeFiles?: number
 
 describe("free space on the state disk", () => {
   it.each([
-    ["enough", room(5_000)],
-    ["enough", room(8, 12)],
-    ["enough", room(900, 1_000_000)],
-    ["low", room(499)],
-    ["low", room(400, 1_000_000)],
-    ["low", room(5_000, 10_000, 900)],
-    ["full", room(0)],
-    ["full", room(0.5, 12)],
-    ["full", room(5_000, 10_000, 0)],
+    ["enough", space(5_000)],
+    ["enough", space(8, 12)],
+    ["enough", space(900, 1_000_000)],
+    ["low", space(499)],
+    ["low", space(400, 1_000_000)],
+    ["low", space(5_000, 10_000, 900)],
+    ["full", space(0)],
+    ["full", space(0.5, 12)],
+    ["full", space(5_000, 10_000, 0)],
   ])("is %s with %o", (verdict, left) => {
     expect(verdictOf(left)).toBe(verdict);
   });
 
   it("is logged once per change with the amount and a remedy, and the reserve is not filled on a full disk", async () => {
-    const notes: LogEvent[] = [];
-    let left = room(5_000);
+    const events: LogEvent[] = [];
+    let left = space(5_000);
     let fills = 0;
-    const watch = new DiskSpaceMonitor(
+    const monitor = new DiskSpaceMonitor(
       "/var/lib/berth",
-      { write: (note) => notes.push(note) },
+      { write: (event) => events.push(event) },
       { readDiskSpace: async () => left, fillReserve: async () => void fills++ },
     );
-    const look = async (next: DiskSpace) => {
+    const check = async (next: DiskSpace) => {
       left = next;
-      await watch.tick();
+      await monitor.tick();
     };
-    expect(watch.space).toBeUndefined();
-    for (const next of [room(5_000), room(100), room(90), room(0), room(0), room(6_000)]) await look(next);
-    expect(notes.map(({ level, code }) => `${level} ${code}`)).toEqual([
+    expect(monitor.space).toBeUndefined();
+    for (const next of [space(5_000), space(100), space(90), space(0), space(0), space(6_000)]) await check(next);
+    expect(events.map(({ level, code }) => `${level} ${code}`)).toEqual([
       "warning STATE_DISK_LOW",
       "alarm STATE_DISK_FULL",
       "info STATE_DISK_ROOM",
     ]);
-    expect(notes[0]?.text).toBe(
+    expect(events[0]?.text).toBe(
       "the disk is nearly full where Berth keeps its state (/var/lib/berth): 100 MiB of 10000 MiB are free; free space there",
     );
     expect(fills).toBe(4);
-    expect(watch.space).toEqual(room(6_000));
+    expect(monitor.space).toEqual(space(6_000));
   });
 });
 

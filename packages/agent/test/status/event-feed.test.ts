@@ -14,9 +14,9 @@ const event = (id: number, change: Partial<AgentEvent> = {}): AgentEvent => ({
   ...change,
 });
 
-function exchange(clockMs = atMs) {
-  const told: AgentNotice[] = [];
-  const send = (notice: AgentNotice) => void told.push(notice);
+function createFeed(clockMs = atMs) {
+  const sent: AgentNotice[] = [];
+  const send = (notice: AgentNotice) => void sent.push(notice);
   const channel = {
     broadcastNotice: send,
     sendNotice: (_host: string, notice: AgentNotice) => {
@@ -25,37 +25,37 @@ function exchange(clockMs = atMs) {
     },
     onNotice: () => () => {},
   };
-  return { told, journals: new EventFeed({ channel, wallMs: () => clockMs }) };
+  return { told: sent, journals: new EventFeed({ channel, wallMs: () => clockMs }) };
 }
 
 describe("EventFeed", () => {
   it("publishes each event about a guest or host once, truncated to fit the wire format", () => {
-    const { told, journals } = exchange();
+    const { told: sent, journals: feed } = createFeed();
     const { guest: _, ...general } = event(2, { code: "PASS_DONE" });
-    for (const one of [event(1, { text: "x".repeat(5_000) }), general]) journals.add(one);
-    journals.publish();
-    journals.publish();
-    expect(told.map((notice) => notice.kind === "journal" && notice.events.map(({ id }) => id))).toEqual([[1]]);
-    for (const notice of told) expect(noticeSchema.parse(notice)).toEqual(notice);
-    expect(told.map(featureOfNotice)).toEqual(["journals"]);
+    for (const one of [event(1, { text: "x".repeat(5_000) }), general]) feed.add(one);
+    feed.publish();
+    feed.publish();
+    expect(sent.map((notice) => notice.kind === "journal" && notice.events.map(({ id }) => id))).toEqual([[1]]);
+    for (const notice of sent) expect(noticeSchema.parse(notice)).toEqual(notice);
+    expect(sent.map(featureOfNotice)).toEqual(["journals"]);
   });
 
   it("stores each received event once, with its time converted to the receiver's clock", () => {
-    const [teller, hearer] = [exchange(), exchange(atMs + 3_600_000)];
-    teller.journals.add(event(1));
-    teller.journals.publish();
-    teller.journals.onPeerUp("h2");
-    for (const notice of teller.told) deliver(hearer.journals, "h1", notice);
-    expect(hearer.journals.received.get("h1")).toEqual([expect.objectContaining({ id: 1, atMs: atMs + 3_600_000 })]);
-    hearer.journals.onMembersChanged(new Set(["h2"]));
-    expect(hearer.journals.received.size).toBe(0);
+    const [sender, receiver] = [createFeed(), createFeed(atMs + 3_600_000)];
+    sender.journals.add(event(1));
+    sender.journals.publish();
+    sender.journals.onPeerUp("h2");
+    for (const notice of sender.told) deliver(receiver.journals, "h1", notice);
+    expect(receiver.journals.received.get("h1")).toEqual([expect.objectContaining({ id: 1, atMs: atMs + 3_600_000 })]);
+    receiver.journals.onMembersChanged(new Set(["h2"]));
+    expect(receiver.journals.received.size).toBe(0);
   });
 
   it("sends only the newest events of a large burst", () => {
-    const { told, journals } = exchange();
-    for (let id = 1; id <= 10_000; id += 1) journals.add(event(id));
-    for (let second = 0; second < 20; second += 1) journals.publish();
-    const ids = told.flatMap((notice) => (notice.kind === "journal" ? notice.events.map(({ id }) => id) : []));
+    const { told: sent, journals: feed } = createFeed();
+    for (let id = 1; id <= 10_000; id += 1) feed.add(event(id));
+    for (let second = 0; second < 20; second += 1) feed.publish();
+    const ids = sent.flatMap((notice) => (notice.kind === "journal" ? notice.events.map(({ id }) => id) : []));
     expect(ids.length).toBeLessThanOrEqual(600);
     expect(ids.at(-1)).toBe(10_000);
   });

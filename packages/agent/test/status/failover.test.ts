@@ -7,13 +7,13 @@ import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { failoverText } from "../../src/status/views/failover-text.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
-import { buildSnapshot, type Moment } from "../api/snapshot-builder.ts";
+import { buildSnapshot, type FleetLayout } from "../api/snapshot-builder.ts";
 
 const why = "its disk /db.img is missing; the data is on h3";
 type Report = Partial<StartObstacle> | "ready" | "older";
 
 /** A snapshot of h1 in which db runs on h3. */
-function fleet(h1: Report, h2: Report, moment: Partial<Moment> = {}) {
+function fleet(h1: Report, h2: Report, layout: Partial<FleetLayout> = {}) {
   const reports = Object.entries<Report>({ h1, h2, h3: "ready" }).flatMap(([host, report]) =>
     report === "older"
       ? []
@@ -23,7 +23,7 @@ function fleet(h1: Report, h2: Report, moment: Partial<Moment> = {}) {
     hosts: ["h1", "h2", "h3"],
     guests: { db: "h3" },
     change: { readiness: new Map(reports) },
-    ...moment,
+    ...layout,
   });
 }
 

@@ -1,22 +1,22 @@
 /** Tests of the finding rules that all views share. */
 import { driftTag } from "@berth/p2p/agent-notice";
 import { describe, expect, it } from "vitest";
-import { fleetKeyTrouble } from "../../src/membership/key-copies.ts";
+import { fleetKeyWarning } from "../../src/membership/key-copies.ts";
 import { explainGuest } from "../../src/status/views/explain-guest.ts";
 import { guestItems } from "../../src/status/views/fleet-guests.ts";
 import { statusItem } from "../../src/status/views/status-item.ts";
 import { changesElsewhere } from "../../src/status/views/waiting-changes.ts";
-import { buildSnapshot, guestWord, type Moment } from "../api/snapshot-builder.ts";
+import { buildSnapshot, guestAdvertEntry, type FleetLayout } from "../api/snapshot-builder.ts";
 import { guestPromise } from "../drivers/guest-promise.ts";
 
 const three = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", web2: "h2", web3: "h3" } } as const;
 
-function findings(moment: Partial<Moment> = {}) {
-  return statusItem(buildSnapshot({ ...three, ...moment }), []).findings;
+function findings(layout: Partial<FleetLayout> = {}) {
+  return statusItem(buildSnapshot({ ...three, ...layout }), []).findings;
 }
 
-function told(moment: Partial<Moment> = {}): string[] {
-  return findings(moment).map(({ code, level }) => `${code} ${level}`);
+function codes(layout: Partial<FleetLayout> = {}): string[] {
+  return findings(layout).map(({ code, level }) => `${code} ${level}`);
 }
 
 describe("findings", () => {
@@ -27,7 +27,7 @@ describe("findings", () => {
 
   it("reports only the missing policy for a new fleet", () => {
     const policy = { ...buildSnapshot(three).policy, generation: 0, bad: true, promises: [] };
-    expect(told({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
+    expect(codes({ guests: {}, change: { policy } })).toEqual(["NO_POLICY today"]);
   });
 
   it("names a promised guest that runs nowhere and suggests a command", () => {
@@ -55,15 +55,15 @@ describe("findings", () => {
   });
 
   it("treats the guests of a newly unreachable host as recovering, and as urgent once failover is overdue", () => {
-    expect(told({ silent: { h3: 3 } })).toContain("GUEST_UNSEEN itself");
-    expect(told({ silent: { h3: 300 } })).toContain("GUEST_UNSEEN now");
+    expect(codes({ silent: { h3: 3 } })).toContain("GUEST_UNSEEN itself");
+    expect(codes({ silent: { h3: 300 } })).toContain("GUEST_UNSEEN now");
   });
 
   it("warns when one more voter failure would lose quorum", () => {
     const spare = findings({ silent: { h3: 300 } }).find(({ code }) => code === "NO_SPARE_VOTER");
     expect(spare?.lines).toEqual(["h3 is unreachable: 2 of 3 voters are left, and 2 are needed"]);
     const five = ["h1", "h2", "h3", "h4", "h5"];
-    expect(told({ hosts: five, voters: five, silent: { h5: 300 } })).not.toContain("NO_SPARE_VOTER today");
+    expect(codes({ hosts: five, voters: five, silent: { h5: 300 } })).not.toContain("NO_SPARE_VOTER today");
   });
 
   it("notes the single voter of a two-host fleet, which still counts as healthy", () => {
@@ -77,14 +77,14 @@ describe("findings", () => {
   });
 
   it("reports a guest outside its host class while no other host could take it", () => {
-    const stray = guestWord("h2", "batch1", { classMatch: false });
+    const stray = guestAdvertEntry("h2", "batch1", { classMatch: false });
     const promises = [guestPromise("batch1", { hostClass: "batch_host", hostHolds: false })];
     const { policy } = buildSnapshot(three);
-    const moment = { guests: {}, gossip: [stray], change: { policy: { ...policy, promises } } };
-    const [first] = findings(moment);
+    const layout = { guests: {}, gossip: [stray], change: { policy: { ...policy, promises } } };
+    const [first] = findings(layout);
     expect(first).toMatchObject({ code: "GUEST_MISPLACED", guests: ["batch1"] });
-    expect(told({ ...moment, advert: { h3: { matches: ["any", "batch_host"] } } })).toEqual([]);
-    expect(told({ ...moment, advert: { h3: { matches: ["batch_host"], draining: true } } })).toContain(
+    expect(codes({ ...layout, advert: { h3: { matches: ["any", "batch_host"] } } })).toEqual([]);
+    expect(codes({ ...layout, advert: { h3: { matches: ["batch_host"], draining: true } } })).toContain(
       "GUEST_MISPLACED today",
     );
   });
@@ -95,7 +95,7 @@ describe("findings", () => {
     const found = findings({ change: { draining: true, claims: { ...claims, guests } } });
     expect(found).toMatchObject([{ code: "DRAINING", level: "today", guests: ["web1"] }]);
     expect(found[0]?.lines[0]).toBe("web1 stays here: no other host can take it");
-    expect(told({ change: { draining: true } })).toEqual(["DRAINING itself"]);
+    expect(codes({ change: { draining: true } })).toEqual(["DRAINING itself"]);
   });
 
   it("reports a drifted disk on another host as drift and not as a pending change", () => {
@@ -108,18 +108,18 @@ describe("findings", () => {
   });
 
   it("distinguishes split brain from two guests with the same UUID", () => {
-    const twice = findings({ gossip: [guestWord("h2", "web1", { epoch: 0 })] });
+    const twice = findings({ gossip: [guestAdvertEntry("h2", "web1", { epoch: 0 })] });
     expect(twice[0]).toMatchObject({ code: "GUEST_TWICE", on: "h2", command: "virsh suspend web1" });
     expect(twice[0]?.headline).toBe("web1 runs on more than one host: on h1 and h2");
-    const copied = findings({ gossip: [guestWord("h2", "web9", { uuid: "uuid-web1", promised: false })] });
+    const copied = findings({ gossip: [guestAdvertEntry("h2", "web9", { uuid: "uuid-web1", promised: false })] });
     expect(copied[0]).toMatchObject({ code: "UUID_TWICE", lines: ["uuid-web1: web1 on h1 and web9 on h2"] });
   });
 
   it("distinguishes a broken link from a dead host", () => {
     const cut = { silent: { h3: 40 }, heardBy: { h3: ["h2"] } };
-    expect(told(cut)).toContain("LINK_CUT today");
-    expect(told(cut)).not.toContain("HOST_SILENT today");
-    expect(told({ ...cut, silent: { h3: 5 } })).toContain("HOST_SILENT today");
+    expect(codes(cut)).toContain("LINK_CUT today");
+    expect(codes(cut)).not.toContain("HOST_SILENT today");
+    expect(codes({ ...cut, silent: { h3: 5 } })).toContain("HOST_SILENT today");
   });
 
   it("reports that guests are paused when there is no quorum", () => {
@@ -130,7 +130,7 @@ describe("findings", () => {
   it("points to the recovery procedure without quorum, and does not announce a failover", () => {
     const silent = { h2: 3, h3: 3 };
     expect(findings({ silent })[0]?.what_to_do).toContain("docs/failures.md#quorum-is-lost");
-    expect(told({ silent })).toContain("GUEST_UNSEEN now");
+    expect(codes({ silent })).toContain("GUEST_UNSEEN now");
   });
 
   it("advises waiting while this host's voter is in quarantine, as after a quorum reset", () => {
@@ -147,7 +147,7 @@ describe("findings", () => {
       isHere: true,
       copies: [],
     };
-    const troubles = new Map([["h2", { host: [fleetKeyTrouble(isHere) ?? ""], guests: [] }]]);
+    const troubles = new Map([["h2", { host: [fleetKeyWarning(isHere) ?? ""], guests: [] }]]);
     const [only, ...rest] = findings({ change: { troubles } });
     expect(rest).toEqual([]);
     expect(only).toMatchObject({

@@ -20,7 +20,7 @@ function host(count: number, answering: readonly string[] = []) {
       if (source !== "agent") return [world.lease];
       return answering.includes(guest) ? ["192.0.2.99"] : new Promise(() => {});
     },
-    addressesInTime: async (guest: string) => (answering.includes(guest) ? ["192.0.2.99"] : Promise.reject()),
+    agentAddressesWithTimeout: async (guest: string) => (answering.includes(guest) ? ["192.0.2.99"] : Promise.reject()),
   };
   const hypervisors = { of: async () => ({ guestProbes }) as unknown as Hypervisor };
   const service = new GuestNetworks({ ...context, hypervisors }, { problem: () => world.uplink });

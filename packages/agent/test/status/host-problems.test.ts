@@ -12,7 +12,7 @@ function monitored(leaseRemainingMs: number) {
     ...context,
     ownership: { standing: () => ({ leaseRemainingMs }) },
     membership: { isRemoved: false },
-    deadMan: new DeadManMonitor({ sign: () => ({ kind: "absent" }) } as never),
+    deadMan: new DeadManMonitor({ checkLiveness: () => ({ kind: "absent" }) } as never),
   } as never);
   return { context, monitor };
 }

@@ -76,7 +76,7 @@ function passOf(outcomes: Readonly<Record<string, Outcome>>): PassReport {
 }
 
 /** A snapshot of h1, which runs web1. h2 and h3 are reachable unless listed in `unreachable`. */
-function fleet(silent: readonly string[] = []): AgentSnapshot {
+function fleet(unreachable: readonly string[] = []): AgentSnapshot {
   const base = oneHost();
   const troubles = new Map<string, HostHealth>([
     ["h1", { host: [], guests: [{ guest: "db1", why: noImage }] }],
@@ -86,7 +86,7 @@ function fleet(silent: readonly string[] = []): AgentSnapshot {
     what: { origin, life: 1, seq, key: "host", body: advert },
     ageMs: 100,
   }));
-  const peers = ["h2", "h3"].map((host) => peer(host, !silent.includes(host)));
+  const peers = ["h2", "h3"].map((host) => peer(host, !unreachable.includes(host)));
   return { ...base, policy: { ...base.policy, promises }, peers, gossip, troubles, lastPass: passOf({}) };
 }
 
@@ -122,10 +122,10 @@ describe("a guest that can start nowhere", () => {
   });
 
   it("is not reported as running nowhere while an eligible host is unreachable", () => {
-    const silent = fleet(["h3"]);
-    expect(promiseItems(silent).find(({ name }) => name === "db1")?.outcome).toBe("kept");
-    expect(explainGuest(silent, "db1")?.nowhere).toBeUndefined();
-    expect(statusItem(silent, []).guests.not_running.map(({ name }) => name)).toEqual(["db1", "far1", "huge1"]);
+    const unreachable = fleet(["h3"]);
+    expect(promiseItems(unreachable).find(({ name }) => name === "db1")?.outcome).toBe("kept");
+    expect(explainGuest(unreachable, "db1")?.nowhere).toBeUndefined();
+    expect(statusItem(unreachable, []).guests.not_running.map(({ name }) => name)).toEqual(["db1", "far1", "huge1"]);
   });
 
   it("has its own metric series for alerts, and its reason in the status", async () => {

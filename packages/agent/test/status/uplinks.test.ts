@@ -8,8 +8,8 @@ import { Uplinks } from "../../src/status/health/uplinks.ts";
 function sysfs(devices: Record<string, string>) {
   const root = mkdtempSync(join(tmpdir(), "uplinks-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
-  for (const [device, words] of Object.entries(devices)) {
-    const [state = "", ...entries] = words.split(" ");
+  for (const [device, spec] of Object.entries(devices)) {
+    const [state = "", ...entries] = spec.split(" ");
     for (const entry of ["ifindex", ...entries, ...(state === "unreadable" ? [] : ["operstate"])]) {
       mkdirSync(dirname(join(root, device, entry)), { recursive: true });
       writeFileSync(join(root, device, entry), entry === "operstate" ? `${state}\n` : "1\n");

@@ -63,7 +63,7 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
       of: async () => ({ domainXml: async () => ({ texts: new Map([["db", xml]]) }) }),
     },
     recordExchange: { publish() {} },
-    events: { emit: () => keeper.onRecordChanged("db") },
+    events: { emit: () => controller.onRecordChanged("db") },
     protocol: {
       handle(event: HostEvent) {
         if (event.kind === "recorded") state.record = { version: event.version, isPending: true };
@@ -78,13 +78,13 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     diskAccess: { holds: () => false, whileIdle: (_guest: string, work: () => Promise<void>) => work() },
     replicaReader: new ReplicaReader({} as StorageHost, () => ({ backend, location: {} }) as unknown as ClassifiedDisk),
   };
-  const keeper: ReplicaController = new ReplicaController({
+  const controller: ReplicaController = new ReplicaController({
     ...deps,
     recorder: new StateRecorder(deps as never),
   } as never);
   return {
-    ...{ keeper, state, rejoined, domains: deps.domains.byName },
-    rejoin: new ReplicaRejoin({ ...deps, replicas: keeper } as never),
+    ...{ keeper: controller, state, rejoined, domains: deps.domains.byName },
+    rejoin: new ReplicaRejoin({ ...deps, replicas: controller } as never),
     stored: () => new StateRecordStore({ stateDir }).get("db"),
     async confirm() {
       await vi.waitFor(() => expect(state.record?.isPending).toBe(true));
@@ -92,10 +92,10 @@ async function h2(pair: Partial<RecordedReplicas> | undefined) {
     },
     /** Simulates a start with a DRBD promotion, which proceeds without the peer only if the handler agrees. */
     start: () =>
-      keeper.guard("db", async () => {
-        let answer = state.isInSync ? undefined : await keeper.fencePeer("r");
-        while (answer?.kind === "pending") answer = await keeper.fencePeer("r");
-        if (answer?.kind === "refused") throw new Error(answer.why);
+      controller.guard("db", async () => {
+        let response = state.isInSync ? undefined : await controller.fencePeer("r");
+        while (response?.kind === "pending") response = await controller.fencePeer("r");
+        if (response?.kind === "refused") throw new Error(response.why);
         state.role = "primary";
       })(xml),
   };
@@ -134,13 +134,13 @@ test("refuses a stale replica in the readiness check and at the start, unless an
 test("does not promote a stale secondary that only appears to be in sync", async () => {
   const host = await h2({ only: "h1" });
   host.state.isInSync = true;
-  const answers: string[] = [];
+  const responses: string[] = [];
   const start = host.keeper.guard("db", async () => {
     host.state.isInSync = false;
-    answers.push((await host.keeper.fencePeer("r")).kind);
+    responses.push((await host.keeper.fencePeer("r")).kind);
   });
   await expect(start(xml)).rejects.toThrow("out of date");
-  expect(answers).toEqual(["refused"]);
+  expect(responses).toEqual(["refused"]);
 });
 
 test("requires the peer for the first start, and writes the first record before the guest runs", async () => {

@@ -54,7 +54,7 @@ function flipByte(file: string, random: () => number): boolean {
 }
 
 /** Opens a store and returns whether it had the latest state or was refused. Any other outcome fails the test. */
-async function wholeOrRefused(path: string, expected: readonly string[], what: string): Promise<"whole" | "refused"> {
+async function intactOrRefused(path: string, expected: readonly string[], what: string): Promise<"whole" | "refused"> {
   try {
     const store = await openRecordStore(path, { waitMs: 0 });
     const found = sorted(store.load());
@@ -133,7 +133,7 @@ describe("a damaged store", () => {
       if (!flipByte(file, random)) continue;
       const alone = file.endsWith(".log") ? await keysByLevelAlone(copy) : undefined;
       if (alone !== undefined && alone < pristine) outcomes.olderWithoutTheGuards += 1;
-      outcomes[await wholeOrRefused(copy, expected, `seed ${seed}, round ${round}, ${file}`)] += 1;
+      outcomes[await intactOrRefused(copy, expected, `seed ${seed}, round ${round}, ${file}`)] += 1;
       rmSync(copy, { recursive: true });
     }
     expect(outcomes.refused).toBeGreaterThan(10);
@@ -153,7 +153,7 @@ describe("a damaged store", () => {
       const size = readFileSync(file).length;
       if (round < count) rmSync(file);
       else truncateSync(file, Math.floor(random() * size));
-      await wholeOrRefused(copy, expected, `round ${round}: ${file}`);
+      await intactOrRefused(copy, expected, `round ${round}: ${file}`);
     }
   });
 });

@@ -13,7 +13,7 @@ import { StoreContents } from "../../src/store/store-contents.ts";
 import { halfPages, WriteAheadLog } from "../../src/store/write-ahead-log.ts";
 import { forgotten, identity, newPath, owned, sorted } from "./store-ground.ts";
 
-const journals = (path: string) => [join(path, "journal.a"), join(path, "journal.b")];
+const logFiles = (path: string) => [join(path, "journal.a"), join(path, "journal.b")];
 
 /** Returns a store as a crash leaves it after the given number of commits, and the records that it had acknowledged. */
 async function crashedAfter(commits: number): Promise<{ readonly path: string; readonly expected: string[] }> {
@@ -73,7 +73,7 @@ describe("the write-ahead log", () => {
 
   it.each([0, 1])("recovers all commits if only one of its two files is readable (%i)", async (lost) => {
     const { path, expected } = await crashedAfter(halfPages + 9);
-    const file = journals(path)[lost] ?? "";
+    const file = logFiles(path)[lost] ?? "";
     writeFileSync(file, Buffer.alloc(readFileSync(file).length));
     expect(await recordsOf(path)).toEqual(expected);
   });
@@ -107,15 +107,15 @@ describe("the write-ahead log", () => {
     const store = await openRecordStore(path);
     for (let epoch = 1; epoch <= 10; epoch += 1) await store.put([owned("web1", epoch)]);
     await store.close();
-    for (const file of journals(path)) forgetLast(file, 1);
+    for (const file of logFiles(path)) forgetLast(file, 1);
     expect(await recordsOf(path)).toEqual(sorted([owned("web1", 10)]));
-    for (const file of journals(path)) forgetLast(file, 1);
+    for (const file of logFiles(path)) forgetLast(file, 1);
     await expect(openRecordStore(path)).rejects.toThrow("the store is at commit 10, but its write-ahead log only at 8");
   });
 
   it("ignores a torn entry, which was never acknowledged", async () => {
     const { path } = await crashedAfter(3);
-    for (const file of journals(path)) {
+    for (const file of logFiles(path)) {
       const bytes = readFileSync(file);
       const last = readEntries(bytes, diskIdOf(file)).find(({ entry }) => entry.commit === 3);
       bytes.fill(0, (last?.page ?? 0) * pageBytes + 40, ((last?.page ?? 0) + 1) * pageBytes);
@@ -152,16 +152,16 @@ describe("the write-ahead log", () => {
     const refused = Promise.withResolvers<void>();
     let batches = 0;
     // Only the first batch fails, as on a disk that regains free space.
-    level.batch = ((...words: Parameters<typeof batch>) => {
+    level.batch = ((...args: Parameters<typeof batch>) => {
       batches += 1;
-      return batches === 1 ? refused.promise : batch(...words);
+      return batches === 1 ? refused.promise : batch(...args);
     }) as typeof level.batch;
-    const journal = await WriteAheadLog.open(journals(path), diskId);
+    const journal = await WriteAheadLog.open(logFiles(path), diskId);
     const contents = new StoreContents({ diskId, commit: 0 });
     const lock = await acquireFileLock(`${path}.lock`, 0);
     const spare = await SpareFiles.open([join(path, "spare.a"), join(path, "spare.b")], diskId);
-    const keeper = new Checkpointer({ folder: join(path, "level"), level, spare });
-    const store = new LevelRecordStore({ path, level: keeper, journal, contents, lock, founded: false });
+    const checkpointer = new Checkpointer({ folder: join(path, "level"), level, spare });
+    const store = new LevelRecordStore({ path, level: checkpointer, journal, contents, lock, founded: false });
     for (let epoch = 1; epoch <= halfPages + 5; epoch += 1) await store.put([owned(`web${epoch}`, epoch)]);
     expect(batches).toBe(1);
     const expected = sorted(store.load());

@@ -12,7 +12,7 @@ flushCompileCache();
 const store = await openRecordStore(argv[2] ?? "");
 let epoch = store
   .load()
-  .reduce((most, r) => (r.kind === "owned" && r.value !== null ? Math.max(most, r.value.epoch) : most), 0);
+  .reduce((max, r) => (r.kind === "owned" && r.value !== null ? Math.max(max, r.value.epoch) : max), 0);
 for (;;) {
   epoch += 1;
   const value = { inc: 1, epoch, runId: "x".repeat(epoch % 700), by: "quorum" } as const;

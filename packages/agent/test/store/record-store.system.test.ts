@@ -155,25 +155,25 @@ describe("a disk that another program fills", () => {
           await store.put([{ kind: "owned", guest: `web${epoch % 5}`, value }]);
         }
       };
-      const live = async (times: number) => {
+      const openAndWrite = async (times: number) => {
         const store = await openRecordStore(path);
         await writeSome(store, times);
         const newest = Math.max(...epochs(store.load()));
         await store.close();
         return newest;
       };
-      expect(await live(10)).toBe(10);
+      expect(await openAndWrite(10)).toBe(10);
       await fillReserve(disk);
       fill(disk);
       // The first open finds LevelDB closed on a full disk; the second reads the spare files.
-      expect(await live(300)).toBe(310);
+      expect(await openAndWrite(300)).toBe(310);
       fill(disk);
-      expect(await live(3)).toBe(313);
+      expect(await openAndWrite(3)).toBe(313);
       rmSync(join(disk, "log"));
-      expect(await live(0)).toBe(313);
+      expect(await openAndWrite(0)).toBe(313);
       expect(readFileSync(join(path, "spare.a"))[0]).toBe(0);
       expect(readFileSync(join(path, "spare.b"))[0]).toBe(0);
-      expect(await live(100)).toBe(413);
+      expect(await openAndWrite(100)).toBe(413);
     }));
 
   it("blocks no commit of a store that is already open", () =>

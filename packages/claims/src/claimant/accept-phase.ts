@@ -10,7 +10,7 @@ import type { ClaimValue, GuestId } from "../types.ts";
 import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 import type { Proposal } from "./proposal.ts";
-import { heldBy, markHolder } from "./resource-claims.ts";
+import { heldBy, resourceHolder } from "./resource-claims.ts";
 import { allUnfenced, runName, unfencedOf, withUnfenced } from "./unfenced.ts";
 
 /** The failure reason when the list of unfenced hosts does not fit into a claim. */
@@ -20,60 +20,60 @@ export const tooManyUnfenced = "too many hosts may still reach its disks";
 export function fenceFirst(
   claimant: Claiming,
   attempt: Attempt,
-  t: Proposal,
+  proposal: Proposal,
   owner: string,
   current: ClaimValue,
   now: Now,
 ): void {
   const { fences } = claimant;
   if (fences.isFenced(owner, current.inc)) {
-    accept(claimant, attempt, t, now);
+    accept(claimant, attempt, proposal, now);
     return;
   }
-  const { gathering } = claimant.parts;
-  if (t.intent.kind === "claim" && t.intent.leavesMissing === true && now.bootMs < gathering.leftToMs(owner)) {
-    claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + 1_000 });
+  const { startupBarrier } = claimant.deps;
+  if (proposal.intent.kind === "claim" && proposal.intent.leavesMissing === true && now.bootMs < startupBarrier.reservedUntilMs(owner)) {
+    claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs: now.bootMs + 1_000 });
     return;
   }
   if (!fences.isAsked(owner, current.inc)) {
     // Fencing this host's own older incarnation harms no other host. Lagging voters may not know that incarnation, and
     // would never report it late.
-    const own = owner === claimant.parts.self && current.inc < claimant.parts.holder.identity.inc;
-    const fromMs = own ? now.bootMs : fenceableFromMs(claimant, t, owner, current.inc);
+    const own = owner === claimant.deps.self && current.inc < claimant.deps.holder.identity.inc;
+    const fromMs = own ? now.bootMs : fenceableFromMs(claimant, proposal, owner, current.inc);
     if (fromMs > now.bootMs) {
-      askSilentVoters(claimant, owner, current.inc, now);
-      const retryAtMs = Math.min(fromMs, now.bootMs + claimant.parts.membership.config.profile.fenceMs);
-      const leftOver = isLeftOver(claimant, t) ? ({ isLeftOver: true } as const) : {};
-      claimant.finish(attempt, t, { kind: "elsewhere", value: current, retryAtMs, ...leftOver });
+      askUndecidedVoters(claimant, owner, current.inc, now);
+      const retryAtMs = Math.min(fromMs, now.bootMs + claimant.deps.membership.config.profile.fenceMs);
+      const minorityFlag = isMinorityValue(claimant, proposal) ? ({ isLeftOver: true } as const) : {};
+      claimant.finish(attempt, proposal, { kind: "elsewhere", value: current, retryAtMs, ...minorityFlag });
       return;
     }
     fences.ask(owner, current.inc, now);
   }
-  t.phase = "fencing";
+  proposal.phase = "fencing";
 }
 
 /**
  * If an owner died soon after its first claim, a voter that never received its renewal reports it as neither late nor
  * alive. A FENCE request makes that voter decide, and list the owner as late from then on.
  */
-function askSilentVoters({ parts, fences }: Claiming, owner: string, inc: number, now: Now): void {
-  const silent = parts.holder.late.silentOn(parts.membership.voterIds, owner, inc, now);
-  if (silent.length > 0) fences.askOnce(owner, inc, silent);
+function askUndecidedVoters({ deps, fences }: Claiming, owner: string, inc: number, now: Now): void {
+  const undecided = deps.holder.late.silentOn(deps.membership.voterIds, owner, inc, now);
+  if (undecided.length > 0) fences.askOnce(owner, inc, undecided);
 }
 
 /**
  * Returns the time from which a majority would fence the owner, according to the PREPARE and RENEW replies. Checking
  * this first keeps a minority from fencing a live host, which would lose those voters permanently.
  */
-export function fenceableFromMs(claimant: Claiming, t: Proposal, host: string, inc: number): number {
-  const { membership, holder } = claimant.parts;
-  const named = [...t.owners.values()].filter((o) => o.host === host && o.inc === inc).map((o) => o.fromMs);
+export function fenceableFromMs(claimant: Claiming, proposal: Proposal, host: string, inc: number): number {
+  const { membership, holder } = claimant.deps;
+  const named = [...proposal.owners.values()].filter((o) => o.host === host && o.inc === inc).map((o) => o.fromMs);
   const byPromises = reachedByMajority(membership.config.voters.length, named);
   return Math.min(byPromises, holder.late.fenceableFromMs(membership.voterIds, host, inc));
 }
 
 /** Whether fewer than a majority of voters returned the highest accepted value. */
-export function isLeftOver({ parts: { rules, membership } }: Claiming, { best }: Proposal): boolean {
+export function isMinorityValue({ deps: { rules, membership } }: Claiming, { best }: Proposal): boolean {
   return !rules.isQuorum(membership.voterIds, best?.at ?? []);
 }
 
@@ -81,23 +81,23 @@ export function isLeftOver({ parts: { rules, membership } }: Claiming, { best }:
  * Marks a proposal as ready. Once a claim and all its resource claims are ready, the next flush sends them in one
  * ACCEPT.
  */
-export function accept(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
-  const { holder, rules, membership } = claimant.parts;
-  t.phase = "ready";
-  const group = attempt.groupOf(t);
+export function accept(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
+  const { holder, rules, membership } = claimant.deps;
+  proposal.phase = "ready";
+  const group = attempt.groupOf(proposal);
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
   if (leader.intent.kind === "claim" && !rules.leaseSuffices(holder.remainingMs(now), membership.config)) {
     claimant.fail(attempt, leader, "the lease expires too soon", now);
     return;
   }
-  const [, ...marks] = group;
-  const unfenced = allUnfenced([unfencedOf(leader.value.runId), ...marks.map(({ leaves }) => leaves)]);
+  const [, ...resources] = group;
+  const unfenced = allUnfenced([unfencedOf(leader.value.runId), ...resources.map(({ inheritedUnfenced }) => inheritedUnfenced)]);
   if (unfenced === undefined) {
     claimant.fail(attempt, leader, tooManyUnfenced, now);
     return;
   }
-  const runId = isTicketVoid(leader, marks)
+  const runId = isTicketVoid(leader, resources)
     ? withStateVersion(claimant.newRunId(), stateVersionOf(leader.value.runId))
     : leader.value.runId;
   leader.value = { ...leader.value, runId: withUnfenced(runId, unfenced) };
@@ -105,9 +105,9 @@ export function accept(claimant: Claiming, attempt: Attempt, t: Proposal, now: N
 }
 
 /** Whether a guest of another name has held this guest's UUID or one of its disks since the migration. */
-function isTicketVoid({ intent, guest }: Proposal, marks: readonly Proposal[]): boolean {
+function isTicketVoid({ intent, guest }: Proposal, resources: readonly Proposal[]): boolean {
   if (intent.kind !== "claim" || intent.ticket === undefined) return false;
-  return marks.some(({ best }) => (markHolder(best?.value)?.guest ?? guest) !== guest);
+  return resources.some(({ best }) => (resourceHolder(best?.value)?.guest ?? guest) !== guest);
 }
 
 /** Queues the values of a group for one ACCEPT, if all its proposals are ready. */
@@ -115,16 +115,16 @@ export function write(claimant: Claiming, attempt: Attempt, group: readonly Prop
   const [leader] = group;
   if (leader?.value === undefined || group.some(({ phase }) => phase !== "ready")) return;
   for (const each of group) {
-    each.value ??= markValue(claimant, each, leader.guest, leader.value.runId);
+    each.value ??= resourceValue(claimant, each, leader.guest, leader.value.runId);
     each.phase = "accepting";
     each.rejections.length = 0;
     attempt.readyToAccept(each.guest);
   }
 }
 
-function markValue({ parts }: Claiming, mark: Proposal, guest: GuestId, runId: string): ClaimValue {
-  const { self, holder, rules } = parts;
-  const current = mark.best?.value;
+function resourceValue({ deps }: Claiming, resource: Proposal, guest: GuestId, runId: string): ClaimValue {
+  const { self, holder, rules } = deps;
+  const current = resource.best?.value;
   const value = { owner: self, inc: holder.identity.inc, runId: heldBy({ guest, runId: runName(runId) }) };
   const isSame = current?.owner === self && current.inc === value.inc && current.runId === value.runId;
   return isSame ? current : { ...value, epoch: rules.nextEpoch(current?.epoch ?? 0) };

@@ -15,7 +15,7 @@ export class Attempt {
   readonly key: string;
   readonly ballot: Ballot;
   readonly startedAt: Now;
-  readonly tries = new Map<GuestId, Proposal>();
+  readonly proposals = new Map<GuestId, Proposal>();
   readonly #toPrepare = new Set<GuestId>();
   readonly #toAccept = new Set<GuestId>();
   #resentAfterMs = 0;
@@ -27,17 +27,17 @@ export class Attempt {
   }
 
   /** Adds a guest together with its resource claims. */
-  addClaim(guest: GuestId, intent: Intent, marks: readonly ResourceId[]): void {
-    this.add(guest, intent, marks);
-    for (const mark of marks) this.add(mark, { kind: "hold", leader: guest });
+  addClaim(guest: GuestId, intent: Intent, resources: readonly ResourceId[]): void {
+    this.add(guest, intent, resources);
+    for (const resource of resources) this.add(resource, { kind: "hold", leader: guest });
   }
 
-  add(guest: GuestId, intent: Intent | SideIntent, marks: readonly ResourceId[] = []): void {
+  add(guest: GuestId, intent: Intent | SideIntent, resources: readonly ResourceId[] = []): void {
     this.#toPrepare.add(guest);
-    this.tries.set(guest, {
+    this.proposals.set(guest, {
       guest,
       intent,
-      marks,
+      resources,
       phase: "preparing",
       promises: [],
       rejections: [],
@@ -45,23 +45,23 @@ export class Attempt {
       best: undefined,
       owners: new Map(),
       value: undefined,
-      leaves: [],
+      inheritedUnfenced: [],
     });
   }
 
   /** Returns the guest's own proposal followed by its resource claims; empty if the guest's proposal has ended. */
   groupOf({ guest, intent }: Proposal): readonly Proposal[] {
-    const leader = this.tries.get("leader" in intent ? intent.leader : guest);
-    return leader === undefined ? [] : [leader, ...leader.marks.flatMap((mark) => this.tries.get(mark) ?? [])];
+    const leader = this.proposals.get("leader" in intent ? intent.leader : guest);
+    return leader === undefined ? [] : [leader, ...leader.resources.flatMap((resource) => this.proposals.get(resource) ?? [])];
   }
 
   /** Removes a guest's proposal and all proposals made on its behalf. @returns their register names */
   remove(guest: GuestId): readonly GuestId[] {
     const names: GuestId[] = [];
-    this.tries.forEach(({ intent }, name) => {
+    this.proposals.forEach(({ intent }, name) => {
       if (name === guest || ("leader" in intent && intent.leader === guest)) names.push(name);
     });
-    for (const name of names) this.tries.delete(name);
+    for (const name of names) this.proposals.delete(name);
     return names;
   }
 
@@ -70,13 +70,13 @@ export class Attempt {
     this.#toAccept.add(guest);
   }
 
-  #sendPrepare(deps: ClaimantDependencies, which: (t: Proposal) => boolean): void {
+  #sendPrepare(deps: ClaimantDependencies, isSelected: (proposal: Proposal) => boolean): void {
     const { outbox, membership } = deps;
     for (const { voter, host } of membership.config.voters) {
-      const open = [...this.tries.values()].filter((t) => t.phase === "preparing" && which(t) && !answered(t, voter));
+      const open = [...this.proposals.values()].filter((proposal) => proposal.phase === "preparing" && isSelected(proposal) && !answered(proposal, voter));
       for (let at = 0; at < open.length; at += guestsPerMessage) {
-        const guests = open.slice(at, at + guestsPerMessage).map((t) => t.guest);
-        const request: Prepare = { kind: "prepare", ...head(deps), ballot: this.ballot, guests };
+        const guests = open.slice(at, at + guestsPerMessage).map((proposal) => proposal.guest);
+        const request: Prepare = { kind: "prepare", ...header(deps), ballot: this.ballot, guests };
         outbox.send(host, request);
       }
     }
@@ -84,10 +84,10 @@ export class Attempt {
 
   /** Sends the proposals that were added or became ready since the last flush. */
   flush(deps: ClaimantDependencies): void {
-    if (this.#toPrepare.size > 0) this.#sendPrepare(deps, (t) => this.#toPrepare.has(t.guest));
+    if (this.#toPrepare.size > 0) this.#sendPrepare(deps, (proposal) => this.#toPrepare.has(proposal.guest));
     this.#toPrepare.clear();
     if (this.#toAccept.size === 0) return;
-    this.#sendAccept(deps, (t) => this.#toAccept.has(t.guest));
+    this.#sendAccept(deps, (proposal) => this.#toAccept.has(proposal.guest));
     this.#toAccept.clear();
   }
 
@@ -97,7 +97,7 @@ export class Attempt {
    */
   resend(deps: ClaimantDependencies, afterMs: number): void {
     if (
-      this.tries.size >= largeRequestFrom &&
+      this.proposals.size >= largeRequestFrom &&
       afterMs < Math.max(largeResendMs, deps.membership.config.profile.renewMs, 3 * this.#resentAfterMs)
     )
       return;
@@ -106,14 +106,14 @@ export class Attempt {
     this.#sendAccept(deps, () => true);
   }
 
-  #sendAccept(deps: ClaimantDependencies, which: (t: Proposal) => boolean): void {
+  #sendAccept(deps: ClaimantDependencies, isSelected: (proposal: Proposal) => boolean): void {
     const { outbox, membership } = deps;
     for (const { voter, host } of membership.config.voters) {
       const values: Accept["values"][number][] = [];
-      for (const t of this.tries.values())
-        if (t.phase === "accepting" && t.value !== undefined && which(t) && !t.accepts.includes(voter))
-          values.push({ guest: t.guest, value: t.value });
-      if (values.length > 0) outbox.send(host, { kind: "accept", ...head(deps), ballot: this.ballot, values });
+      for (const proposal of this.proposals.values())
+        if (proposal.phase === "accepting" && proposal.value !== undefined && isSelected(proposal) && !proposal.accepts.includes(voter))
+          values.push({ guest: proposal.guest, value: proposal.value });
+      if (values.length > 0) outbox.send(host, { kind: "accept", ...header(deps), ballot: this.ballot, values });
     }
   }
 }
@@ -122,10 +122,10 @@ export function attemptKey(ballot: Ballot): string {
   return `${ballot.n}/${ballot.host}/${ballot.life}`;
 }
 
-function answered(t: Proposal, voter: VoterId): boolean {
-  return t.promises.includes(voter) || t.rejections.includes(voter);
+function answered(proposal: Proposal, voter: VoterId): boolean {
+  return proposal.promises.includes(voter) || proposal.rejections.includes(voter);
 }
 
-function head({ membership, holder }: ClaimantDependencies) {
+function header({ membership, holder }: ClaimantDependencies) {
   return { fleet: membership.fleet, cfg: membership.config.number, life: holder.identity.life };
 }

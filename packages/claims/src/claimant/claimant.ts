@@ -15,32 +15,32 @@ import type { Claiming } from "./claiming.ts";
 import { Fences } from "./fences.ts";
 import { LateAccepts } from "./late-accepts.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
-import { onFenceStand } from "./on-fence-reply.ts";
+import { onFenceStatus } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
 import type { ClaimantDependencies } from "./parts.ts";
 import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
-import { markHolder, markText, type ResourceId } from "./resource-claims.ts";
+import { resourceHolder, resourceText, type ResourceId } from "./resource-claims.ts";
 
 /** A request without enough replies is resent after this delay. @default 400 ms: several round trips of any LAN */
 const resendMs = 400;
 
 /** Runs one host's claims, releases and repairs. */
 export class Claimant implements Claiming {
-  readonly parts: ClaimantDependencies;
+  readonly deps: ClaimantDependencies;
   readonly fences: Fences;
   readonly lateAccepts = new LateAccepts();
   readonly attempts = new Map<string, Attempt>();
-  readonly #under = new Map<GuestId, Attempt | undefined>();
+  readonly #attemptByRegister = new Map<GuestId, Attempt | undefined>();
   readonly #failures = new Map<GuestId, number>();
-  readonly #taken = new Map<GuestId, string>();
-  #waiting: Wanted[] = [];
+  readonly #conflicts = new Map<GuestId, string>();
+  #waiting: QueuedProposal[] = [];
   #outcomes: Outcome[] = [];
   #highestSeen = 0;
   #runs = 0;
   #nextResendMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: ClaimantDependencies) {
-    this.parts = deps;
+    this.deps = deps;
     this.fences = new Fences(deps);
   }
 
@@ -49,8 +49,8 @@ export class Claimant implements Claiming {
     return this.attempts.size === 0 ? this.#nextResendMs : Math.min(this.#nextResendMs, this.fences.nextAskMs);
   }
 
-  isTrying(guest: GuestId): boolean {
-    return this.#under.has(guest);
+  isProposing(guest: GuestId): boolean {
+    return this.#attemptByRegister.has(guest);
   }
 
   /**
@@ -58,19 +58,19 @@ export class Claimant implements Claiming {
    * PREPARE.
    */
   propose(guest: GuestId, intent: Intent, owner?: Owner): void {
-    if (this.isTrying(guest)) return;
-    this.#under.set(guest, undefined);
+    if (this.isProposing(guest)) return;
+    this.#attemptByRegister.set(guest, undefined);
     this.#waiting.push({ guest, intent, owner });
   }
 
   /** Abandons the guest's proposal. Later replies are ignored. */
   abandon(guest: GuestId): void {
     this.#waiting = this.#waiting.filter((w) => w.guest !== guest);
-    const attempt = this.#under.get(guest);
+    const attempt = this.#attemptByRegister.get(guest);
     if (attempt !== undefined) this.#remove(attempt, guest);
-    this.#under.delete(guest);
+    this.#attemptByRegister.delete(guest);
     this.#failures.delete(guest);
-    this.#taken.delete(guest);
+    this.#conflicts.delete(guest);
   }
 
   /**
@@ -92,7 +92,7 @@ export class Claimant implements Claiming {
   /** Returns a globally unique id for a new run of a guest. */
   newRunId(): string {
     this.#runs += 1;
-    return `${this.parts.self}/${this.parts.holder.identity.life}/${this.#runs}`;
+    return `${this.deps.self}/${this.deps.holder.identity.life}/${this.#runs}`;
   }
 
   /** Sends the proposals that were queued or became ready during this step, in as few messages as possible. */
@@ -101,53 +101,53 @@ export class Claimant implements Claiming {
       const batch = this.#nextBatch(now);
       if (batch.length > 0) this.#begin(batch, now);
     }
-    for (const attempt of this.attempts.values()) attempt.flush(this.parts);
+    for (const attempt of this.attempts.values()) attempt.flush(this.deps);
   }
 
   /** Takes as many queued proposals as fit into one message with their resource claims. */
-  #nextBatch(now: Now): readonly Begun[] {
-    const batch: Begun[] = [];
+  #nextBatch(now: Now): readonly BatchedProposal[] {
+    const batch: BatchedProposal[] = [];
     const busy = new Set<ResourceId>();
     for (let size = 0; this.#waiting.length > 0; ) {
       const [next] = this.#waiting;
       if (next === undefined) break;
-      const wanted = this.parts.marksOf(next.guest, next.intent.kind).filter(this.parts.rules.takesMark);
-      const marks = wanted.filter((mark) => !this.isTrying(mark) && !busy.has(mark));
-      if (size + 1 + marks.length > Attempt.guestsMax) break;
+      const wanted = this.deps.resourcesOf(next.guest, next.intent.kind).filter(this.deps.rules.takesMark);
+      const resources = wanted.filter((resource) => !this.isProposing(resource) && !busy.has(resource));
+      if (size + 1 + resources.length > Attempt.guestsMax) break;
       this.#waiting.shift();
-      if (marks.length < wanted.length && next.intent.kind === "claim") {
+      if (resources.length < wanted.length && next.intent.kind === "claim") {
         // Two guests on this host share a UUID or disk, so they are claimed one after the other.
-        this.#under.delete(next.guest);
+        this.#attemptByRegister.delete(next.guest);
         const reason = "another guest with its UUID or disk is being claimed";
         const retryAtMs = now.bootMs + resendMs;
         this.#outcomes.push({ kind: "failed", retryAtMs, reason, guest: next.guest, intent: next.intent.kind });
         continue;
       }
-      for (const mark of marks) busy.add(mark);
-      size += 1 + marks.length;
-      batch.push({ ...next, marks });
+      for (const resource of resources) busy.add(resource);
+      size += 1 + resources.length;
+      batch.push({ ...next, resources });
     }
     return batch;
   }
 
   /** Returns a ballot above every ballot that this host has used or seen. */
   newBallot(): Ballot {
-    const { holder, self, membership, rules } = this.parts;
+    const { holder, self, membership, rules } = this.deps;
     const floor = rules.ballotFloor(membership.config.number);
     const ballot = ballotAbove(Math.max(floor, this.#highestSeen), self, holder.identity.life);
     this.sawBallot(ballot);
     return ballot;
   }
 
-  #begin(batch: readonly Begun[], now: Now): void {
-    const { holder, membership } = this.parts;
+  #begin(batch: readonly BatchedProposal[], now: Now): void {
+    const { holder, membership } = this.deps;
     const attempt = new Attempt(this.newBallot(), now);
-    for (const { guest, intent, marks } of batch) {
-      attempt.addClaim(guest, intent, marks);
-      for (const name of [guest, ...marks]) this.#under.set(name, attempt);
+    for (const { guest, intent, resources } of batch) {
+      attempt.addClaim(guest, intent, resources);
+      for (const name of [guest, ...resources]) this.#attemptByRegister.set(name, attempt);
     }
     this.attempts.set(attempt.key, attempt);
-    attempt.flush(this.parts);
+    attempt.flush(this.deps);
     for (const { owner } of batch) {
       if (owner === undefined || this.fences.isFenced(owner.host, owner.inc)) continue;
       if (holder.late.fenceableFromMs(membership.voterIds, owner.host, owner.inc) <= now.bootMs)
@@ -161,13 +161,13 @@ export class Claimant implements Claiming {
   }
 
   onAcceptReply(reply: AcceptReply, now: Now): void {
-    for (const { guest, value } of this.lateAccepts.take(reply, this.parts.membership.voterIds))
+    for (const { guest, value } of this.lateAccepts.take(reply, this.deps.membership.voterIds))
       if (value !== undefined) this.#outcomes.push({ kind: "settled", guest, intent: "refresh", value });
     onAcceptReply(this, reply, now);
   }
 
   onFenceReply(reply: FenceReply, now: Now): void {
-    onFenceStand(this, reply, this.fences.onReply(reply, now), now);
+    onFenceStatus(this, reply, this.fences.onReply(reply, now), now);
   }
 
   /** Remembers the highest ballot number, so that the next proposal is above it. */
@@ -175,39 +175,39 @@ export class Claimant implements Claiming {
     this.#highestSeen = Math.max(this.#highestSeen, ballot.n);
   }
 
-  look(attempt: Attempt, guest: GuestId, intent: SideIntent): void {
+  readRegister(attempt: Attempt, guest: GuestId, intent: SideIntent): void {
     attempt.add(guest, intent);
-    this.#under.set(guest, attempt);
+    this.#attemptByRegister.set(guest, attempt);
   }
 
-  endLook(attempt: Attempt, { guest }: Proposal): void {
-    attempt.tries.delete(guest);
-    this.#under.delete(guest);
+  endRead(attempt: Attempt, { guest }: Proposal): void {
+    attempt.proposals.delete(guest);
+    this.#attemptByRegister.delete(guest);
   }
 
   /** Why a free guest cannot be claimed: describes the other guest that holds its UUID or disk. */
-  takenBy(guest: GuestId): string | undefined {
-    return this.#taken.get(guest);
+  conflictOf(guest: GuestId): string | undefined {
+    return this.#conflicts.get(guest);
   }
 
   #remove(attempt: Attempt, guest: GuestId): void {
-    for (const name of attempt.remove(guest)) this.#under.delete(name);
-    if (attempt.tries.size === 0) this.attempts.delete(attempt.key);
+    for (const name of attempt.remove(guest)) this.#attemptByRegister.delete(name);
+    if (attempt.proposals.size === 0) this.attempts.delete(attempt.key);
   }
 
   /** Ends a proposal and all proposals of its group. */
   finish(attempt: Attempt, done: Proposal, outcome: Ended): void {
     const { guest, intent } = done;
     // The proposal has already ended with another member of its group.
-    if (attempt.tries.get(guest) !== done) return;
+    if (attempt.proposals.get(guest) !== done) return;
     if (intent.kind === "hold" || intent.kind === "look") {
-      const leader = attempt.tries.get(intent.leader);
+      const leader = attempt.proposals.get(intent.leader);
       if (leader === undefined) return;
-      if (outcome.kind === "elsewhere") this.#noteTaken(leader, done.guest, outcome.value);
+      if (outcome.kind === "elsewhere") this.#logConflict(leader, done.guest, outcome.value);
       if (outcome.kind === "elsewhere" && leader.intent.kind === "refresh") {
         // This host still owns the guest, so the refresh continues without this resource claim.
-        leader.marks = leader.marks.filter((mark) => mark !== guest);
-        this.endLook(attempt, done);
+        leader.resources = leader.resources.filter((resource) => resource !== guest);
+        this.endRead(attempt, done);
         write(this, attempt, attempt.groupOf(leader));
         return;
       }
@@ -216,17 +216,17 @@ export class Claimant implements Claiming {
     }
     this.#remove(attempt, guest);
     if (outcome.kind !== "failed") this.#failures.delete(guest);
-    if (outcome.kind === "chosen") this.#taken.delete(guest);
+    if (outcome.kind === "chosen") this.#conflicts.delete(guest);
     this.#outcomes.push({ ...outcome, guest, intent: intent.kind });
   }
 
   /** Logs the conflict once for each holder of the resource. */
-  #noteTaken({ guest }: Proposal, mark: ResourceId, held: ClaimValue | undefined): void {
-    const holder = markHolder(held);
-    const text = `${markText(mark)} is in use by ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
-    if (this.#taken.get(guest) === text) return;
-    this.#taken.set(guest, text);
-    this.parts.outbox.note({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });
+  #logConflict({ guest }: Proposal, resource: ResourceId, held: ClaimValue | undefined): void {
+    const holder = resourceHolder(held);
+    const text = `${resourceText(resource)} is in use by ${holder?.guest ?? "another guest"} on ${held?.owner ?? "another host"}`;
+    if (this.#conflicts.get(guest) === text) return;
+    this.#conflicts.set(guest, text);
+    this.deps.outbox.log({ level: "warning", code: "IDENTITY_TAKEN", guest, text: `${guest} waits: ${text}` });
   }
 
   /**
@@ -234,15 +234,15 @@ export class Claimant implements Claiming {
    * randomized exponential backoff.
    */
   fail(attempt: Attempt, failed: Proposal, reason: string, now: Now): void {
-    const leader = "leader" in failed.intent ? attempt.tries.get(failed.intent.leader) : failed;
-    if (leader === undefined || attempt.tries.get(failed.guest) !== failed) return;
+    const leader = "leader" in failed.intent ? attempt.proposals.get(failed.intent.leader) : failed;
+    if (leader === undefined || attempt.proposals.get(failed.guest) !== failed) return;
     if (leader !== failed) {
       this.fail(attempt, leader, reason, now);
       return;
     }
     const failures = this.#failures.get(failed.guest) ?? 0;
     this.#failures.set(failed.guest, failures + 1);
-    const pauseMs = failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures) * (0.5 + this.parts.random.next());
+    const pauseMs = failures === 0 ? 0 : Math.min(2_000, 50 * 2 ** failures) * (0.5 + this.deps.random.next());
     this.finish(attempt, failed, { kind: "failed", retryAtMs: now.bootMs + pauseMs, reason });
   }
 
@@ -252,13 +252,13 @@ export class Claimant implements Claiming {
     if (this.attempts.size > 0) this.fences.askAgain(now);
     if (now.bootMs < this.#nextResendMs) return;
     this.fences.resend(now, resendMs);
-    const limitMs = Math.max(2_000, this.parts.membership.config.profile.fenceMs);
+    const limitMs = Math.max(2_000, this.deps.membership.config.profile.fenceMs);
     for (const attempt of [...this.attempts.values()]) {
       const forMs = now.bootMs - attempt.startedAt.bootMs;
       if (forMs >= resendMs) this.#endRefreshed(attempt);
-      if (forMs >= resendMs) this.#giveUpRejected(attempt, now);
-      if (forMs < limitMs) attempt.resend(this.parts, forMs);
-      else for (const late of [...attempt.tries.values()]) this.fail(attempt, late, "too few voters responded", now);
+      if (forMs >= resendMs) this.#failRejected(attempt, now);
+      if (forMs < limitMs) attempt.resend(this.deps, forMs);
+      else for (const late of [...attempt.proposals.values()]) this.fail(attempt, late, "too few voters responded", now);
     }
     const isDone = this.attempts.size === 0 && !this.fences.isConfirming;
     this.#nextResendMs = isDone ? Number.POSITIVE_INFINITY : now.bootMs + resendMs;
@@ -266,19 +266,19 @@ export class Claimant implements Claiming {
 
   /** Ends the refreshes that a majority has accepted, because the remaining voters have had enough time to reply. */
   #endRefreshed(attempt: Attempt): void {
-    const { rules, membership } = this.parts;
-    for (const t of [...attempt.tries.values()]) {
-      const isChosen = attempt.groupOf(t).every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
-      if (t.value !== undefined && !("leader" in t.intent) && isChosen)
-        this.finish(attempt, t, { kind: "chosen", value: t.value, everywhere: false });
+    const { rules, membership } = this.deps;
+    for (const proposal of [...attempt.proposals.values()]) {
+      const isChosen = attempt.groupOf(proposal).every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
+      if (proposal.value !== undefined && !("leader" in proposal.intent) && isChosen)
+        this.finish(attempt, proposal, { kind: "chosen", value: proposal.value, everywhere: false });
     }
   }
 
   /** Fails proposals that one voter rejected while the others do not reply: only a higher ballot can succeed. */
-  #giveUpRejected(attempt: Attempt, now: Now): void {
-    for (const t of [...attempt.tries.values()])
-      if (t.rejections.length > 0 && t.phase !== "fencing")
-        this.fail(attempt, t, "a competing claim has a higher ballot, and the other voters are unreachable", now);
+  #failRejected(attempt: Attempt, now: Now): void {
+    for (const proposal of [...attempt.proposals.values()])
+      if (proposal.rejections.length > 0 && proposal.phase !== "fencing")
+        this.fail(attempt, proposal, "a competing claim has a higher ballot, and the other voters are unreachable", now);
   }
 
   /** Fails all proposals in progress, so that they are retried under the new voter set. */
@@ -286,20 +286,20 @@ export class Claimant implements Claiming {
     this.fences.onConfigChange();
     this.lateAccepts.clear();
     for (const attempt of [...this.attempts.values()])
-      for (const open of [...attempt.tries.values()]) this.fail(attempt, open, "the voter set changed", now);
+      for (const open of [...attempt.proposals.values()]) this.fail(attempt, open, "the voter set changed", now);
   }
 }
 
 /** A proposal that waits for the next flush. */
-interface Wanted {
+interface QueuedProposal {
   readonly guest: GuestId;
   readonly intent: Intent;
   readonly owner: Owner | undefined;
 }
 
 /** A queued proposal with the resource claims that it takes. */
-interface Begun extends Wanted {
-  readonly marks: readonly ResourceId[];
+interface BatchedProposal extends QueuedProposal {
+  readonly resources: readonly ResourceId[];
 }
 
 /** The presumed owner of a register. */

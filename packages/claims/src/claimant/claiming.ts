@@ -8,16 +8,16 @@ import type { Ended, Proposal, SideIntent } from "./proposal.ts";
 
 /** The part of the claimant that the reply handlers use. */
 export interface Claiming {
-  readonly parts: ClaimantDependencies;
+  readonly deps: ClaimantDependencies;
   readonly fences: Fences;
   readonly lateAccepts: LateAccepts;
   readonly attempts: ReadonlyMap<string, Attempt>;
   sawBallot(ballot: Ballot): void;
   newRunId(): string;
-  isTrying(guest: GuestId): boolean;
+  isProposing(guest: GuestId): boolean;
   /** Reads another guest's register under the same ballot. */
-  look(attempt: Attempt, guest: GuestId, intent: SideIntent): void;
-  endLook(attempt: Attempt, look: Proposal): void;
+  readRegister(attempt: Attempt, guest: GuestId, intent: SideIntent): void;
+  endRead(attempt: Attempt, read: Proposal): void;
   finish(attempt: Attempt, done: Proposal, outcome: Ended): void;
   fail(attempt: Attempt, failed: Proposal, reason: string, now: Now): void;
 }

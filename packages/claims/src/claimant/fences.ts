@@ -21,12 +21,12 @@ interface Round {
 }
 
 /** How long `confirm-dead` is resent to unresponsive voters. After that, the host may have been switched on again. */
-const confirmMs = 30_000;
+const confirmTimeoutMs = 30_000;
 /** Minimum delay before a voter that reported the host as alive is asked again; its clock may be a tick behind. */
-const againLeastMs = 5;
+const retryMinMs = 5;
 
 /** The state of a FENCE round after a reply. */
-export type FenceStand =
+export type FenceStatus =
   | { readonly kind: "open" }
   | { readonly kind: "fenced" }
   /** Too many voters report the host as alive. The fence can be retried from `retryAtMs` (boot time). */
@@ -76,9 +76,9 @@ export class Fences {
   /** Repeats rounds that were not answered within `resendMs`. */
   resend(now: Now, resendMs: number): void {
     for (const [name, round] of this.#rounds) {
-      if (round.confirmedBy !== undefined && now.bootMs - round.askedMs >= confirmMs) {
+      if (round.confirmedBy !== undefined && now.bootMs - round.askedMs >= confirmTimeoutMs) {
         this.#rounds.delete(name);
-        this.#noteUnheard(round);
+        this.#logConfirmTimeout(round);
         continue;
       }
       if (now.bootMs - round.sentMs < resendMs) continue;
@@ -106,9 +106,9 @@ export class Fences {
     }
   }
 
-  #noteUnheard({ host }: Round): void {
+  #logConfirmTimeout({ host }: Round): void {
     const text = `no quorum: ${host} is not confirmed dead`;
-    this.#deps.outbox.note({ level: "alarm", code: "CONFIRM_DEAD_UNHEARD", host, text });
+    this.#deps.outbox.log({ level: "alarm", code: "CONFIRM_DEAD_UNHEARD", host, text });
   }
 
   #send(round: Round, only?: readonly VoterId[]): void {
@@ -133,13 +133,13 @@ export class Fences {
     };
   }
 
-  onReply(reply: FenceReply, now: Now): FenceStand {
+  onReply(reply: FenceReply, now: Now): FenceStatus {
     const round = this.#rounds.get(key(reply.host, reply.inc));
     if (round === undefined) return { kind: "open" };
     const { rules, membership, holder } = this.#deps;
     if (reply.verdict.kind === "live") {
       const { remainingMs } = reply.verdict;
-      round.live.set(reply.voter, now.bootMs + Math.max(againLeastMs, remainingMs));
+      round.live.set(reply.voter, now.bootMs + Math.max(retryMinMs, remainingMs));
       holder.late.correct(reply.voter, { host: reply.host, inc: reply.inc, remainingMs }, now);
     } else {
       round.acks.push(reply.voter);

@@ -10,7 +10,7 @@ import { attemptKey } from "./attempt.ts";
 import type { Proposal } from "./proposal.ts";
 
 /** A voter that takes longer than this to reply is lagging, and is sent the claim again. */
-const awaitedMs = 10_000;
+const lateReplyTimeoutMs = 10_000;
 
 interface Awaited {
   readonly untilMs: number;
@@ -23,7 +23,7 @@ export class LateAccepts {
   readonly #awaited = new Map<string, Awaited>();
 
   expect(key: string, group: readonly Proposal[], now: Now): void {
-    const awaited = this.#awaited.get(key) ?? { untilMs: now.bootMs + awaitedMs, groups: new Map() };
+    const awaited = this.#awaited.get(key) ?? { untilMs: now.bootMs + lateReplyTimeoutMs, groups: new Map() };
     this.#awaited.set(key, awaited);
     for (const { guest } of group) awaited.groups.set(guest, group);
   }
@@ -37,9 +37,9 @@ export class LateAccepts {
       const group = groups.get(guest) ?? [];
       const [leader] = group;
       if (leader === undefined || rejectedBy !== undefined || fenced === true) continue;
-      group.find((t) => t.guest === guest)?.accepts.push(voter);
+      group.find((proposal) => proposal.guest === guest)?.accepts.push(voter);
       if (!isAcceptedByAll(group, voters)) continue;
-      for (const t of group) groups.delete(t.guest);
+      for (const proposal of group) groups.delete(proposal.guest);
       settled.push(leader);
     }
     return settled;

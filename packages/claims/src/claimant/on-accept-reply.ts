@@ -10,27 +10,27 @@ import { onRejected } from "./on-prepare-reply.ts";
  * can replace it.
  */
 export function onAcceptReply(claimant: Claiming, reply: AcceptReply, now: Now): void {
-  const { rules, membership } = claimant.parts;
+  const { rules, membership } = claimant.deps;
   const attempt = claimant.attempts.get(attemptKey(reply.ballot));
   if (attempt === undefined) return;
   for (const result of reply.results) {
-    const t = attempt.tries.get(result.guest);
-    if (t === undefined || t.phase !== "accepting" || t.value === undefined) continue;
+    const proposal = attempt.proposals.get(result.guest);
+    if (proposal === undefined || proposal.phase !== "accepting" || proposal.value === undefined) continue;
     if (result.rejectedBy !== undefined) claimant.sawBallot(result.rejectedBy);
     if (result.rejectedBy !== undefined || result.fenced === true) {
-      onRejected(claimant, attempt, t, reply.voter, now);
+      onRejected(claimant, attempt, proposal, reply.voter, now);
       continue;
     }
-    t.accepts.push(reply.voter);
+    proposal.accepts.push(reply.voter);
     // All or nothing: this host owns the guest only if it also holds the UUID and the disks.
-    const group = attempt.groupOf(t);
+    const group = attempt.groupOf(proposal);
     const [leader] = group;
     const everywhere = isAcceptedByAll(group, membership.voterIds);
     const isChosen = group.every(({ accepts }) => rules.isQuorum(membership.voterIds, accepts));
     if (leader?.value === undefined || !isChosen) continue;
     if (leader.intent.kind === "refresh") {
       const { owner } = leader.value;
-      if (owner !== claimant.parts.self) {
+      if (owner !== claimant.deps.self) {
         claimant.finish(attempt, leader, { kind: "elsewhere", value: leader.value, retryAtMs: now.bootMs });
         continue;
       }

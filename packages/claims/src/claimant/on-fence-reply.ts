@@ -2,20 +2,20 @@ import type { FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import { accept } from "./accept-phase.ts";
 import type { Claiming } from "./claiming.ts";
-import type { FenceStand } from "./fences.ts";
+import type { FenceStatus } from "./fences.ts";
 
 /**
  * Handles the result of a FENCE round (protocol, step 7). The proposals that wait for it proceed if the owner is
  * fenced, and back off if it is alive.
  */
-export function onFenceStand(claimant: Claiming, reply: FenceReply, stand: FenceStand, now: Now): void {
-  if (stand.kind === "open") return;
+export function onFenceStatus(claimant: Claiming, reply: FenceReply, status: FenceStatus, now: Now): void {
+  if (status.kind === "open") return;
   for (const attempt of [...claimant.attempts.values()]) {
-    for (const t of [...attempt.tries.values()]) {
-      const owner = t.best?.value;
-      if (t.phase !== "fencing" || owner?.owner !== reply.host || owner.inc !== reply.inc) continue;
-      if (stand.kind === "fenced") accept(claimant, attempt, t, now);
-      else claimant.finish(attempt, t, { kind: "elsewhere", value: owner, retryAtMs: stand.retryAtMs });
+    for (const proposal of [...attempt.proposals.values()]) {
+      const owner = proposal.best?.value;
+      if (proposal.phase !== "fencing" || owner?.owner !== reply.host || owner.inc !== reply.inc) continue;
+      if (status.kind === "fenced") accept(claimant, attempt, proposal, now);
+      else claimant.finish(attempt, proposal, { kind: "elsewhere", value: owner, retryAtMs: status.retryAtMs });
     }
   }
 }

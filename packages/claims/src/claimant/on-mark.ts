@@ -9,66 +9,66 @@ import type { Attempt } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
 
 import type { Proposal } from "./proposal.ts";
-import { markHolder, markText } from "./resource-claims.ts";
+import { resourceHolder, resourceText } from "./resource-claims.ts";
 import { unfencedAfter, unfencedOf } from "./unfenced.ts";
 
 /**
  * Retry interval for a resource that a guest on a live host holds. @default 10 s: it becomes free only when an operator
  * stops that guest
  */
-const heldAgainMs = 10_000;
+const heldRetryMs = 10_000;
 
 /** Decides on a resource claim whose ballot a majority has promised. */
-export function decideHold(claimant: Claiming, attempt: Attempt, t: Proposal, leader: GuestId, now: Now): void {
-  const current = t.best?.value;
-  const holder = markHolder(current);
+export function decideResourceClaim(claimant: Claiming, attempt: Attempt, proposal: Proposal, leader: GuestId, now: Now): void {
+  const current = proposal.best?.value;
+  const holder = resourceHolder(current);
   const isFenced = typeof current?.owner === "string" && claimant.fences.isFenced(current.owner, current.inc);
   // With disk fencing, the holding guest's register must still be read, because it names the hosts that had the disks.
-  if (holder === undefined || holder.guest === leader || (isFenced && !asksWhoHadIt(claimant, leader))) {
-    accept(claimant, attempt, t, now);
+  if (holder === undefined || holder.guest === leader || (isFenced && !needsFormerOwners(claimant, leader))) {
+    accept(claimant, attempt, proposal, now);
     return;
   }
-  const look = attempt.tries.get(holder.guest)?.intent;
-  t.phase = "looking";
+  const intent = attempt.proposals.get(holder.guest)?.intent;
+  proposal.phase = "looking";
   // The same guest holds another resource of this claim, and its register is already being read.
-  if (look?.kind === "look" && look.leader === leader) return;
-  if (claimant.isTrying(holder.guest)) {
+  if (intent?.kind === "look" && intent.leader === leader) return;
+  if (claimant.isProposing(holder.guest)) {
     // This host already has a proposal for that register, so retry once its result is known.
-    claimant.fail(attempt, t, `${markText(t.guest)} is in use by ${holder.guest}, which is being claimed`, now);
+    claimant.fail(attempt, proposal, `${resourceText(proposal.guest)} is in use by ${holder.guest}, which is being claimed`, now);
     return;
   }
-  claimant.look(attempt, holder.guest, { kind: "look", leader });
+  claimant.readRegister(attempt, holder.guest, { kind: "look", leader });
 }
 
 /**
  * Continues once a majority has promised the register of the guest that holds a resource. An older claim of that guest
  * can no longer be chosen.
  */
-export function decideLook(claimant: Claiming, attempt: Attempt, t: Proposal, now: Now): void {
+export function decideAfterRead(claimant: Claiming, attempt: Attempt, proposal: Proposal, now: Now): void {
   const waiting = attempt
-    .groupOf(t)
-    .filter(({ phase, best }) => phase === "looking" && markHolder(best?.value)?.guest === t.guest);
-  claimant.endLook(attempt, t);
-  for (const mark of waiting) decideMark(claimant, attempt, mark, t.best?.value, now);
+    .groupOf(proposal)
+    .filter(({ phase, best }) => phase === "looking" && resourceHolder(best?.value)?.guest === proposal.guest);
+  claimant.endRead(attempt, proposal);
+  for (const resource of waiting) decideResource(claimant, attempt, resource, proposal.best?.value, now);
 }
 
 /** @param found the register value of the guest that holds the resource */
-function decideMark(
+function decideResource(
   claimant: Claiming,
   attempt: Attempt,
   waiting: Proposal,
   found: ClaimValue | undefined,
   now: Now,
 ): void {
-  const { rules, self, holder: me } = claimant.parts;
+  const { rules, self, holder: me } = claimant.deps;
   const held = waiting.best?.value;
-  const holder = markHolder(held);
+  const holder = resourceHolder(held);
   // Another resource of the same claim may already have ended the proposal.
-  if (attempt.tries.get(waiting.guest) !== waiting) return;
+  if (attempt.proposals.get(waiting.guest) !== waiting) return;
   if (held === undefined || held.owner === null || holder === undefined) return;
   const isFree = rules.isMarkFree(holder.runId, found);
-  if ("leader" in waiting.intent && asksWhoHadIt(claimant, waiting.intent.leader))
-    waiting.leaves = isFree
+  if ("leader" in waiting.intent && needsFormerOwners(claimant, waiting.intent.leader))
+    waiting.inheritedUnfenced = isFree
       ? unfencedOf(found?.owner === null ? found.runId : "")
       : unfencedAfter(found, self, rules.remembersUnfenced());
   if (isFree) {
@@ -81,9 +81,9 @@ function decideMark(
     fenceFirst(claimant, attempt, waiting, held.owner, held, now);
     return;
   }
-  claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldAgainMs });
+  claimant.finish(attempt, waiting, { kind: "elsewhere", value: held, retryAtMs: now.bootMs + heldRetryMs });
 }
 
-function asksWhoHadIt({ parts }: Claiming, guest: GuestId): boolean {
-  return parts.rules.remembersFormerName(parts.fencesDisks(guest));
+function needsFormerOwners({ deps }: Claiming, guest: GuestId): boolean {
+  return deps.rules.remembersFormerName(deps.fencesDisks(guest));
 }

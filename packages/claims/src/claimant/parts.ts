@@ -14,10 +14,10 @@ export interface ClaimantDependencies {
   readonly membership: Membership;
   readonly holder: Holder;
   readonly random: Random;
-  readonly gathering: StartupBarrier;
+  readonly startupBarrier: StartupBarrier;
   readonly self: HostId;
   /** Returns the resource claims that a claim or refresh takes in addition to the guest's own register. */
-  readonly marksOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
+  readonly resourcesOf: (guest: GuestId, intent: Intent["kind"]) => readonly ResourceId[];
   /** Whether former owners must be cut off from the guest's disks before this host starts it. */
   readonly fencesDisks: (guest: GuestId) => boolean;
 }

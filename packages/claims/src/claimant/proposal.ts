@@ -50,7 +50,7 @@ export interface Proposal {
   readonly guest: GuestId;
   readonly intent: Intent | SideIntent;
   /** The resource claims that are taken together with the guest: all or none. */
-  marks: readonly ResourceId[];
+  resources: readonly ResourceId[];
   /**
    * `looking`: the register of the resource's holder is being read. `ready`: the value can be written once the whole
    * group is ready.
@@ -69,7 +69,7 @@ export interface Proposal {
    * For a resource that another guest held: that guest's former hosts, which may still reach the disks. Undefined if
    * there are too many.
    */
-  leaves: readonly Unfenced[] | undefined;
+  inheritedUnfenced: readonly Unfenced[] | undefined;
 }
 
 export type Outcome = { readonly guest: GuestId; readonly intent: Intent["kind"] } & (Ended | Settled);

@@ -15,12 +15,12 @@ export type ResourceId = string;
  * A guest and its resource claims must fit into one message. Further disks are protected only by the storage's own
  * locks.
  */
-const marksMax = 31;
+const resourcesMax = 31;
 
 /** Returns the registers that a claim takes in addition to the guest's own. */
-export function marksOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
-  const marks = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
-  return [...new Set(marks)].slice(0, marksMax);
+export function resourcesOf({ uuid, disks = [] }: Pick<PromisedGuest, "uuid" | "disks">): readonly ResourceId[] {
+  const resources = [...(uuid === "" ? [] : [`uuid/${uuid}`]), ...disks.map((disk) => `disk/${disk}`)];
+  return [...new Set(resources)].slice(0, resourcesMax);
 }
 
 export interface ResourceHolder {
@@ -34,7 +34,7 @@ export function heldBy({ guest, runId }: ResourceHolder): string {
 }
 
 /** Decodes {@link heldBy}; undefined if the resource was never claimed. */
-export function markHolder(value: ClaimValue | undefined): ResourceHolder | undefined {
+export function resourceHolder(value: ClaimValue | undefined): ResourceHolder | undefined {
   const cut = value?.runId.indexOf("\n") ?? -1;
   return value === undefined || cut < 0
     ? undefined
@@ -42,6 +42,6 @@ export function markHolder(value: ClaimValue | undefined): ResourceHolder | unde
 }
 
 /** Describes a resource for log messages. */
-export function markText(mark: ResourceId): string {
-  return mark.startsWith("uuid/") ? `its UUID ${mark.slice("uuid/".length)}` : "one of its writable disks";
+export function resourceText(resource: ResourceId): string {
+  return resource.startsWith("uuid/") ? `its UUID ${resource.slice("uuid/".length)}` : "one of its writable disks";
 }

@@ -16,7 +16,7 @@ export interface Unfenced {
 }
 
 /** Occurs neither in host ids nor in the `host/life/count` of a run. */
-const mark = "\t";
+const separator = "\t";
 /**
  * Limit on the encoded list, because a voter's reply carries {@link guestsPerMessage} guests. A single host is always
  * allowed.
@@ -25,12 +25,12 @@ const lengthMax = 256;
 
 /** Returns the run id without the appended hosts and state version. */
 export function runName(runId: string): string {
-  const cut = runId.indexOf(mark);
+  const cut = runId.indexOf(separator);
   return cut < 0 ? runId : runId.slice(0, cut);
 }
 
 export function unfencedOf(runId: string): readonly Unfenced[] {
-  const [, ...hosts] = withStateVersion(runId, undefined).split(mark);
+  const [, ...hosts] = withStateVersion(runId, undefined).split(separator);
   return hosts.map((text) => {
     const cut = text.lastIndexOf("@");
     return { host: text.slice(0, cut), inc: Number(text.slice(cut + 1)) };
@@ -39,7 +39,7 @@ export function unfencedOf(runId: string): readonly Unfenced[] {
 
 /** Returns the run id with its list of unfenced hosts replaced by `hosts`. */
 export function withUnfenced(runId: string, hosts: readonly Unfenced[]): string {
-  const named = [runName(runId), ...hosts.map(({ host, inc }) => `${host}@${inc}`)].join(mark);
+  const named = [runName(runId), ...hosts.map(({ host, inc }) => `${host}@${inc}`)].join(separator);
   return withStateVersion(named, stateVersionOf(runId));
 }
 
@@ -57,20 +57,20 @@ export function unfencedAfter(
   const owner = current.owner === null ? [] : [{ host: current.owner, inc: current.inc }];
   const isGone = ({ host }: Unfenced) => host !== self && host !== current.owner;
   const before = remembers ? unfencedOf(current.runId) : [];
-  return asManyAsFit([...before.filter(isGone), ...owner.filter(({ host }) => host !== self)]);
+  return ifWithinLimit([...before.filter(isGone), ...owner.filter(({ host }) => host !== self)]);
 }
 
 /**
  * Merges the unfenced hosts of several registers, keeping each host's newest incarnation. Undefined if they do not fit
  * into one claim.
  */
-export function allUnfenced(left: readonly (readonly Unfenced[] | undefined)[]): readonly Unfenced[] | undefined {
+export function allUnfenced(lists: readonly (readonly Unfenced[] | undefined)[]): readonly Unfenced[] | undefined {
   const hosts = new Map<HostId, Unfenced>();
-  for (const one of left.flatMap((some) => some ?? []))
-    if ((hosts.get(one.host)?.inc ?? 0) < one.inc) hosts.set(one.host, one);
-  return left.includes(undefined) ? undefined : asManyAsFit([...hosts.values()]);
+  for (const entry of lists.flatMap((list) => list ?? []))
+    if ((hosts.get(entry.host)?.inc ?? 0) < entry.inc) hosts.set(entry.host, entry);
+  return lists.includes(undefined) ? undefined : ifWithinLimit([...hosts.values()]);
 }
 
-function asManyAsFit(hosts: readonly Unfenced[]): readonly Unfenced[] | undefined {
+function ifWithinLimit(hosts: readonly Unfenced[]): readonly Unfenced[] | undefined {
   return hosts.length > 1 && withUnfenced("", hosts).length > lengthMax ? undefined : hosts;
 }

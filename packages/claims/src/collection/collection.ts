@@ -6,7 +6,7 @@
 
 import { attemptKey } from "../claimant/attempt.ts";
 import type { Claimant } from "../claimant/claimant.ts";
-import { markHolder } from "../claimant/resource-claims.ts";
+import { resourceHolder } from "../claimant/resource-claims.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { hashText } from "../placement/rendezvous.ts";
 import type { Random } from "../random.ts";
@@ -85,18 +85,18 @@ export class Collection {
     this.#guard?.revokeAbandoned(now);
     // A round that is still open has timed out, and the next one would too.
     if (this.#round !== undefined || members === undefined || voter === undefined || !this.#isServing) {
-      this.#endSearch(now);
+      this.#endScan(now);
       return;
     }
     if (this.#pending.length === 0) {
       // Scan guests before UUIDs and disks, whose registers become obsolete only after their guest's.
-      const isMark = (guest: GuestId) => markHolder(voter.state.registers.get(guest)?.value) !== undefined;
+      const isResource = (guest: GuestId) => resourceHolder(voter.state.registers.get(guest)?.value) !== undefined;
       const names = [...voter.state.registers.keys()];
-      this.#pending = [...names.filter(isMark), ...names.filter((guest) => !isMark(guest))];
+      this.#pending = [...names.filter(isResource), ...names.filter((guest) => !isResource(guest))];
     }
     const entries = this.#takeCandidates(voter, now);
     if (entries.length === 0) {
-      this.#endSearch(now);
+      this.#endScan(now);
       return;
     }
     const cfg = membership.config.number;
@@ -137,7 +137,7 @@ export class Collection {
     const next = collectSteps[collectSteps.indexOf(round.step) + 1];
     if (next === undefined || round.entries.length === 0) {
       this.#round = undefined;
-      if (this.#pending.length === 0) this.#endSearch(now);
+      if (this.#pending.length === 0) this.#endScan(now);
       else this.#nextMs = now.bootMs + pauseMs;
       return;
     }
@@ -161,10 +161,10 @@ export class Collection {
   #send(round: Round, now: Now): void {
     const { outbox, membership, holder } = this.#deps;
     const { ballot, cfg, step, entries: registers } = round;
-    const head = { fleet: membership.fleet, cfg, life: holder.identity.life, members: hashOf(round.members) };
+    const header = { fleet: membership.fleet, cfg, life: holder.identity.life, members: hashOf(round.members) };
     round.replies.clear();
     for (const host of this.#addressees(round))
-      outbox.send(host, { kind: "collect", ...head, ballot, step, registers });
+      outbox.send(host, { kind: "collect", ...header, ballot, step, registers });
     this.#nextMs = now.bootMs + stepTimeoutMs;
   }
 
@@ -190,7 +190,7 @@ export class Collection {
     return entries;
   }
 
-  #endSearch(now: Now): void {
+  #endScan(now: Now): void {
     const { here, random } = this.#deps;
     this.#round = undefined;
     this.#pending = [];

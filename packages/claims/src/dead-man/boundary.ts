@@ -80,7 +80,7 @@ export type DeadManCall =
   /** Releases the disk locks of a suspended copy. The copy stays in memory; a resume takes the locks again or fails. */
   | { readonly kind: "let-go"; readonly guest: GuestId };
 
-export type DeadManAct =
+export type DeadManAction =
   /** Observes every guest: its process by pid and start time, and its state through libvirt with a short timeout. */
   | { readonly kind: "observe" }
   | DeadManCall
@@ -94,7 +94,7 @@ export type DeadManAct =
 
 /** One batch of the dead-man's output, to be executed in order. */
 export interface DeadManReady {
-  readonly act: readonly DeadManAct[];
+  readonly act: readonly DeadManAction[];
   /** Whether to feed the watchdog device now (and to write the heartbeat that the agent reads). */
   readonly feedWatchdog: boolean;
   readonly notes: readonly LogEvent[];

@@ -14,7 +14,7 @@ import { holderRemainingMs, type Now } from "../time.ts";
 import type { GuestId, ProcessIdentity } from "../types.ts";
 import type {
   CallOutcome,
-  DeadManAct,
+  DeadManAction,
   DeadManCall,
   DeadManEvent,
   DeadManObservation,
@@ -28,7 +28,7 @@ import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type W
 /** The times used until the agent first writes the dead-man's file: those of the default profile. */
 const bootTimes = { killMs: 500, stopMs: 1_000, pollMs: 100 };
 /** Observation interval once all guests are confirmed stopped, to detect a manual resume. */
-const calmLookMs = 500;
+const idleObserveMs = 500;
 
 /** The dead-man's state machine: call `step` with each event, then `takeReady`. */
 export class DeadMan {
@@ -42,14 +42,14 @@ export class DeadMan {
   #expired = false;
   #feedWatchdog = true;
   #nextWakeMs = 0;
-  #nextLookMs = 0;
+  #nextObserveMs = 0;
   /** When the observation in progress was requested (boot time). */
-  #lookingMs: number | undefined;
-  #acts: DeadManAct[] = [];
-  #notes: LogEvent[] = [];
+  #observeStartedMs: number | undefined;
+  #actions: DeadManAction[] = [];
+  #logEvents: LogEvent[] = [];
 
-  constructor(components: { readonly rules: Rules }) {
-    this.#rules = components.rules;
+  constructor(deps: { readonly rules: Rules }) {
+    this.#rules = deps.rules;
   }
 
   step(event: DeadManEvent, now: Now): void {
@@ -58,16 +58,16 @@ export class DeadMan {
         this.#bootId = event.bootId;
         this.#bootGuests = event.guests;
         this.#startedMs = now.bootMs;
-        this.#take(event.feed);
+        this.#acceptFeed(event.feed);
         for (const frozen of event.frozen ?? []) this.#trackFrozen(frozen, now);
         this.#poll(now);
         return;
       case "poll":
-        this.#take(event.feed);
+        this.#acceptFeed(event.feed);
         this.#poll(now);
         return;
       case "observed":
-        this.#observed(event.guests);
+        this.#onObserved(event.guests);
         return;
       case "freezing":
         this.#onFreezing(event.guest, event.process, now);
@@ -76,7 +76,7 @@ export class DeadMan {
         this.#onInspected(event.guest, event.state, now);
         return;
       case "act-done":
-        this.#returned(event.act, event.outcome, now);
+        this.#onCallReturned(event.act, event.outcome, now);
         return;
     }
   }
@@ -90,18 +90,18 @@ export class DeadMan {
 
   takeReady(): DeadManReady {
     const ready = {
-      act: this.#acts,
+      act: this.#actions,
       feedWatchdog: this.#feedWatchdog,
-      notes: this.#notes,
+      notes: this.#logEvents,
       nextWakeMs: this.#nextWakeMs,
     };
-    this.#acts = [];
-    this.#notes = [];
+    this.#actions = [];
+    this.#logEvents = [];
     return ready;
   }
 
   /** An unreadable file leaves the previous content in force. A file from another boot is ignored. */
-  #take(feed: DeadManFeed | undefined): void {
+  #acceptFeed(feed: DeadManFeed | undefined): void {
     if (this.#rules.feedCounts(feed, this.#bootId)) this.#feed = feed;
   }
 
@@ -109,13 +109,13 @@ export class DeadMan {
     const pollMs = this.#feed?.pollMs ?? bootTimes.pollMs;
     this.#nextWakeMs = now.bootMs + pollMs;
     const expired = this.#hasExpired(now);
-    if (expired !== this.#expired) this.#turn(expired);
+    if (expired !== this.#expired) this.#setExpired(expired);
     for (const { guest, process, nextInspectionMs } of this.#frozen.values())
-      if (now.bootMs >= nextInspectionMs) this.#acts.push({ kind: "inspect", guest, process });
+      if (now.bootMs >= nextInspectionMs) this.#actions.push({ kind: "inspect", guest, process });
     if (!expired) {
       this.#feedWatchdog = true;
       for (const { guest, surrender } of this.#listed())
-        if (surrender && !this.#frozen.has(guest)) this.#acts.push({ kind: "freeze", guest });
+        if (surrender && !this.#frozen.has(guest)) this.#actions.push({ kind: "freeze", guest });
       return;
     }
     this.#watch(now);
@@ -126,12 +126,12 @@ export class DeadMan {
     return this.#feed === undefined || this.#rules.holderPassed(this.#feed.deadline, now);
   }
 
-  #turn(expired: boolean): void {
+  #setExpired(expired: boolean): void {
     this.#expired = expired;
     this.#watched.clear();
-    this.#nextLookMs = 0;
+    this.#nextObserveMs = 0;
     for (const frozen of this.#frozen.values()) frozen.nextInspectionMs = 0;
-    this.#note(
+    this.#log(
       expired ? "warning" : "info",
       expired ? "DEADLINE_PASSED" : "DEADLINE_AHEAD",
       expired ? `lease expired: stopping ${this.#listed().length} protected guests` : "the lease is valid",
@@ -168,10 +168,10 @@ export class DeadMan {
     const { killMs, stopMs } = this.#feed ?? bootTimes;
     let unstopped = 0;
     let pastStop = false;
-    for (const w of this.#watched.values()) {
-      if (this.#enforceOne(w, now)) continue;
+    for (const watched of this.#watched.values()) {
+      if (this.#enforceOne(watched, now)) continue;
       unstopped += 1;
-      const late = lateMs(w, this.#rules, now.bootMs);
+      const late = lateMs(watched, this.#rules, now.bootMs);
       pastStop ||= late >= stopMs;
       // Wake exactly when the next step is due, not at the following poll.
       const next = [severMs, killMs, stopMs].find((ms) => ms > late) ?? Number.POSITIVE_INFINITY;
@@ -179,48 +179,48 @@ export class DeadMan {
     }
     const feed = this.#rules.feedsWatchdog(unstopped, pastStop);
     if (!feed && this.#feedWatchdog)
-      this.#note("alarm", "WATCHDOG_STOPPED", `${unstopped} guests cannot be stopped; the host must reset`);
+      this.#log("alarm", "WATCHDOG_STOPPED", `${unstopped} guests cannot be stopped; the host must reset`);
     this.#feedWatchdog = feed;
-    if (unstopped > 0 || now.bootMs >= this.#nextLookMs) this.#look(now);
+    if (unstopped > 0 || now.bootMs >= this.#nextObserveMs) this.#requestObservation(now);
   }
 
   /** Issues the next action for one guest. @returns whether the guest is stopped */
-  #enforceOne(w: Watched, now: Now): boolean {
-    const frozen = this.#frozen.get(w.guest.guest);
-    if (frozen !== undefined) return this.#isStoppedFrozen(w, frozen, now);
-    const step = nextStep(w, this.#rules, now.bootMs, this.#feed ?? bootTimes);
+  #enforceOne(watched: Watched, now: Now): boolean {
+    const frozen = this.#frozen.get(watched.guest.guest);
+    if (frozen !== undefined) return this.#isStoppedFrozen(watched, frozen, now);
+    const step = nextStep(watched, this.#rules, now.bootMs, this.#feed ?? bootTimes);
     if (step.kind === "clean") {
-      w.unstoppedMs = now.bootMs;
-      w.suspendAsked = false;
+      watched.unstoppedMs = now.bootMs;
+      watched.suspendAsked = false;
       return true;
     }
-    if (step.kind === "freeze") this.#acts.push({ kind: "freeze", guest: w.guest.guest });
-    if (step.kind === "kill") this.#kill(w, step.why);
-    if (step.kind === "stop" || (step.kind === "held" && now.bootMs >= this.#nextLookMs)) this.#call(w);
-    if (step.kind === "stop" && step.sever) this.#sever(w.guest.guest);
+    if (step.kind === "freeze") this.#actions.push({ kind: "freeze", guest: watched.guest.guest });
+    if (step.kind === "kill") this.#kill(watched, step.why);
+    if (step.kind === "stop" || (step.kind === "held" && now.bootMs >= this.#nextObserveMs)) this.#call(watched);
+    if (step.kind === "stop" && step.sever) this.#sever(watched.guest.guest);
     return step.kind === "held";
   }
 
   /** Like a kill, a freeze does not cancel requests that are already in the kernel. */
-  #isStoppedFrozen(w: Watched, { isConfirmed, drained }: Frozen, now: Now): boolean {
-    w.writesOn = !this.#rules.endsWithProcess(w.kernelStorage, drained);
-    if (!isConfirmed || w.writesOn) return false;
-    w.unstoppedMs = now.bootMs;
+  #isStoppedFrozen(watched: Watched, { isConfirmed, drained }: Frozen, now: Now): boolean {
+    watched.hasOrphanedWrites = !this.#rules.endsWithProcess(watched.kernelStorage, drained);
+    if (!isConfirmed || watched.hasOrphanedWrites) return false;
+    watched.unstoppedMs = now.bootMs;
     return true;
   }
 
   #onFreezing(guest: GuestId, process: ProcessIdentity | undefined, now: Now): void {
-    const w = this.#watched.get(guest);
-    if (w === undefined) {
+    const watched = this.#watched.get(guest);
+    if (watched === undefined) {
       if (process !== undefined && !this.#frozen.has(guest)) this.#trackFrozen({ guest, process, drained: false }, now);
       return;
     }
-    w.freezeTried = true;
+    watched.freezeTried = true;
     if (process === undefined) {
-      this.#enforceOne(w, now);
+      this.#enforceOne(watched, now);
       return;
     }
-    const drained = this.#rules.isDrained(w.drainedMs !== undefined, w.state);
+    const drained = this.#rules.isDrained(watched.drainedMs !== undefined, watched.state);
     this.#trackFrozen({ guest, process, drained }, now);
     this.#sever(guest);
   }
@@ -237,7 +237,7 @@ export class DeadMan {
     const frozen = this.#frozen.get(guest);
     if (frozen === undefined) return;
     const state = this.#rules.frozenState(seen);
-    const w = this.#watched.get(guest);
+    const watched = this.#watched.get(guest);
     const listed = this.#feed?.guests.find((each) => each.guest === guest);
     const leased = !this.#hasExpired(now);
     if (state.kind === "frozen" && leased && listed?.surrender) this.#surrender(frozen);
@@ -245,41 +245,41 @@ export class DeadMan {
       nowMs: now.bootMs,
       leased,
       listed,
-      mustGoDown: w !== undefined && mustGoDown(w.guest, now.bootMs - w.sinceMs),
+      mustGoDown: watched !== undefined && mustGoDown(watched.guest, now.bootMs - watched.sinceMs),
     });
     if (step.kind === "stay") {
       if (state.kind === "frozen") this.#staysFrozen(frozen, state.storage, now);
       return;
     }
     if (step.kind === "freeze-again") {
-      this.#acts.push({ kind: "freeze", guest });
+      this.#actions.push({ kind: "freeze", guest });
       return;
     }
     if (step.kind === "kill" && frozen.surrendered) {
       this.#killFrozen(frozen, step.why);
       frozen.wasKilled = true;
-      frozen.nextInspectionMs = now.bootMs + calmLookMs;
+      frozen.nextInspectionMs = now.bootMs + idleObserveMs;
       return;
     }
     this.#frozen.delete(guest);
     if (step.kind === "thaw") this.#thaw(frozen);
     if (step.kind === "kill") this.#killFrozen(frozen, step.why);
-    if (w === undefined) return;
-    w.freezeTried = step.kind === "kill";
-    w.killTold ||= step.kind === "kill";
-    if (state.kind === "executing") forgetStop(w);
-    if (state.kind === "gone") w.state = "off";
+    if (watched === undefined) return;
+    watched.freezeTried = step.kind === "kill";
+    watched.isKillLogged ||= step.kind === "kill";
+    if (state.kind === "executing") forgetStop(watched);
+    if (state.kind === "gone") watched.state = "off";
   }
 
   #staysFrozen(frozen: Frozen, storage: Extract<FrozenState, { kind: "frozen" }>["storage"], now: Now): void {
     const { guest } = frozen;
     if (storage === "waits") frozen.waitedMs = now.bootMs;
-    if (storage !== "unknown") frozen.nextInspectionMs = now.bootMs + calmLookMs;
+    if (storage !== "unknown") frozen.nextInspectionMs = now.bootMs + idleObserveMs;
     if (frozen.isConfirmed) return;
     frozen.isConfirmed = true;
     // Sever again, because the process could reconnect until it was frozen.
     this.#sever(guest);
-    this.#note("warning", "FROZEN", `${guest}: not paused in time: frozen, and its connections to storage cut`, guest);
+    this.#log("warning", "FROZEN", `${guest}: not paused in time: frozen, and its connections to storage cut`, guest);
   }
 
   #surrender(frozen: Frozen): void {
@@ -288,7 +288,7 @@ export class DeadMan {
     frozen.surrendered = true;
     frozen.isConfirmed = true;
     this.#sever(guest);
-    this.#note(
+    this.#log(
       "warning",
       "FROZEN",
       `${guest}: its storage is lost: frozen permanently, and its storage connections cut`,
@@ -297,93 +297,93 @@ export class DeadMan {
   }
 
   #thaw({ guest, process }: Frozen): void {
-    this.#acts.push({ kind: "thaw", guest, process });
-    this.#note("info", "THAWED", `${guest}: thawed, because this host has the claim and a lease`, guest);
+    this.#actions.push({ kind: "thaw", guest, process });
+    this.#log("info", "THAWED", `${guest}: thawed, because this host has the claim and a lease`, guest);
   }
 
   #killFrozen({ guest, process, wasKilled }: Frozen, why: string): void {
     this.#sever(guest);
-    this.#acts.push({ kind: "kill", guest, process });
-    if (!wasKilled) this.#note("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
+    this.#actions.push({ kind: "kill", guest, process });
+    if (!wasKilled) this.#log("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
   }
 
   /** Issues the next `suspend` or `let-go` for a guest, unless a call is in progress. */
-  #call(w: Watched): void {
-    if (w.call !== undefined) return;
-    const kind = w.drainedMs === undefined || w.letGo ? "suspend" : "let-go";
-    const call = { kind, guest: w.guest.guest } as const;
-    w.call = call;
-    w.suspendAsked = true;
-    this.#acts.push(call);
+  #call(watched: Watched): void {
+    if (watched.call !== undefined) return;
+    const kind = watched.drainedMs === undefined || watched.hasReleasedDisks ? "suspend" : "let-go";
+    const call = { kind, guest: watched.guest.guest } as const;
+    watched.call = call;
+    watched.suspendAsked = true;
+    this.#actions.push(call);
   }
 
-  #returned(call: DeadManCall, outcome: CallOutcome, now: Now): void {
-    const w = this.#watched.get(call.guest);
-    if (w?.call !== call) return;
-    w.call = undefined;
-    if (call.kind === "let-go") this.#letGo(w, outcome);
+  #onCallReturned(call: DeadManCall, outcome: CallOutcome, now: Now): void {
+    const watched = this.#watched.get(call.guest);
+    if (watched?.call !== call) return;
+    watched.call = undefined;
+    if (call.kind === "let-go") this.#onDisksReleased(watched, outcome);
     else if (outcome === "done") {
-      w.drainedMs = now.bootMs;
-      if (!w.letGo) this.#enforceOne(w, now);
+      watched.drainedMs = now.bootMs;
+      if (!watched.hasReleasedDisks) this.#enforceOne(watched, now);
     }
   }
 
-  #letGo(w: Watched, outcome: CallOutcome): void {
-    const { guest, onIsolated } = w.guest;
+  #onDisksReleased(watched: Watched, outcome: CallOutcome): void {
+    const { guest, onIsolated } = watched.guest;
     const holds = outcome === "failed";
-    if (!holds) this.#note("info", "DISK_LET_GO", `${guest}: paused, and its disks are released for failover`, guest);
-    else if (!w.heldTold && onIsolated.kind === "hold")
-      this.#note(
+    if (!holds) this.#log("info", "DISK_LET_GO", `${guest}: paused, and its disks are released for failover`, guest);
+    else if (!watched.isHeldLogged && onIsolated.kind === "hold")
+      this.#log(
         "warning",
         "DISK_HELD",
         `${guest}: paused, but it still holds its disks: it cannot start on another host`,
         guest,
       );
-    w.letGo = !holds;
-    w.heldTold = holds;
+    watched.hasReleasedDisks = !holds;
+    watched.isHeldLogged = holds;
   }
 
-  #kill(w: Watched, why: string): void {
-    const { guest } = w.guest;
-    const drained = this.#rules.isDrained(w.drainedMs !== undefined, w.state);
+  #kill(watched: Watched, why: string): void {
+    const { guest } = watched.guest;
+    const drained = this.#rules.isDrained(watched.drainedMs !== undefined, watched.state);
     // Sever before the kill, while the connections can still be attributed to the process.
     if (!drained) this.#sever(guest);
-    this.#acts.push(w.process === undefined ? { kind: "kill", guest } : { kind: "kill", guest, process: w.process });
-    w.writesOn = !this.#rules.endsWithProcess(w.kernelStorage, drained);
-    if (!w.killTold) this.#note("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
-    w.killTold = true;
+    this.#actions.push(watched.process === undefined ? { kind: "kill", guest } : { kind: "kill", guest, process: watched.process });
+    watched.hasOrphanedWrites = !this.#rules.endsWithProcess(watched.kernelStorage, drained);
+    if (!watched.isKillLogged) this.#log("alarm", "KILLED", `${guest}: ${why}: killed`, guest);
+    watched.isKillLogged = true;
   }
 
   #sever(guest: GuestId): void {
-    if (this.#rules.seversConnections()) this.#acts.push({ kind: "sever", guest });
+    if (this.#rules.seversConnections()) this.#actions.push({ kind: "sever", guest });
   }
 
-  #look(now: Now): void {
-    this.#lookingMs ??= now.bootMs;
-    this.#acts.push({ kind: "observe" });
-    this.#nextLookMs = now.bootMs + calmLookMs;
+  #requestObservation(now: Now): void {
+    this.#observeStartedMs ??= now.bootMs;
+    this.#actions.push({ kind: "observe" });
+    this.#nextObserveMs = now.bootMs + idleObserveMs;
   }
 
-  #observed(observed: readonly DeadManObservation[]): void {
+  #onObserved(observed: readonly DeadManObservation[]): void {
     const seen = new Map(observed.map((o) => [o.guest, o]));
-    const sinceMs = this.#lookingMs ?? 0;
-    this.#lookingMs = undefined;
-    for (const w of this.#watched.values()) {
-      const o = seen.get(w.guest.guest);
+    const sinceMs = this.#observeStartedMs ?? 0;
+    this.#observeStartedMs = undefined;
+    for (const watched of this.#watched.values()) {
+      const o = seen.get(watched.guest.guest);
       // The guest was listed after this observation began, so the observation did not cover it.
-      if (o === undefined && w.sinceMs > sinceMs) continue;
-      if (o?.process !== undefined && o.process.startTicks !== w.process?.startTicks) forgetStop(w);
-      if (o?.process !== undefined) w.process = o.process;
-      w.kernelStorage = o?.kernelStorage ?? w.kernelStorage;
+      if (o === undefined && watched.sinceMs > sinceMs) continue;
+      if (o?.process !== undefined && o.process.startTicks !== watched.process?.startTicks) forgetStop(watched);
+      if (o?.process !== undefined) watched.process = o.process;
+      watched.kernelStorage = o?.kernelStorage ?? watched.kernelStorage;
       // An observation that began before the suspend returned may show the earlier state.
-      if (o?.state === "running" && w.drainedMs !== undefined && w.drainedMs >= sinceMs) continue;
-      w.state = o?.state ?? "off";
-      if (w.state === "running" || w.state === "off") forgetStop(w);
+      if (o?.state === "running" && watched.drainedMs !== undefined && watched.drainedMs >= sinceMs) continue;
+      watched.state = o?.state ?? "off";
+      if (watched.state === "running" || watched.state === "off") forgetStop(watched);
     }
   }
 
-  #note(level: LogEvent["level"], code: string, text: string, guest?: GuestId): void {
-    this.#notes.push(guest === undefined ? { level, code, text } : { level, code, text, guest });
+  #log(level: LogEvent["level"], code: string, text: string, guest?: GuestId): void {
+    this.#logEvents.push(guest === undefined ? { level, code, text } : { level, code, text, guest });
   }
 }
 

@@ -11,7 +11,7 @@ import type { FrozenGuest, FrozenState } from "./boundary.ts";
  * because the host may only have been slow, and from the return of the storage, because storage and peers that failed
  * together return in either order.
  */
-const leaseFollowsMs = 5_000;
+const leaseGraceMs = 5_000;
 
 /** The dead-man's state for a frozen guest. Times are boot time. */
 export interface Frozen extends FrozenGuest {
@@ -24,7 +24,7 @@ export interface Frozen extends FrozenGuest {
   waitedMs: number;
 }
 
-export interface FrozenCircumstances {
+export interface FrozenContext {
   readonly nowMs: number;
   readonly leased: boolean;
   readonly listed: FeedGuest | undefined;
@@ -40,26 +40,26 @@ export type FrozenStep =
   | { readonly kind: "forget" }
   | { readonly kind: "kill"; readonly why: string };
 
-export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, at: FrozenCircumstances): FrozenStep {
+export function frozenStep(frozen: Frozen, state: FrozenState, rules: Rules, context: FrozenContext): FrozenStep {
   if (state.kind === "gone") return { kind: "forget" };
-  const owned = at.listed?.owned === true;
+  const owned = context.listed?.owned === true;
   // A guest that waits for storage would only hang if thawed, and so would every libvirt call for it.
   const waits = state.kind === "frozen" && state.storage === "waits";
   const isSurrendered = rules.staysSurrendered(frozen.surrendered === true);
-  const isRequested = at.leased && at.listed?.surrender === true;
-  if (rules.mayThaw(at.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
+  const isRequested = context.leased && context.listed?.surrender === true;
+  if (rules.mayThaw(context.leased, owned) && !waits && !isSurrendered && !isRequested) return { kind: "thaw" };
   if (state.kind === "executing") {
     if (isSurrendered) return { kind: "kill", why: "surrendered for failover, and no longer frozen" };
     // Under a lease a kill is not required, and it could let the guest's writes land late.
     if (isRequested) return { kind: "freeze-again" };
     if (frozen.isConfirmed) return { kind: "forget" };
-    return at.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };
+    return context.nowMs < frozen.confirmByMs ? { kind: "stay" } : { kind: "kill", why: "it could not be frozen" };
   }
   if (!rules.mayKillFrozen(state.storage) && (owned || !state.isOnReplica)) return { kind: "stay" };
   if (!owned) return { kind: "kill", why: "frozen, and it is not to continue on this host" };
-  if (at.leased) return { kind: "stay" };
-  if (at.mustGoDown) return { kind: "kill", why: "policy says down" };
-  const isSpared = at.listed?.onIsolated.kind === "hold" || at.nowMs - frozen.waitedMs < leaseFollowsMs;
+  if (context.leased) return { kind: "stay" };
+  if (context.mustGoDown) return { kind: "kill", why: "policy says down" };
+  const isSpared = context.listed?.onIsolated.kind === "hold" || context.nowMs - frozen.waitedMs < leaseGraceMs;
   if (isSpared || !rules.blocksSuccessor(state.holdsLocks)) return { kind: "stay" };
   return { kind: "kill", why: "frozen, and its locks keep other hosts from storage that responds" };
 }

@@ -29,15 +29,15 @@ export interface Watched {
   suspendAsked: boolean;
   /** When the suspend returned (boot time); undefined while disk requests may be in flight. */
   drainedMs: number | undefined;
-  letGo: boolean;
+  hasReleasedDisks: boolean;
   /** A freeze is attempted only once; after that the guest is killed. */
   freezeTried: boolean;
   /** `DISK_HELD` has been logged for this guest. */
-  heldTold: boolean;
+  isHeldLogged: boolean;
   /** `KILLED` has been logged for this process. */
-  killTold: boolean;
+  isKillLogged: boolean;
   /** The guest was killed or frozen with requests in flight that outlive its process. */
-  writesOn: boolean;
+  hasOrphanedWrites: boolean;
 }
 
 export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
@@ -51,11 +51,11 @@ export function newlyWatched(guest: FeedGuest, sinceMs: number): Watched {
     call: undefined,
     suspendAsked: false,
     drainedMs: undefined,
-    letGo: false,
+    hasReleasedDisks: false,
     freezeTried: false,
-    heldTold: false,
-    killTold: false,
-    writesOn: false,
+    isHeldLogged: false,
+    isKillLogged: false,
+    hasOrphanedWrites: false,
   };
 }
 
@@ -75,38 +75,38 @@ export type Step =
  * Returns how long a guest's stop is overdue. Once it has no requests in flight it cannot harm data, so the time
  * restarts for releasing its disks, even if the dead-man itself was late.
  */
-export function lateMs(w: Watched, rules: Rules, nowMs: number): number {
-  const harmlessMs = isHarmless(w, rules) ? (w.drainedMs ?? 0) : 0;
-  return nowMs - Math.max(w.unstoppedMs, harmlessMs);
+export function lateMs(watched: Watched, rules: Rules, nowMs: number): number {
+  const harmlessMs = isHarmless(watched, rules) ? (watched.drainedMs ?? 0) : 0;
+  return nowMs - Math.max(watched.unstoppedMs, harmlessMs);
 }
 
 /** Whether the guest is stopped, cannot be resumed by a pending call, and has no requests in flight. */
-function isHarmless(w: Watched, rules: Rules): boolean {
-  const drained = rules.isDrained(w.drainedMs !== undefined, w.state);
-  return drained && w.state !== undefined && rules.isStopped(w.guest, w.state);
+function isHarmless(watched: Watched, rules: Rules): boolean {
+  const drained = rules.isDrained(watched.drainedMs !== undefined, watched.state);
+  return drained && watched.state !== undefined && rules.isStopped(watched.guest, watched.state);
 }
 
-export function nextStep(w: Watched, rules: Rules, nowMs: number, { killMs }: { readonly killMs: number }): Step {
-  if (w.state === "off") return { kind: w.writesOn ? "writes-on" : "clean" };
-  const late = lateMs(w, rules, nowMs);
-  const drained = rules.isDrained(w.drainedMs !== undefined, w.state);
-  const overdue = late >= killMs && w.suspendAsked && rules.killsUnconfirmed();
+export function nextStep(watched: Watched, rules: Rules, nowMs: number, { killMs }: { readonly killMs: number }): Step {
+  if (watched.state === "off") return { kind: watched.hasOrphanedWrites ? "writes-on" : "clean" };
+  const late = lateMs(watched, rules, nowMs);
+  const drained = rules.isDrained(watched.drainedMs !== undefined, watched.state);
+  const overdue = late >= killMs && watched.suspendAsked && rules.killsUnconfirmed();
   const stop: Step = { kind: "stop", sever: !drained && late >= severMs };
   // Suspend first, because the requests of a killed process may still reach the disk.
-  if (mustGoDown(w.guest, nowMs - w.sinceMs))
+  if (mustGoDown(watched.guest, nowMs - watched.sinceMs))
     return drained || overdue ? { kind: "kill", why: "policy says down" } : stop;
-  const stopped = isHarmless(w, rules);
-  if (stopped && (w.letGo || !rules.letsGoOfDisks())) return { kind: "clean" };
-  if (stopped && overdue && w.guest.onIsolated.kind === "hold") return { kind: "held" };
+  const stopped = isHarmless(watched, rules);
+  if (stopped && (watched.hasReleasedDisks || !rules.letsGoOfDisks())) return { kind: "clean" };
+  if (stopped && overdue && watched.guest.onIsolated.kind === "hold") return { kind: "held" };
   if (!overdue) return stop;
-  const freezes = !w.freezeTried && rules.freezes(w.guest.owned === true);
+  const freezes = !watched.freezeTried && rules.freezes(watched.guest.owned === true);
   return freezes ? { kind: "freeze" } : { kind: "kill", why: whyKilled(stopped, drained) };
 }
 
 /** Resets the progress of a stop, after the guest has resumed or its process has changed. */
-export function forgetStop(w: Watched): void {
-  w.drainedMs = undefined;
-  w.letGo = false;
+export function forgetStop(watched: Watched): void {
+  watched.drainedMs = undefined;
+  watched.hasReleasedDisks = false;
 }
 
 /** True for `on_isolated: down`, and for `pause_then_down` once its delay has passed. */

@@ -5,11 +5,11 @@
  * ones, their digests would differ, and each would forever send what the other refuses. Only an origin above the limit
  * has this list and pays for sorting.
  */
-export class FirstNames {
+export class SortedKeys {
   readonly #keys: string[];
 
   constructor(keys: readonly string[]) {
-    this.#keys = keys.toSorted(inOrder);
+    this.#keys = keys.toSorted(compareKeys);
   }
 
   /** The highest key, which is evicted in favor of any lower one. */
@@ -18,16 +18,16 @@ export class FirstNames {
   }
 
   add(key: string): void {
-    this.#keys.splice(this.#place(key), 0, key);
+    this.#keys.splice(this.#indexOf(key), 0, key);
   }
 
   delete(key: string): void {
-    const at = this.#place(key);
+    const at = this.#indexOf(key);
     if (this.#keys[at] === key) this.#keys.splice(at, 1);
   }
 
   /** Returns the index at which the key is, or would be inserted. */
-  #place(key: string): number {
+  #indexOf(key: string): number {
     let [low, high] = [0, this.#keys.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -39,6 +39,6 @@ export class FirstNames {
 }
 
 /** Compares by UTF-16 code units, like `<`, so that the order does not depend on the host's locale. */
-function inOrder(a: string, b: string): number {
+function compareKeys(a: string, b: string): number {
   return a < b ? -1 : Number(a > b);
 }

@@ -30,7 +30,7 @@ const quietMs = 10_000;
 /**
  * For this long after the last change, digests are sent every {@link gossipMs}, so each host sends and receives ten.
  */
-const newsMs = 20_000;
+const activePeriodMs = 20_000;
 /** A store with more entries than this is compared only every {@link floodedMs} while guest adverts keep arriving. */
 const largeStore = 128;
 const floodedMs = 60_000;
@@ -63,47 +63,47 @@ export interface GossipDependencies {
 
 /** One host's gossip: publishes its own adverts, and stores and repairs those of other hosts. */
 export class Gossip {
-  readonly store = new GossipStore({ onOverflow: (origin) => this.#tellOverflow(origin) });
+  readonly store = new GossipStore({ onOverflow: (origin) => this.#logOverflow(origin) });
   readonly #deps: GossipDependencies;
   readonly #self: HostId;
   /**
    * The run number in this host's entries: the agent run's, or a higher one if peers still hold entries from before a
    * disk wipe.
    */
-  #life: number;
+  #runNumber: number;
   readonly #peers = new Set<HostId>();
-  readonly #heardMs = new Map<HostId, number>();
+  readonly #lastSeenMs = new Map<HostId, number>();
   /** The connected peers. */
   #linked: ReadonlySet<HostId> = new Set();
   /**
    * The peers that have sent their current host advert directly since they connected. Until then, a link does not show
    * that their stored adverts are current.
    */
-  readonly #spoken = new Set<HostId>();
+  readonly #advertisedDirectly = new Set<HostId>();
   readonly #pending = new Map<string, GossipEntry>();
-  readonly #hurried = new Map<string, HostId>();
-  readonly #texts = new Map<string, string>();
+  readonly #directRecipients = new Map<string, HostId>();
+  readonly #publishedJson = new Map<string, string>();
   readonly #arrivedMs = new WeakMap<GossipEntry, number>();
   /** The hosts for which `GOSSIP_FLOODED` has been logged. */
   readonly #overfull = new Set<HostId>();
-  #news: GossipEntry[] = [];
+  #updates: GossipEntry[] = [];
   #seq = 0;
   #nextDigestMs: number;
   #nextRefreshMs: number;
   /** A peer has connected and has not received this host's advert since. */
-  #isAwaited = true;
-  #saidMs = Number.NEGATIVE_INFINITY;
-  #newsMs: number;
-  #guestNewsMs = Number.NEGATIVE_INFINITY;
+  #hasNewPeer = true;
+  #republishedMs = Number.NEGATIVE_INFINITY;
+  #lastChangeMs: number;
+  #lastGuestChangeMs = Number.NEGATIVE_INFINITY;
   #digestedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: GossipDependencies, init: { readonly self: HostId; readonly life: number }, now: Now) {
     this.#deps = deps;
     this.#self = init.self;
-    this.#life = init.life;
+    this.#runNumber = init.life;
     this.#nextDigestMs = now.bootMs + gossipMs * deps.random.next();
     this.#nextRefreshMs = now.bootMs + gossipMs;
-    this.#newsMs = now.bootMs;
+    this.#lastChangeMs = now.bootMs;
   }
 
   get nextWakeMs(): number {
@@ -116,8 +116,8 @@ export class Gossip {
   }
 
   /** When a host was last known to be alive (boot time), directly or through other hosts. */
-  heardMs(host: HostId): number | undefined {
-    return host === this.#self ? Number.POSITIVE_INFINITY : this.#heardMs.get(host);
+  lastSeenMs(host: HostId): number | undefined {
+    return host === this.#self ? Number.POSITIVE_INFINITY : this.#lastSeenMs.get(host);
   }
 
   /** When the host's newest entry for the key arrived (boot time), directly or through other hosts. */
@@ -129,27 +129,27 @@ export class Gossip {
   /** Publishes an advert, or withdraws it if `body` is null. Does nothing if the advert is unchanged. */
   advertise(key: string, body: HostAdvert | GuestAdvert | null, now: Now): void {
     const text = body === null ? "" : JSON.stringify(body);
-    if ((this.#texts.get(key) ?? "") === text) return;
-    if (body === null) this.#texts.delete(key);
-    else this.#texts.set(key, text);
-    this.#newsMs = now.bootMs;
-    this.#say(key, body);
+    if ((this.#publishedJson.get(key) ?? "") === text) return;
+    if (body === null) this.#publishedJson.delete(key);
+    else this.#publishedJson.set(key, text);
+    this.#lastChangeMs = now.bootMs;
+    this.#publish(key, body);
   }
 
-  #say(key: string, body: HostAdvert | GuestAdvert | null): void {
+  #publish(key: string, body: HostAdvert | GuestAdvert | null): void {
     this.#seq += 1;
-    const entry: GossipEntry = { origin: this.#self, life: this.#life, seq: this.#seq, key, body };
+    const entry: GossipEntry = { origin: this.#self, life: this.#runNumber, seq: this.#seq, key, body };
     this.store.apply(entry);
     this.#pending.set(key, entry);
   }
 
   /** Also sends this step's entry for the key directly to a host that is waiting for it. */
-  hurry(key: string, to: HostId): void {
-    this.#hurried.set(key, to);
+  sendDirectly(key: string, to: HostId): void {
+    this.#directRecipients.set(key, to);
   }
 
   /** Returns all stored entries, each with the time since it arrived. */
-  heard(now: Now): readonly ReceivedEntry[] {
+  entries(now: Now): readonly ReceivedEntry[] {
     return this.store.all().map((entry) => {
       const arrivedMs = this.#arrivedMs.get(entry) ?? now.bootMs;
       return { entry, ageMs: entry.origin === this.#self ? 0 : now.bootMs - arrivedMs };
@@ -157,22 +157,22 @@ export class Gossip {
   }
 
   /** Returns the new entries of other hosts since the last call. */
-  takeNews(): readonly GossipEntry[] {
-    const news = this.#news;
-    this.#news = [];
-    return news;
+  takeUpdates(): readonly GossipEntry[] {
+    const updates = this.#updates;
+    this.#updates = [];
+    return updates;
   }
 
   /** Publishes this step's changes. The host advert goes last, so that peers learn a new agent run's guests first. */
   flush(): void {
     if (this.#pending.size === 0) return;
     const entries = [...this.#pending.values()].sort((a, b) => Number(a.key === "host") - Number(b.key === "host"));
-    for (const [key, to] of this.#hurried)
+    for (const [key, to] of this.#directRecipients)
       this.#push(
         to,
         entries.filter((entry) => entry.key === key),
       );
-    this.#hurried.clear();
+    this.#directRecipients.clear();
     this.#pending.clear();
     this.#push("*", entries);
   }
@@ -182,13 +182,13 @@ export class Gossip {
       this.#nextRefreshMs = now.bootMs + this.refreshMs;
       const own = this.store.get(this.#self, "host")?.body;
       if (own?.kind === "host" && this.#mustRepeat(now)) {
-        this.#isAwaited = false;
-        this.#saidMs = now.bootMs;
-        this.#say("host", own);
+        this.#hasNewPeer = false;
+        this.#republishedMs = now.bootMs;
+        this.#publish("host", own);
       }
     }
     if (now.bootMs < this.#nextDigestMs) return;
-    this.#nextDigestMs = now.bootMs + Math.max(this.#restMs, now.bootMs - this.#newsMs < newsMs ? gossipMs : quietMs);
+    this.#nextDigestMs = now.bootMs + Math.max(this.#minIntervalMs, now.bootMs - this.#lastChangeMs < activePeriodMs ? gossipMs : quietMs);
     if (this.#isFlooded(now) && now.bootMs - this.#digestedMs < floodedMs) return;
     this.#digestedMs = now.bootMs;
     const peer = this.#deps.random.pick([...this.#peers]);
@@ -199,7 +199,7 @@ export class Gossip {
    * In a large fleet, the minimum interval between two republishes or digests. A host advert stays valid for more than
    * twice as long.
    */
-  get #restMs(): number {
+  get #minIntervalMs(): number {
     return this.store.hosts.size > repeatHosts ? this.#deps.membership.config.profile.fenceMs / 2 : 0;
   }
 
@@ -208,7 +208,7 @@ export class Gossip {
    * themselves.
    */
   #isFlooded(now: Now): boolean {
-    return now.bootMs - this.#guestNewsMs < 2 * gossipMs && this.store.all().length > largeStore;
+    return now.bootMs - this.#lastGuestChangeMs < 2 * gossipMs && this.store.all().length > largeStore;
   }
 
   /**
@@ -217,12 +217,12 @@ export class Gossip {
    * other evidence of this host.
    */
   #mustRepeat(now: Now): boolean {
-    if (now.bootMs - this.#saidMs < this.#restMs) return false;
+    if (now.bootMs - this.#republishedMs < this.#minIntervalMs) return false;
     const pauseMs = repeatMs * Math.max(1, this.store.hosts.size / repeatHosts);
-    if (this.#isAwaited || now.bootMs - this.#saidMs >= pauseMs) return true;
+    if (this.#hasNewPeer || now.bootMs - this.#republishedMs >= pauseMs) return true;
     for (const host of this.store.hosts.keys()) {
       if (host === this.#self || this.#linked.has(host)) continue;
-      if (now.bootMs - (this.#heardMs.get(host) ?? Number.NEGATIVE_INFINITY) < unlinkedMs) return true;
+      if (now.bootMs - (this.#lastSeenMs.get(host) ?? Number.NEGATIVE_INFINITY) < unlinkedMs) return true;
     }
     return false;
   }
@@ -234,18 +234,18 @@ export class Gossip {
   onConnected(peer: HostId, now: Now): void {
     if (peer === this.#self) return;
     this.#peers.add(peer);
-    this.#spoken.delete(peer);
-    this.#isAwaited = true;
-    this.#newsMs = now.bootMs;
+    this.#advertisedDirectly.delete(peer);
+    this.#hasNewPeer = true;
+    this.#lastChangeMs = now.bootMs;
     this.#sendDigest(peer);
   }
 
   /** Records the connected peers. Traffic on a link proves that the peer is alive, just as its advert does. */
-  onHeard(peers: readonly ReachablePeer[], now: Now): void {
+  onReachablePeers(peers: readonly ReachablePeer[], now: Now): void {
     this.#linked = new Set(peers.map(({ host }) => host));
     for (const { host, ageMs } of peers) {
-      const heardMs = now.bootMs - ageMs;
-      if (this.#spoken.has(host) && heardMs > (this.#heardMs.get(host) ?? 0)) this.#heardMs.set(host, heardMs);
+      const seenMs = now.bootMs - ageMs;
+      if (this.#advertisedDirectly.has(host) && seenMs > (this.#lastSeenMs.get(host) ?? 0)) this.#lastSeenMs.set(host, seenMs);
     }
   }
 
@@ -257,14 +257,14 @@ export class Gossip {
         for (const entry of message.entries) {
           this.#receive(entry, now);
           const isItself = entry.origin === from && entry.key === "host";
-          if (isItself && entry.life === this.store.get(from, "host")?.life) this.#spoken.add(from);
+          if (isItself && entry.life === this.store.get(from, "host")?.life) this.#advertisedDirectly.add(from);
         }
         return;
       case "gossip-digest":
         this.#sendSummary(from, this.store.differing(message.digests));
         return;
       case "gossip-summary":
-        if (message.buckets.length > 0) this.#newsMs = now.bootMs;
+        if (message.buckets.length > 0) this.#lastChangeMs = now.bootMs;
         this.#compare(from, message.buckets, message.have);
         return;
       case "gossip-want": {
@@ -281,37 +281,37 @@ export class Gossip {
   #receive(entry: GossipEntry, now: Now): void {
     // Entries from this host's earlier runs are only a hint, and must not be stored next to its current ones.
     if (entry.origin !== this.#self && !this.store.apply(entry)) return;
-    if (entry.origin === this.#self && entry.life > this.#life) this.#rise(entry.life);
-    if (entry.origin === this.#self && entry.life >= this.#life) {
+    if (entry.origin === this.#self && entry.life > this.#runNumber) this.#raiseRunNumber(entry.life);
+    if (entry.origin === this.#self && entry.life >= this.#runNumber) {
       // A peer missed this withdrawal, and its tombstone has since been dropped.
-      if (entry.body !== null && !this.#texts.has(entry.key)) this.#say(entry.key, null);
+      if (entry.body !== null && !this.#publishedJson.has(entry.key)) this.#publish(entry.key, null);
       return;
     }
     this.#arrivedMs.set(entry, now.bootMs);
-    if (entry.key === "host") this.#heardMs.set(entry.origin, now.bootMs);
+    if (entry.key === "host") this.#lastSeenMs.set(entry.origin, now.bootMs);
     else {
-      this.#newsMs = now.bootMs;
-      this.#guestNewsMs = now.bootMs;
+      this.#lastChangeMs = now.bootMs;
+      this.#lastGuestChangeMs = now.bootMs;
     }
-    this.#news.push(entry);
+    this.#updates.push(entry);
   }
 
   /** Logs once per host, because a flooding host can begin any number of agent runs. */
-  #tellOverflow(host: HostId): void {
+  #logOverflow(host: HostId): void {
     if (this.#overfull.has(host)) return;
     this.#overfull.add(host);
     const text = `${host} reports more than ${liveMax} guests, the limit for a fleet: the rest are ignored`;
-    this.#deps.outbox.note({ level: "warning", code: "GOSSIP_FLOODED", host, text });
+    this.#deps.outbox.log({ level: "warning", code: "GOSSIP_FLOODED", host, text });
   }
 
   /**
    * Peers hold entries of this host with a higher run number, because its disk was wiped and the first run number is
    * random. They would ignore its new entries, so it switches to a higher number and republishes everything.
    */
-  #rise(life: number): void {
-    const said = [...this.#texts.keys()].map((key) => [key, this.store.get(this.#self, key)?.body] as const);
-    this.#life = life + 1;
-    for (const [key, body] of said) if (body !== undefined) this.#say(key, body);
+  #raiseRunNumber(life: number): void {
+    const published = [...this.#publishedJson.keys()].map((key) => [key, this.store.get(this.#self, key)?.body] as const);
+    this.#runNumber = life + 1;
+    for (const [key, body] of published) if (body !== undefined) this.#publish(key, body);
   }
 
   #compare(from: HostId, buckets: readonly number[], have: readonly Version[]): void {
@@ -319,18 +319,18 @@ export class Gossip {
     const newer = this.store
       .inBuckets(buckets)
       .filter((mine) => isNewer(mine, theirs.get(`${mine.origin}\n${mine.key}`)));
-    const want = have.filter((v) => isNewer(v, this.store.get(v.origin, v.key)) && this.store.hasRoom(v));
+    const want = have.filter((v) => isNewer(v, this.store.get(v.origin, v.key)) && this.store.hasCapacity(v));
     this.#push(from, newer);
     for (let at = 0; at < want.length; at += summaryEntries)
       this.#deps.outbox.send(from, {
         kind: "gossip-want",
-        ...this.#head(),
+        ...this.#header(),
         want: want.slice(at, at + summaryEntries).map(({ origin, key }) => ({ origin, key })),
       });
   }
 
   #sendDigest(peer: HostId): void {
-    this.#deps.outbox.send(peer, { kind: "gossip-digest", ...this.#head(), digests: this.store.digests });
+    this.#deps.outbox.send(peer, { kind: "gossip-digest", ...this.#header(), digests: this.store.digests });
   }
 
   /**
@@ -342,7 +342,7 @@ export class Gossip {
     let have: Version[] = [];
     const flush = () => {
       if (batch.length > 0)
-        this.#deps.outbox.send(peer, { kind: "gossip-summary", ...this.#head(), buckets: batch, have });
+        this.#deps.outbox.send(peer, { kind: "gossip-summary", ...this.#header(), buckets: batch, have });
       batch = [];
       have = [];
     };
@@ -359,12 +359,12 @@ export class Gossip {
     for (let at = 0; at < entries.length; at += entriesPerMessage)
       this.#deps.outbox.send(to, {
         kind: "gossip-push",
-        ...this.#head(),
+        ...this.#header(),
         entries: entries.slice(at, at + entriesPerMessage),
       });
   }
 
-  #head() {
+  #header() {
     return { fleet: this.#deps.membership.fleet, cfg: this.#deps.membership.config.number };
   }
 }

@@ -16,14 +16,14 @@ import { guestKey } from "../guests/state.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { hashText, mix } from "../placement/rendezvous.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { FirstNames } from "./first-names.ts";
+import { SortedKeys } from "./first-names.ts";
 
 export const bucketCount = 64;
 /**
  * Limit on stored tombstones. @default 16,384: when a rack hands over 1,000 guests, each of ten hosts advertises their
  * release and then withdraws it
  */
-export const marksMax = 16_384;
+export const tombstonesMax = 16_384;
 /**
  * Limit on guest adverts per origin, about 17 MiB. @default 20,000: a host runs a few thousand guests, but while a rack
  * hands over it may advertise the release of all 10,000 guests of the fleet, and for ten minutes also of as many that
@@ -32,14 +32,14 @@ export const marksMax = 16_384;
 export const liveMax = 2 * 10_000;
 
 /** A guest advert with the host that published it. */
-export interface HeardGuest {
+export interface ReceivedAdvert {
   readonly origin: HostId;
   readonly advert: GuestAdvert;
 }
 
 export interface GossipStoreInit {
   /** Limit on guest adverts per origin. @default {@link liveMax} */
-  readonly most?: number;
+  readonly guestsMax?: number;
   /** Called when an origin exceeds the limit for the first time in its agent run. */
   readonly onOverflow?: (origin: HostId) => void;
 }
@@ -50,11 +50,11 @@ interface Origin {
   /** The number of its guest adverts. */
   guests: number;
   /** Present once the origin has exceeded the limit. */
-  first?: FirstNames;
+  sortedKeys?: SortedKeys;
 }
 
 export class GossipStore {
-  readonly #most: number;
+  readonly #guestsMax: number;
   readonly #onOverflow: (origin: HostId) => void;
   readonly #entries = new Map<string, GossipEntry>();
   readonly #digests = new Uint32Array(bucketCount);
@@ -64,50 +64,50 @@ export class GossipStore {
   readonly #byUuid = new Map<string, Set<string>>();
   readonly #hosts = new Map<HostId, HostAdvert>();
   /** Ids of withdrawn entries, oldest first. */
-  readonly #marks = new Set<string>();
+  readonly #tombstones = new Set<string>();
 
-  constructor({ most = liveMax, onOverflow = () => {} }: GossipStoreInit = {}) {
-    this.#most = most;
+  constructor({ guestsMax = liveMax, onOverflow = () => {} }: GossipStoreInit = {}) {
+    this.#guestsMax = guestsMax;
     this.#onOverflow = onOverflow;
   }
 
   /** Stores an entry, and returns true if it was new. */
   apply(entry: GossipEntry): boolean {
-    if (!isUnderItsKey(entry)) return false;
+    if (!hasMatchingKey(entry)) return false;
     const known = this.#origins.get(entry.origin);
     if (known !== undefined && entry.life < known.life) return false;
-    const origin = known?.life === entry.life ? known : this.#beginLife(entry);
+    const origin = known?.life === entry.life ? known : this.#beginRun(entry);
     const id = entryId(entry.origin, entry.key);
     const old = this.#entries.get(id);
     if (old !== undefined && old.seq >= entry.seq) return false;
-    const isOneMore = entry.body?.kind === "guest" && (old === undefined || old.body === null);
-    if (isOneMore && origin.guests >= this.#most && !this.#makeRoom(origin, entry)) return false;
+    const addsGuest = entry.body?.kind === "guest" && (old === undefined || old.body === null);
+    if (addsGuest && origin.guests >= this.#guestsMax && !this.#evictHighest(origin, entry)) return false;
     if (old !== undefined) this.#remove(id, old);
     this.#entries.set(id, entry);
     this.#toggle(id, entry);
     this.#buckets[bucketOf(id)]?.add(id);
     this.#index(entry);
-    if (entry.body === null) this.#mark(id);
+    if (entry.body === null) this.#addTombstone(id);
     return true;
   }
 
   /** Whether a missing entry would be stored. Entries that would be refused are not requested. */
-  hasRoom({ origin, key, life }: Pick<GossipEntry, "origin" | "key" | "life">): boolean {
+  hasCapacity({ origin, key, life }: Pick<GossipEntry, "origin" | "key" | "life">): boolean {
     const known = this.#origins.get(origin);
-    if (known?.first === undefined || life > known.life || known.guests < this.#most) return true;
-    return key === "host" || key <= (known.first.last ?? "");
+    if (known?.sortedKeys === undefined || life > known.life || known.guests < this.#guestsMax) return true;
+    return key === "host" || key <= (known.sortedKeys.last ?? "");
   }
 
   /**
    * Evicts the highest key of an origin that is at the limit. Returns false if the new entry itself has the highest
    * key.
    */
-  #makeRoom(known: Origin, { origin, key }: GossipEntry): boolean {
-    if (known.first === undefined) {
-      known.first = new FirstNames(this.#guestKeysOf(origin));
+  #evictHighest(known: Origin, { origin, key }: GossipEntry): boolean {
+    if (known.sortedKeys === undefined) {
+      known.sortedKeys = new SortedKeys(this.#guestKeysOf(origin));
       this.#onOverflow(origin);
     }
-    const { last = "" } = known.first;
+    const { last = "" } = known.sortedKeys;
     const id = entryId(origin, last);
     const entry = this.#entries.get(id);
     if (key > last || entry === undefined) return false;
@@ -119,10 +119,10 @@ export class GossipStore {
     return this.all().flatMap((entry) => (entry.origin === origin && entry.body?.kind === "guest" ? [entry.key] : []));
   }
 
-  #mark(id: string): void {
-    this.#marks.add(id);
-    for (const oldest of this.#marks) {
-      if (this.#marks.size <= marksMax) return;
+  #addTombstone(id: string): void {
+    this.#tombstones.add(id);
+    for (const oldest of this.#tombstones) {
+      if (this.#tombstones.size <= tombstonesMax) return;
       const entry = this.#entries.get(oldest);
       if (entry !== undefined) this.#remove(oldest, entry);
     }
@@ -143,13 +143,13 @@ export class GossipStore {
   }
 
   /** Returns all adverts with this UUID, regardless of the guest names. */
-  uuid(uuid: string): readonly HeardGuest[] {
-    const heard: HeardGuest[] = [];
+  uuid(uuid: string): readonly ReceivedAdvert[] {
+    const adverts: ReceivedAdvert[] = [];
     for (const id of this.#byUuid.get(uuid) ?? []) {
       const entry = this.#entries.get(id);
-      if (entry?.body?.kind === "guest") heard.push({ origin: entry.origin, advert: entry.body });
+      if (entry?.body?.kind === "guest") adverts.push({ origin: entry.origin, advert: entry.body });
     }
-    return heard;
+    return adverts;
   }
 
   get digests(): readonly number[] {
@@ -177,17 +177,17 @@ export class GossipStore {
     return [...this.#entries.values()];
   }
 
-  #beginLife({ origin, life }: GossipEntry): Origin {
-    const begun: Origin = { life, guests: 0 };
+  #beginRun({ origin, life }: GossipEntry): Origin {
+    const created: Origin = { life, guests: 0 };
     const isKnown = this.#origins.delete(origin);
     if (isKnown) for (const [id, entry] of this.#entries) if (entry.origin === origin) this.#remove(id, entry);
-    this.#origins.set(origin, begun);
-    return begun;
+    this.#origins.set(origin, created);
+    return created;
   }
 
   #remove(id: string, entry: GossipEntry): void {
     this.#entries.delete(id);
-    this.#marks.delete(id);
+    this.#tombstones.delete(id);
     this.#toggle(id, entry);
     this.#buckets[bucketOf(id)]?.delete(id);
     const { body, origin } = entry;
@@ -195,7 +195,7 @@ export class GossipStore {
     if (body?.kind !== "guest") return;
     const known = this.#origins.get(origin);
     if (known !== undefined) known.guests -= 1;
-    known?.first?.delete(entry.key);
+    known?.sortedKeys?.delete(entry.key);
     drop(this.#byGuest, body.guest, origin);
     drop(this.#byUuid, body.uuid, id);
   }
@@ -206,7 +206,7 @@ export class GossipStore {
     if (body?.kind !== "guest") return;
     const known = this.#origins.get(origin);
     if (known !== undefined) known.guests += 1;
-    known?.first?.add(entry.key);
+    known?.sortedKeys?.add(entry.key);
     put(this.#byGuest, body.guest, () => new Map<HostId, GuestAdvert>()).set(origin, body);
     put(this.#byUuid, body.uuid, () => new Set<string>()).add(entryId(origin, entry.key));
   }
@@ -223,7 +223,7 @@ export class GossipStore {
  * Whether an entry's key matches its body. Under arbitrary keys, an origin could store many adverts per guest, or many
  * large host adverts.
  */
-function isUnderItsKey({ key, body }: GossipEntry): boolean {
+function hasMatchingKey({ key, body }: GossipEntry): boolean {
   if (body === null) return true;
   return key === (body.kind === "host" ? "host" : guestKey(body.guest));
 }
@@ -248,7 +248,7 @@ function drop<K, T>(sets: Map<K, { delete(key: T): boolean; readonly size: numbe
 function put<K, V>(map: Map<K, V>, key: K, make: () => V): V {
   const found = map.get(key);
   if (found !== undefined) return found;
-  const made = make();
-  map.set(key, made);
-  return made;
+  const created = make();
+  map.set(key, created);
+  return created;
 }

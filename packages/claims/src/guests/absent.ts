@@ -2,7 +2,7 @@
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import { runName } from "../claimant/unfenced.ts";
-import { heldAway } from "../hold/held-guests.ts";
+import { holdReason } from "../hold/held-guests.ts";
 import { slowHandoverMs } from "../move/move-state.ts";
 import { settleMs } from "../placement/startup-barrier.ts";
 import type { Now } from "../time.ts";
@@ -12,23 +12,23 @@ import { setClaim } from "./claim-change.ts";
 import { silenceDueMs, verifyClaim, verifyDueMs } from "./claim-verification.ts";
 import { type ControllerContext, freeSlots, memoryLeftKib, memoryUnusedKib } from "./context.ts";
 import { runsElsewhere } from "./copies.ts";
-import { isCordonedOff } from "./drain-terms.ts";
+import { cordonBlocksClaim } from "./drain-terms.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
-import { crashWord } from "./runs.ts";
+import { crashNote } from "./runs.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 import { lostStoreHost } from "./store-word.ts";
 
 /** Interval at which to check whether another host still runs an unclaimed copy. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** Interval at which to check whether enough memory has become free. */
-const memoryLookMs = 5_000;
+const memoryPollMs = 5_000;
 
 /** Evaluates a guest that is absent here: waits, claims it, or releases an orphaned claim of this host. */
 export function evaluateAbsent(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
-  if (!context.here.observedOnce || context.claimant.isTrying(g.guest)) return;
+  if (!context.here.observedOnce || context.claimant.isProposing(g.guest)) return;
   if (isOrphan(context, g, promise)) {
-    tellOrphan(context, g, now);
+    releaseOrphan(context, g, now);
     return;
   }
   const knownDueMs = claimDueMs(context, g);
@@ -36,7 +36,7 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
     ? undefined
     : Math.max(silenceDueMs(context, g), leftToOwnerMs(context, g));
   const dueMs = silentMs ?? knownDueMs;
-  if (isAnothers(context, g, promise, silentMs, now)) {
+  if (isOwnedElsewhere(context, g, promise, silentMs, now)) {
     noteOccupied(context, g, now);
     return;
   }
@@ -54,28 +54,28 @@ export function evaluateAbsent(context: ControllerContext, g: GuestState, promis
  * Whether another host has the guest, as far as is known. @param silentMs from when to try a claim although the voters
  * do not report the owner as late
  */
-function isAnothers(
+function isOwnedElsewhere(
   context: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
   silentMs: number | undefined,
   now: Now,
 ): boolean {
-  const held = heldAway(context, g);
+  const held = holdReason(context, g);
   if (held !== undefined) {
     setPhase(g, "idle", held);
     return true;
   }
   if (silentMs !== undefined && (silentMs > now.bootMs || !mayClaim(context, g, promise, now))) {
     setPhase(g, "idle", `owned by ${g.known?.owner ?? "no host"}`);
-    const doubtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
-    if (doubtMs <= now.bootMs) verifyClaim(context, g, now);
-    else context.wakeGuest(g, Math.min(doubtMs, silentMs > now.bootMs ? silentMs : now.bootMs + lookMs));
+    const verifyAtMs = verifyDueMs(context, g) ?? Number.POSITIVE_INFINITY;
+    if (verifyAtMs <= now.bootMs) verifyClaim(context, g, now);
+    else context.wakeGuest(g, Math.min(verifyAtMs, silentMs > now.bootMs ? silentMs : now.bootMs + pollMs));
     return true;
   }
   if (!runsElsewhere(context, g, now)) return false;
   setPhase(g, "idle", "runs on another host that has not claimed it yet");
-  context.wakeGuest(g, now.bootMs + lookMs);
+  context.wakeGuest(g, now.bootMs + pollMs);
   return true;
 }
 
@@ -100,20 +100,20 @@ function hasMemory(context: ControllerContext, g: GuestState, { memoryKib }: Pro
   const leftKib = g.known?.owner === context.self ? memoryUnusedKib(context.here) : memoryLeftKib(context.here);
   if (g.claimRequested || context.rules.fitsOwnBooks(leftKib, memoryKib)) return true;
   setPhase(g, "idle", "not enough memory here");
-  context.wakeGuest(g, now.bootMs + memoryLookMs);
+  context.wakeGuest(g, now.bootMs + memoryPollMs);
   return false;
 }
 
 /** Returns true if a claim was proposed. */
 function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.nextTryMs > now.bootMs) {
-    setPhase(g, "idle", context.claimant.takenBy(g.guest) ?? "no host runs it; the claim will be retried shortly");
+    setPhase(g, "idle", context.claimant.conflictOf(g.guest) ?? "no host runs it; the claim will be retried shortly");
     context.wakeGuest(g, g.nextTryMs);
     return false;
   }
   if (freeSlots(context.here, "claiming") === 0) {
     setPhase(g, "idle", "no host runs it; queued behind other claims on this host");
-    context.awaitRoom(g, "claiming");
+    context.awaitSlot(g, "claiming");
     return false;
   }
   context.here.claimPace.begin(now);
@@ -121,7 +121,7 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
   const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
   context.claimant.propose(
     g.guest,
-    { kind: "claim", evenIfReserved, leavesMissing: !isVouchedFor(context, g) },
+    { kind: "claim", evenIfReserved, leavesMissing: !skipsOwnerWait(context, g) },
     ownerOf(g),
   );
   context.advertChanged(g);
@@ -131,13 +131,13 @@ function claim(context: ControllerContext, g: GuestState, now: Now): boolean {
 /**
  * Whether an operator has requested the guest here or confirmed its owner dead, so that the owner is not waited for.
  */
-function isVouchedFor({ here }: ControllerContext, { claimRequested: wished, known }: GuestState): boolean {
-  return wished || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
+function skipsOwnerWait({ here }: ControllerContext, { claimRequested, known }: GuestState): boolean {
+  return claimRequested || (here.confirmedOff.get(known?.owner ?? "") ?? -1) >= (known?.inc ?? 0);
 }
 
 function leftToOwnerMs(context: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
-  return owner === null || isVouchedFor(context, g) ? 0 : context.gathering.leftToMs(owner);
+  return owner === null || skipsOwnerWait(context, g) ? 0 : context.startupBarrier.reservedUntilMs(owner);
 }
 
 /** Returns the time (boot time) from which any host may claim the guest; infinity while its owner is alive. */
@@ -161,10 +161,10 @@ export function claimDueMs(context: ControllerContext, g: GuestState): number {
 
 /** The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while it responds. */
 function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }: GuestState, next: HostId): number {
-  const word = runName(known?.runId ?? "");
-  const hasTicket = !["", crashWord].includes(word) && lostStoreHost(word) === undefined;
-  const heardMs = hasTicket ? Math.min(gossip.heardMs(next) ?? 0, knownSinceMs + slowHandoverMs) : 0;
-  return Math.max(knownSinceMs, heardMs) + reservedMs;
+  const note = runName(known?.runId ?? "");
+  const hasTicket = !["", crashNote].includes(note) && lostStoreHost(note) === undefined;
+  const seenMs = hasTicket ? Math.min(gossip.lastSeenMs(next) ?? 0, knownSinceMs + slowHandoverMs) : 0;
+  return Math.max(knownSinceMs, seenMs) + reservedMs;
 }
 
 /**
@@ -176,7 +176,7 @@ function isOrphan(context: ControllerContext, g: GuestState, promise: PromisedGu
   return promise.wanted === "down" || !promise.eligible || context.here.draining || !context.here.hypervisor;
 }
 
-function tellOrphan(context: ControllerContext, g: GuestState, now: Now): void {
+function releaseOrphan(context: ControllerContext, g: GuestState, now: Now): void {
   if (!context.holder.isLeased(now) || g.known === undefined) return;
   const { inc, epoch } = g.known;
   setClaim(context, g, { is: "released", claim: { inc, epoch } });
@@ -204,7 +204,7 @@ function whyNot(context: ControllerContext, g: GuestState, promise: PromisedGues
   const obstacle = ownObstacle(context, g);
   if (obstacle !== undefined) return obstacle;
   if (context.here.draining) return "this host is being drained";
-  if (isCordonedOff(context, g)) return "this host is cordoned";
+  if (cordonBlocksClaim(context, g)) return "this host is cordoned";
   if (!context.here.hypervisorUp) return "the hypervisor is not responding";
   if (avoidsUntilMs(g) > nowMs) return "released by this host; temporarily left to other hosts";
   return "this host's lease is missing or about to expire, or its dead-man is not responding";

@@ -10,7 +10,7 @@ import { isFrozen } from "./frozen.ts";
 import { effectivePromise, type GuestState, isUnknown } from "./state.ts";
 
 /** Timeout of an action: ten times the duration of a slow start. */
-const actLimitMs = 60_000;
+const actionTimeoutMs = 60_000;
 /** Default of `PromisedGuest.shutdownMs`. */
 const shutdownDefaultMs = 60_000;
 /**
@@ -26,9 +26,9 @@ const failedPauseMaxMs = 4_000;
  */
 export const failuresBeforeAlarm = 5;
 /** Retry interval for a suspend or destroy that had no effect or has failed many times. */
-const forceAgainMs = 1_000;
+const forceRetryMs = 1_000;
 /** Retry interval while the hypervisor is down, so that it is not called hundreds of times a second. */
-const awayAgainMs = 200;
+const hypervisorDownRetryMs = 200;
 
 export function shutdownMsOf(g: GuestState): number {
   return effectivePromise(g)?.shutdownMs ?? shutdownDefaultMs;
@@ -38,24 +38,24 @@ export function shutdownMsOf(g: GuestState): number {
  * The timeout of the current action. A shutdown gets the guest's shutdown time; a migration has none, because it may
  * copy disks.
  */
-function limitMsOf(g: GuestState): number {
-  if (g.act?.kind === "move") return Number.POSITIVE_INFINITY;
-  return g.act?.kind === "shutdown" ? Math.max(actLimitMs, shutdownMsOf(g)) : actLimitMs;
+function timeoutMsOf(g: GuestState): number {
+  if (g.action?.kind === "move") return Number.POSITIVE_INFINITY;
+  return g.action?.kind === "shutdown" ? Math.max(actionTimeoutMs, shutdownMsOf(g)) : actionTimeoutMs;
 }
 
 /** Whether an action that is not forced may begin. */
-export function isFree(context: ControllerContext, g: GuestState, now: Now): boolean {
-  if (g.act !== undefined && now.bootMs - g.actSinceMs >= limitMsOf(g)) g.act = undefined;
-  const againMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
-  if (now.bootMs < againMs) context.wakeGuest(g, againMs);
-  return g.act === undefined && !g.awaitsObservation && now.bootMs >= againMs && !isFrozen(context, g);
+export function canBeginAction(context: ControllerContext, g: GuestState, now: Now): boolean {
+  if (g.action !== undefined && now.bootMs - g.actionSinceMs >= timeoutMsOf(g)) g.action = undefined;
+  const retryAtMs = g.failedMs + Math.min(failedPauseMaxMs, failedPauseMs * 2 ** Math.max(0, g.failures - 1));
+  if (now.bootMs < retryAtMs) context.wakeGuest(g, retryAtMs);
+  return g.action === undefined && !g.awaitsObservation && now.bootMs >= retryAtMs && !isFrozen(context, g);
 }
 
 /** Begins an action that is not forced. The caller has checked {@link canBeginAction}. */
 export function beginAction(
   context: ControllerContext,
   g: GuestState,
-  act:
+  action:
     | { readonly kind: "start-paused" | "shutdown" | "resume"; readonly why: string; readonly restores?: true }
     | { readonly kind: "fence-disk"; readonly why: string; readonly host: HostId; readonly inc: number }
     | {
@@ -69,18 +69,18 @@ export function beginAction(
 ): void {
   const notAfter = context.holder.isLeased(now) ? (context.holder.validUntil ?? now) : after(now, resumeBeginMs);
   const { guest } = g;
-  const { kind } = act;
-  if (kind === "fence-disk" || kind === "move") g.act = context.outbox.act({ ...act, guest });
-  else if (kind === "resume") g.act = context.outbox.act({ ...act, kind, guest, notAfter });
-  else g.act = context.outbox.act({ ...act, kind, guest });
-  g.actSinceMs = now.bootMs;
+  const { kind } = action;
+  if (kind === "fence-disk" || kind === "move") g.action = context.outbox.addAction({ ...action, guest });
+  else if (kind === "resume") g.action = context.outbox.addAction({ ...action, kind, guest, notAfter });
+  else g.action = context.outbox.addAction({ ...action, kind, guest });
+  g.actionSinceMs = now.bootMs;
   g.forced = undefined;
   if (kind === "resume") {
-    g.onlyResume = g.resumeInFlight ? undefined : g.act.id;
+    g.onlyResume = g.resumeInFlight ? undefined : g.action.id;
     g.resumeInFlight = true;
   }
   if (kind === "resume" || kind === "start-paused") context.feedChanged();
-  context.wakeGuest(g, now.bootMs + limitMsOf(g));
+  context.wakeGuest(g, now.bootMs + timeoutMsOf(g));
 }
 
 /**
@@ -101,15 +101,15 @@ export function force(
     context.feedChanged();
     return;
   }
-  const stands = forced?.kind === kind || (forced?.kind === "destroy" && kind === "suspend");
-  if (forced !== undefined && stands && now.bootMs < forced.againMs) {
+  const isAlreadyForced = forced?.kind === kind || (forced?.kind === "destroy" && kind === "suspend");
+  if (forced !== undefined && isAlreadyForced && now.bootMs < forced.againMs) {
     context.wakeGuest(g, forced.againMs);
     return;
   }
-  g.forced = { kind, againMs: now.bootMs + forceAgainMs };
+  g.forced = { kind, againMs: now.bootMs + forceRetryMs };
   if (kind === "suspend") g.runs.suspendedMs = now.bootMs;
-  context.outbox.act({ kind, guest: g.guest, why });
-  context.wakeGuest(g, now.bootMs + forceAgainMs);
+  context.outbox.addAction({ kind, guest: g.guest, why });
+  context.wakeGuest(g, now.bootMs + forceRetryMs);
 }
 
 /**
@@ -118,26 +118,26 @@ export function force(
  */
 export function onActionDone(
   g: GuestState,
-  { act, outcome, reason, awaits, lockedDisk }: Extract<HostEvent, { kind: "act-done" }>,
+  { act: action, outcome, reason, awaits, lockedDisk }: Extract<HostEvent, { kind: "act-done" }>,
   hypervisorUp: boolean,
   now: Now,
 ): void {
-  const onProcess = act.kind === "suspend" || act.kind === "resume" || act.kind === "destroy";
+  const onProcess = action.kind === "suspend" || action.kind === "resume" || action.kind === "destroy";
   if (onProcess && outcome !== "too-late") g.failures = outcome === "failed" && hypervisorUp ? g.failures + 1 : 0;
   // The suspend may have hung for a long time while the guest kept running.
-  if (act.kind === "suspend") g.runs.suspendedMs = now.bootMs;
-  if (outcome === "too-late" && g.onlyResume === act.id) g.resumeInFlight = false;
-  if (g.forced?.kind === act.kind && outcome === "failed")
-    g.forced = { ...g.forced, againMs: now.bootMs + failedAgainMs(g, hypervisorUp) };
-  if (g.act?.id !== act.id) return;
-  g.act = undefined;
+  if (action.kind === "suspend") g.runs.suspendedMs = now.bootMs;
+  if (outcome === "too-late" && g.onlyResume === action.id) g.resumeInFlight = false;
+  if (g.forced?.kind === action.kind && outcome === "failed")
+    g.forced = { ...g.forced, againMs: now.bootMs + failedRetryMs(g, hypervisorUp) };
+  if (g.action?.id !== action.id) return;
+  g.action = undefined;
   // A disk fence does not change the guest's state, so no observation is needed.
-  g.awaitsObservation = act.kind !== "fence-disk";
+  g.awaitsObservation = action.kind !== "fence-disk";
   if (outcome !== "done") g.failedMs = now.bootMs;
-  if (act.kind === "fence-disk" && outcome === "done") return;
-  if (act.kind !== "start-paused" && act.kind !== "fence-disk") return;
+  if (action.kind === "fence-disk" && outcome === "done") return;
+  if (action.kind !== "start-paused" && action.kind !== "fence-disk") return;
   // Some hypervisors start a guest running, and it is suspended right after.
-  if (act.kind === "start-paused") g.runs.suspendedMs = now.bootMs;
+  if (action.kind === "start-paused") g.runs.suspendedMs = now.bootMs;
   g.awaits = awaits;
   g.lockedDisk = lockedDisk;
   if (awaits !== undefined) {
@@ -149,9 +149,9 @@ export function onActionDone(
 }
 
 /** Delay before a failed forced action is retried: none at first, and {@link forceRetryMs} after repeated failures. */
-function failedAgainMs({ failures }: GuestState, hypervisorUp: boolean): number {
-  if (!hypervisorUp) return awayAgainMs;
-  return failures < failuresBeforeAlarm ? 0 : forceAgainMs;
+function failedRetryMs({ failures }: GuestState, hypervisorUp: boolean): number {
+  if (!hypervisorUp) return hypervisorDownRetryMs;
+  return failures < failuresBeforeAlarm ? 0 : forceRetryMs;
 }
 
 /**
@@ -166,10 +166,10 @@ export function onObservation(g: GuestState): void {
     return;
   }
   const state = g.observed?.state ?? "off";
-  const found = state === "paused" && g.act === undefined && !g.awaitsObservation;
+  const found = state === "paused" && g.action === undefined && !g.awaitsObservation;
   g.hasRun = state === "running" || (state === "paused" && (g.hasRun || found));
   g.awaitsObservation = false;
-  if (state === "running" || (state === "off" && g.act === undefined)) g.resumeInFlight = false;
+  if (state === "running" || (state === "off" && g.action === undefined)) g.resumeInFlight = false;
   if (g.forced?.kind === "suspend" && state !== "running") g.forced = undefined;
   if (g.forced?.kind === "destroy" && state === "off") g.forced = undefined;
 }

@@ -19,7 +19,7 @@ import { survivor } from "./survivor-order.ts";
 /** The bid window: how long a host waits for adverts of other copies before it claims a guest that it found running. */
 export const bidMs = 3_000;
 /** Retry interval for a claim that does not succeed, for example for lack of a quorum. */
-const tryAgainMs = 1_000;
+const retryMs = 1_000;
 
 /** Begins an adoption and persists it. See `Claim` for `ours`. */
 export function beginAdoption(context: ControllerContext, g: GuestState, ours: boolean, now: Now): void {
@@ -38,11 +38,11 @@ export function adopt(
   { untilMs, ours }: Extract<Claim, { is: "adopting" }>,
   now: Now,
 ): boolean {
-  const stays = survivor(g.guest, promise.keep, copiesOf(context, g, promise, now));
-  if (stays !== undefined && stays.host !== context.self) {
+  const winner = survivor(g.guest, promise.keep, copiesOf(context, g, promise, now));
+  if (winner !== undefined && winner.host !== context.self) {
     setClaim(context, g, free);
-    const text = `${g.guest} also runs on ${stays.host}, which keeps it`;
-    context.outbox.note({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
+    const text = `${g.guest} also runs on ${winner.host}, which keeps it`;
+    context.outbox.log({ level: "alarm", code: "DUPLICATE_YIELDS", guest: g.guest, text });
     return false;
   }
   setPhase(g, "adopting", ours ? "runs here; being claimed" : "found running; claiming it without interrupting it");
@@ -54,7 +54,7 @@ export function adopt(
       if (!ours && context.rules.protectsFromProposal()) setClaim(context, g, { is: "adopting", untilMs, ours: true });
       context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: true }, ownerOf(g));
     }
-    g.nextTryMs = now.bootMs + tryAgainMs;
+    g.nextTryMs = now.bootMs + retryMs;
   }
   context.wakeGuest(g, Math.max(atMs, g.nextTryMs));
   return true;

@@ -1,7 +1,7 @@
 /** Publishes the adverts of this host and its guests, and applies those of other hosts. */
 
 import type { GossipEntry } from "../messages.ts";
-import { hostMarks } from "../placement/host-marks.ts";
+import { hostTags } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";
@@ -12,7 +12,7 @@ import { guestKey } from "./state.ts";
 export class Advertiser {
   readonly #context: ControllerContext;
   readonly #toAdvertise = new Set<GuestId>();
-  readonly #lives = new Map<HostId, number>();
+  readonly #runNumbers = new Map<HostId, number>();
   readonly #policies = new Map<HostId, string | undefined>();
   readonly #duplicates: DuplicateWatch;
 
@@ -38,32 +38,32 @@ export class Advertiser {
       const g = all.get(guest);
       if (g === undefined) continue;
       gossip.advertise(guestKey(guest), guestAdvert(this.#context, g), now);
-      if (g.observed !== undefined) this.#duplicates.look(g.observed.uuid, guest, now);
+      if (g.observed !== undefined) this.#duplicates.check(g.observed.uuid, guest, now);
     }
     this.#toAdvertise.clear();
     if (hostChanged) gossip.advertise("host", hostAdvert(this.#context, now), now);
   }
 
-  receive(news: readonly GossipEntry[], now: Now): void {
-    for (const entry of news) {
+  receive(updates: readonly GossipEntry[], now: Now): void {
+    for (const entry of updates) {
       if (entry.body?.kind === "host") {
-        if (entry.origin !== this.#context.self) this.#context.gathering.onHost(entry.origin, entry.body.leased, now);
-        this.#onPolicyHeard(entry.origin, hostMarks(entry.body).policy, now);
-        this.#onHostHeard(entry);
+        if (entry.origin !== this.#context.self) this.#context.startupBarrier.onHost(entry.origin, entry.body.leased, now);
+        this.#onPeerPolicy(entry.origin, hostTags(entry.body).policy, now);
+        this.#onHostAdvert(entry);
         continue;
       }
       const guest = entry.body?.guest ?? entry.key.slice(guestKey("").length);
       const g = this.#context.all.get(guest);
       if (g !== undefined && learnFromGossip(this.#context, g, entry, now)) this.changed(guest);
       if (g !== undefined) this.#context.touch(g);
-      if (entry.body !== null) this.#duplicates.look(entry.body.uuid, guest, now);
+      if (entry.body !== null) this.#duplicates.check(entry.body.uuid, guest, now);
     }
   }
 
   /** Extends the wait for the remaining hosts each time another host receives this host's policy. */
-  #onPolicyHeard(host: HostId, policy: string | undefined, now: Now): void {
+  #onPeerPolicy(host: HostId, policy: string | undefined, now: Now): void {
     const { here } = this.#context;
-    if (policy === here.policy && this.#policies.get(host) !== policy) here.policyHeardMs = now.bootMs;
+    if (policy === here.policy && this.#policies.get(host) !== policy) here.policyReceivedMs = now.bootMs;
     this.#policies.set(host, policy);
   }
 
@@ -71,9 +71,9 @@ export class Advertiser {
    * When a host begins a new agent run, re-advertises the claims that it is known to hold, because it may have
    * forgotten them.
    */
-  #onHostHeard(entry: GossipEntry): void {
-    if (entry.origin === this.#context.self || this.#lives.get(entry.origin) === entry.life) return;
-    this.#lives.set(entry.origin, entry.life);
+  #onHostAdvert(entry: GossipEntry): void {
+    if (entry.origin === this.#context.self || this.#runNumbers.get(entry.origin) === entry.life) return;
+    this.#runNumbers.set(entry.origin, entry.life);
     for (const g of this.#context.all.values()) if (g.known?.owner === entry.origin) this.changed(g.guest);
   }
 }

@@ -3,7 +3,7 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
-import { cordonMarks, markTexts } from "../placement/host-marks.ts";
+import { cordonTags, encodeTags } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
@@ -22,7 +22,7 @@ const memoryStepKib = 65_536;
 export function guestAdvert(context: ControllerContext, g: GuestState): GuestAdvert | null {
   // An incoming migrated copy is not advertised until it is claimed, so that it does not count as a duplicate.
   if (g.arrival !== undefined) return null;
-  const claim = claimToTell(context, g);
+  const claim = claimToAdvertise(context, g);
   if (claim === undefined && !isActive(g)) return null;
   const promise = effectivePromise(g);
   const advert: GuestAdvert = {
@@ -55,7 +55,7 @@ function advertisedState(g: GuestState): GuestAdvert["state"] {
  * Returns the claim to advertise: this host's own, a release that no host has taken yet, or another host's claim that
  * its owner does not advertise.
  */
-function claimToTell(context: ControllerContext, g: GuestState): ClaimValue | undefined {
+function claimToAdvertise(context: ControllerContext, g: GuestState): ClaimValue | undefined {
   const owned = ownedClaim(g);
   if (owned !== undefined) {
     const { inc, epoch, runId } = owned;
@@ -70,8 +70,8 @@ function claimToTell(context: ControllerContext, g: GuestState): ClaimValue | un
   if (known === undefined) return undefined;
   if (known.owner === null) return known;
   if (known.owner === context.self) return undefined;
-  const told = context.gossip.store.guest(g.guest).get(known.owner);
-  return told === undefined || told.owner !== known.owner ? known : undefined;
+  const advertised = context.gossip.store.guest(g.guest).get(known.owner);
+  return advertised === undefined || advertised.owner !== known.owner ? known : undefined;
 }
 
 export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
@@ -85,8 +85,8 @@ export function hostAdvert(context: ControllerContext, now: Now): HostAdvert {
     draining: isClosed(here),
     hypervisor: here.hypervisor && here.hypervisorUp,
     matches: [
-      ...(here.cordon === undefined ? [] : cordonMarks(here.draining)),
-      ...markTexts(here.memoryForGuestsKib, here.policy, here.prefers),
+      ...(here.cordon === undefined ? [] : cordonTags(here.draining)),
+      ...encodeTags(here.memoryForGuestsKib, here.policy, here.prefers),
       ...here.matches,
     ].slice(0, matchesMax),
     leased: holder.isLeased(now),
@@ -117,11 +117,11 @@ export function learnFromGossip(
 /** Returns the hosts that advertise this UUID as running, including this host, sorted by name. */
 export function hostsRunning(context: ControllerContext, uuid: string, now: Now): readonly string[] {
   const running = context.gossip.store.uuid(uuid).filter(({ advert }) => advert.state === "running");
-  const heard = running.filter(
+  const current = running.filter(
     ({ origin, advert }) =>
       origin === context.self || (isFresh(context, origin, now) && !isOutlived(context, origin, advert)),
   );
-  return [...new Set(heard.map(({ origin }) => origin))].sort();
+  return [...new Set(current.map(({ origin }) => origin))].sort();
 }
 
 /**
@@ -131,6 +131,6 @@ export function hostsRunning(context: ControllerContext, uuid: string, now: Now)
 function isOutlived({ all, gossip }: ControllerContext, origin: HostId, advert: GuestAdvert): boolean {
   const g = all.get(advert.guest);
   if (g?.known === undefined || advert.owner !== origin || advert.mode !== "quorum") return false;
-  const passed = g.known.epoch > advert.epoch && g.known.owner !== origin;
-  return passed && (gossip.heardMs(origin) ?? 0) <= g.knownSinceMs;
+  const isTransferred = g.known.epoch > advert.epoch && g.known.owner !== origin;
+  return isTransferred && (gossip.lastSeenMs(origin) ?? 0) <= g.knownSinceMs;
 }

@@ -3,7 +3,7 @@
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { type ControllerContext, deadManAlive } from "./context.ts";
-import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
+import { cordonBlocksClaim, drainBlocksClaim } from "./drain-terms.ts";
 import { ownObstacle } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
@@ -34,8 +34,8 @@ export function avoidsUntilMs(g: GuestState): number {
  */
 export function mayClaim(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const { here } = context;
-  if (promise.wanted === "down" || !promise.eligible || isDrainedOf(context, g.guest, now) || !here.hypervisor)
+  if (promise.wanted === "down" || !promise.eligible || drainBlocksClaim(context, g.guest, now) || !here.hypervisor)
     return false;
-  if (isCordonedOff(context, g) || !context.rules.claimsDespite(ownObstacle(context, g))) return false;
+  if (cordonBlocksClaim(context, g) || !context.rules.claimsDespite(ownObstacle(context, g))) return false;
   return avoidsUntilMs(g) <= now.bootMs && mayAdopt(context, now);
 }

@@ -11,22 +11,22 @@ import type { Profile } from "../types.ts";
 
 /** The size of the first batch, and the increase after each fast batch. */
 const step = 8;
-const least = 6;
+const sizeMin = 6;
 
 /** Limits how many claims this host may begin. */
 export class ClaimPace {
   #size = step;
   #begun = 0;
   #beganMs = 0;
-  #restEndsMs = Number.POSITIVE_INFINITY;
+  #pauseEndsMs = Number.POSITIVE_INFINITY;
 
-  get room(): number {
+  get freeSlots(): number {
     return this.#size - this.#begun;
   }
 
   /** When the current pause ends (boot time). */
   get nextMs(): number {
-    return this.#restEndsMs;
+    return this.#pauseEndsMs;
   }
 
   begin(now: Now): void {
@@ -41,16 +41,16 @@ export class ClaimPace {
   idle(now: Now, { renewMs, fenceMs }: Pick<Profile, "renewMs" | "fenceMs">, isBusy = false): void {
     const tookMs = now.bootMs - this.#beganMs;
     if (this.#begun === 0) return;
-    if (this.room > 0) this.#open(step);
-    else if (now.bootMs >= this.#restEndsMs && isBusy) this.#restEndsMs = now.bootMs + renewMs / 4;
-    else if (now.bootMs >= this.#restEndsMs) this.#open(Math.max(least, Math.floor(this.#size / 2)));
+    if (this.freeSlots > 0) this.#open(step);
+    else if (now.bootMs >= this.#pauseEndsMs && isBusy) this.#pauseEndsMs = now.bootMs + renewMs / 4;
+    else if (now.bootMs >= this.#pauseEndsMs) this.#open(Math.max(sizeMin, Math.floor(this.#size / 2)));
     else if (tookMs <= renewMs / 4) this.#open(Math.min(guestsPerMessage, this.#size + step));
-    else this.#restEndsMs = Math.min(this.#restEndsMs, now.bootMs + Math.min(tookMs, fenceMs));
+    else this.#pauseEndsMs = Math.min(this.#pauseEndsMs, now.bootMs + Math.min(tookMs, fenceMs));
   }
 
   #open(size: number): void {
     this.#size = size;
     this.#begun = 0;
-    this.#restEndsMs = Number.POSITIVE_INFINITY;
+    this.#pauseEndsMs = Number.POSITIVE_INFINITY;
   }
 }

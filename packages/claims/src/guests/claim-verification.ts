@@ -14,7 +14,7 @@ import type { GuestState } from "./state.ts";
  * How long the named owner may go without advertising its claim, and the interval between two verifications. @default
  * 30 s: gossip arrives within 1 s unless there is a partition
  */
-const doubtMs = 30_000;
+const verifyIntervalMs = 30_000;
 
 /**
  * Returns when (boot time) the claim is due for verification; undefined if there is no other owner, or the owner
@@ -24,7 +24,7 @@ export function verifyDueMs(context: ControllerContext, g: GuestState): number |
   const owner = g.known?.owner ?? null;
   if (owner === null || owner === context.self) return undefined;
   if (context.gossip.store.guest(g.guest).get(owner)?.owner === owner) return undefined;
-  return Math.max(g.knownSinceMs, g.doubtedMs) + doubtMs;
+  return Math.max(g.knownSinceMs, g.lastVerifiedMs) + verifyIntervalMs;
 }
 
 /**
@@ -34,20 +34,20 @@ export function verifyDueMs(context: ControllerContext, g: GuestState): number |
 export function silenceDueMs(context: ControllerContext, g: GuestState): number {
   const owner = g.known?.owner ?? null;
   if (owner === null || owner === context.self) return Number.POSITIVE_INFINITY;
-  const patienceMs = Math.max(doubtMs, 3 * context.gossip.refreshMs);
+  const timeoutMs = Math.max(verifyIntervalMs, 3 * context.gossip.refreshMs);
   return (
-    Math.max(context.gossip.heardMs(owner) ?? 0, g.knownSinceMs, context.here.startedMs, g.silenceAskedMs) + patienceMs
+    Math.max(context.gossip.lastSeenMs(owner) ?? 0, g.knownSinceMs, context.here.startedMs, g.silenceAskedMs) + timeoutMs
   );
 }
 
 /** Schedules the retry of a failed verification for `retryAtMs` (boot time) instead of after the full interval. */
-export function askAgainAt(g: GuestState, retryAtMs: number): void {
-  if (g.doubtedMs > 0) g.doubtedMs = retryAtMs - doubtMs;
+export function retryVerificationAt(g: GuestState, retryAtMs: number): void {
+  if (g.lastVerifiedMs > 0) g.lastVerifiedMs = retryAtMs - verifyIntervalMs;
 }
 
 /** Reads the guest's register at a majority, and restarts the verification interval. */
 export function verifyClaim(context: ControllerContext, g: GuestState, now: Now): void {
-  g.doubtedMs = now.bootMs;
+  g.lastVerifiedMs = now.bootMs;
   context.claimant.propose(g.guest, { kind: "refresh" });
-  context.wakeGuest(g, now.bootMs + doubtMs);
+  context.wakeGuest(g, now.bootMs + verifyIntervalMs);
 }

@@ -17,7 +17,7 @@ import type { GuestId, HostId } from "../types.ts";
 import type { ClaimPace } from "./claim-pace.ts";
 import { type BatchKind, type GuestState, newGuestState } from "./state.ts";
 import type { StoreKnowledge } from "./store-loss.ts";
-import type { PlansWanted } from "./vacancy.ts";
+import type { PlanRequests } from "./vacancy.ts";
 
 export interface ControllerContext {
   readonly self: HostId;
@@ -28,7 +28,7 @@ export interface ControllerContext {
   readonly holds: HoldOrders;
   readonly claimant: Claimant;
   readonly gossip: Gossip;
-  readonly gathering: StartupBarrier;
+  readonly startupBarrier: StartupBarrier;
   readonly all: Map<GuestId, GuestState>;
   readonly here: LocalState;
   /** Evaluates the guest again in this step. */
@@ -36,7 +36,7 @@ export interface ControllerContext {
   /** Evaluates the guest again at `atMs` (boot time) at the latest. */
   wakeGuest(g: GuestState, atMs: number): void;
   /** Evaluates the guest again once {@link freeSlots} is positive. */
-  awaitRoom(g: GuestState, portion: BatchKind): void;
+  awaitSlot(g: GuestState, kind: BatchKind): void;
   /** Forgets that the guest was ever promised, so that it counts as new to Berth if it is promised again. */
   forgetName(g: GuestState): void;
   /** Requests a rewrite of the dead-man's file in this batch. */
@@ -49,9 +49,9 @@ export interface ControllerContext {
 export function stateOf({ all }: Pick<ControllerContext, "all">, guest: GuestId): GuestState {
   const found = all.get(guest);
   if (found !== undefined) return found;
-  const made = newGuestState(guest);
-  all.set(guest, made);
-  return made;
+  const created = newGuestState(guest);
+  all.set(guest, created);
+  return created;
 }
 
 /** The mutable state of this host as a whole. Kept in memory only. */
@@ -120,8 +120,8 @@ export interface LocalState {
    * that policy.
    */
   newlyWanted: number;
-  policyHeardMs: number;
-  readonly plans: PlansWanted;
+  policyReceivedMs: number;
+  readonly plans: PlanRequests;
   readonly retentionMs: number;
   /** Whether `balance: auto` is set, and when (boot time) it is next checked. */
   balances: boolean;
@@ -135,8 +135,8 @@ export interface LocalState {
 const startingMax = guestsPerMessage;
 
 /** Returns how many more claims or starts may begin. */
-export function freeSlots(here: LocalState, portion: BatchKind): number {
-  return portion === "claiming" ? here.claimPace.room : Math.max(0, startingMax - here.starting);
+export function freeSlots(here: LocalState, kind: BatchKind): number {
+  return kind === "claiming" ? here.claimPace.freeSlots : Math.max(0, startingMax - here.starting);
 }
 
 /** Memory that is free and not reserved for a pending start. */

@@ -37,7 +37,7 @@ export function copiesOf(context: ControllerContext, g: GuestState, promise: Pro
  * is longer.
  */
 export function isFresh(context: ControllerContext, host: string, now: Now): boolean {
-  return isRecent(context, context.gossip.heardMs(host), now);
+  return isRecent(context, context.gossip.lastSeenMs(host), now);
 }
 
 /** How long a host must be silent before its copies count as gone. */
@@ -45,17 +45,17 @@ export function freshMs({ gossip, rules, membership }: ControllerContext): numbe
   return Math.max(rules.grantMs(membership.config.profile), 3 * gossip.refreshMs);
 }
 
-function isRecent(context: ControllerContext, heardMs: number | undefined, now: Now): boolean {
-  return heardMs !== undefined && now.bootMs - heardMs < freshMs(context);
+function isRecent(context: ControllerContext, seenMs: number | undefined, now: Now): boolean {
+  return seenMs !== undefined && now.bootMs - seenMs < freshMs(context);
 }
 
 /**
  * Whether the voters still grant the host a lease. If so, the guests that it last advertised are still running, however
  * old the advert is.
  */
-function holdsLease({ gossip, gathering, holder, membership }: ControllerContext, host: string, now: Now): boolean {
+function holdsLease({ gossip, startupBarrier, holder, membership }: ControllerContext, host: string, now: Now): boolean {
   const inc = gossip.store.hosts.get(host)?.inc ?? 0;
-  return gathering.isMember(host) && holder.late.fenceableFromMs(membership.voterIds, host, inc) > now.bootMs;
+  return startupBarrier.isMember(host) && holder.late.fenceableFromMs(membership.voterIds, host, inc) > now.bootMs;
 }
 
 /**
@@ -66,8 +66,8 @@ function holdsLease({ gossip, gathering, holder, membership }: ControllerContext
 export function runsElsewhere(context: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
     if (host === context.self || advert.state !== "running" || advert.owner !== null) continue;
-    const saidMs = context.gossip.arrivedMs(host, guestKey(g.guest));
-    if (isFresh(context, host, now) || isRecent(context, saidMs, now) || holdsLease(context, host, now)) return true;
+    const arrivedMs = context.gossip.arrivedMs(host, guestKey(g.guest));
+    if (isFresh(context, host, now) || isRecent(context, arrivedMs, now) || holdsLease(context, host, now)) return true;
   }
   return false;
 }
@@ -76,7 +76,7 @@ export function runsElsewhere(context: ControllerContext, g: GuestState, now: No
  * Whether another host advertises that it owns this guest, with the same UUID. The local copy was then started
  * manually, whatever this host's policy contains.
  */
-export function isAnothers(context: ControllerContext, g: GuestState, now: Now): boolean {
+export function isStrayCopy(context: ControllerContext, g: GuestState, now: Now): boolean {
   for (const [host, advert] of context.gossip.store.guest(g.guest))
     if (host !== context.self && advert.owner === host && advert.mode === "quorum" && isFresh(context, host, now))
       if (advert.uuid === g.observed?.uuid && advert.state !== "off") return true;

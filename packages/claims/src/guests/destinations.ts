@@ -10,7 +10,7 @@ import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { buildPlacementSnapshot, isLate } from "./placement-input.ts";
-import { whereItGoes } from "./planning.ts";
+import { expectedLocation } from "./planning.ts";
 import { excludes, obstacleOn } from "./readiness.ts";
 import type { GuestState } from "./state.ts";
 
@@ -18,22 +18,22 @@ import type { GuestState } from "./state.ts";
  * A destination is kept while it stays healthy and the guest is still leaving, because the operator has been shown it.
  * Each evaluation of the guest renews it for this long.
  */
-const heirMs = 12_000;
+const destinationValidMs = 12_000;
 /** Retry interval if no destination was found. */
-const noHeirMs = 500;
+const noDestinationRetryMs = 500;
 
 /** Returns the planned destination of an owned guest; undefined if no other host can take it. */
 export function destinationOf(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
-  if (!stands(context, g, now)) nameHeirs(context, g, now);
+  if (!isDestinationValid(context, g, now)) planDestinations(context, g, now);
   const host = g.plannedDestination?.host;
-  if (host !== undefined) g.plannedDestination = { host, untilMs: now.bootMs + heirMs };
+  if (host !== undefined) g.plannedDestination = { host, untilMs: now.bootMs + destinationValidMs };
   return host;
 }
 
-function stands(context: ControllerContext, g: GuestState, now: Now): boolean {
-  const { plannedDestination: heir } = g;
-  if (heir === undefined || heir.untilMs <= now.bootMs) return false;
-  return heir.host === undefined || canTake(context, g, heir.host);
+function isDestinationValid(context: ControllerContext, g: GuestState, now: Now): boolean {
+  const { plannedDestination: planned } = g;
+  if (planned === undefined || planned.untilMs <= now.bootMs) return false;
+  return planned.host === undefined || canTake(context, g, planned.host);
 }
 
 /** Whether a host that was chosen for the guest is still fit to take it. */
@@ -41,26 +41,26 @@ export function canTake(context: ControllerContext, g: GuestState, host: HostId)
   const { guest, promise } = g;
   const obstacle = obstacleOn(context, host, guest);
   if (excludes(obstacle) && !(obstacle.kind === "local-data" && canGoLive(g))) return false;
-  const said = context.gossip.store.hosts.get(host);
-  if (said?.matches.includes(promise?.placementKey ?? "") !== true || context.holds.holdsHost(host)) return false;
-  return said.leased && said.hypervisor && !said.draining && !isLate(context, host, said);
+  const advert = context.gossip.store.hosts.get(host);
+  if (advert?.matches.includes(promise?.placementKey ?? "") !== true || context.holds.holdsHost(host)) return false;
+  return advert.leased && advert.hypervisor && !advert.draining && !isLate(context, host, advert);
 }
 
-function nameHeirs(context: ControllerContext, first: GuestState, now: Now): void {
+function planDestinations(context: ControllerContext, first: GuestState, now: Now): void {
   const leaves = (g: GuestState) =>
-    g.claim.is === "owned" && g.act?.kind !== "move" && (context.here.draining || g.promise?.eligible === false);
-  const leaving = new Set([first, ...[...context.all.values()].filter((g) => leaves(g) && !stands(context, g, now))]);
-  const books = buildPlacementSnapshot(context, now, (g) =>
-    leaving.has(g) ? { host: context.self } : whereItGoes(context, g, now),
+    g.claim.is === "owned" && g.action?.kind !== "move" && (context.here.draining || g.promise?.eligible === false);
+  const leaving = new Set([first, ...[...context.all.values()].filter((g) => leaves(g) && !isDestinationValid(context, g, now))]);
+  const snapshot = buildPlacementSnapshot(context, now, (g) =>
+    leaving.has(g) ? { host: context.self } : expectedLocation(context, g, now),
   );
   const live = new Set([...leaving].filter(canGoLive).map(({ guest }) => guest));
-  const places = planLeaving(
-    { ...books, guests: books.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },
+  const placements = planLeaving(
+    { ...snapshot, guests: snapshot.guests.map((each) => (live.has(each.guest) ? migratingLive(each) : each)) },
     [...leaving].map(({ guest }) => guest),
     context.rules.placement,
   );
   for (const g of leaving) {
-    const host = places.get(g.guest)?.host ?? undefined;
-    g.plannedDestination = { host, untilMs: now.bootMs + (host === undefined ? noHeirMs : heirMs) };
+    const host = placements.get(g.guest)?.host ?? undefined;
+    g.plannedDestination = { host, untilMs: now.bootMs + (host === undefined ? noDestinationRetryMs : destinationValidMs) };
   }
 }

@@ -16,11 +16,11 @@ import { type GuestState, setPhase } from "./state.ts";
 /** Fences the next former owner from the guest's disks, if required. Returns true while the start must wait. */
 export function fenceDisks(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
-  const isKept = promise.diskFence !== undefined || promise.acquiresDisks === true;
-  const left = isKept ? hosts.filter((host) => !isOut(context, host)) : [];
-  if (left.length < hosts.length) remember(context, g, left, now);
-  const [next] = left;
-  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(left.length)) return false;
+  const tracksFormerOwners = promise.diskFence !== undefined || promise.acquiresDisks === true;
+  const remaining = tracksFormerOwners ? hosts.filter((host) => !isCutOff(context, host)) : [];
+  if (remaining.length < hosts.length) setUnfenced(context, g, remaining, now);
+  const [next] = remaining;
+  if (next === undefined || promise.diskFence === undefined || context.rules.startsUnfenced(remaining.length)) return false;
   const { host, inc } = next;
   if (promise.diskFence === "command") {
     setPhase(g, "starting", `fencing ${host} from its disks (disk_fence)`);
@@ -34,7 +34,7 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
   }
   const why = `${host} may still have writes in flight; \`berth confirm-dead ${host}\` lets it start (disk_fence)`;
   if (g.startProblem !== why)
-    context.outbox.note({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
+    context.outbox.log({ level: "alarm", code: "DISK_FENCE_WAITS", guest: g.guest, host, text: `${g.guest}: ${why}` });
   g.startProblem = why;
   setPhase(g, "starting", "waiting until its disks are safe to use");
   return true;
@@ -44,29 +44,29 @@ export function fenceDisks(context: ControllerContext, g: GuestState, promise: P
 export function onDiskFenced(
   context: ControllerContext,
   g: GuestState,
-  { act, outcome, reason }: Extract<HostEvent, { kind: "act-done" }>,
+  { act: action, outcome, reason }: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
 ): void {
-  if (act.kind !== "fence-disk") return;
-  const { host } = act;
+  if (action.kind !== "fence-disk") return;
+  const { host } = action;
   const hosts = unfencedOf(ownedClaim(g)?.runId ?? "");
   if (outcome === "done") {
-    remember(
+    setUnfenced(
       context,
       g,
       hosts.filter((other) => other.host !== host),
       now,
     );
     const text = reason ?? `${host} fenced from the disks of ${g.guest}`;
-    context.outbox.note({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
+    context.outbox.log({ level: "info", code: "DISK_FENCED", guest: g.guest, host, text });
     return;
   }
   const text = `${g.guest} stays off: ${host} could not be fenced from its disks: ${reason ?? "it failed"}`;
-  context.outbox.note({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
+  context.outbox.log({ level: "alarm", code: "DISK_FENCE_FAILED", guest: g.guest, host, text });
 }
 
 /** Whether a former owner can no longer write: an operator confirmed it dead, or it advertises a newer incarnation. */
-function isOut(context: ControllerContext, former: Unfenced): boolean {
+function isCutOff(context: ControllerContext, former: Unfenced): boolean {
   return (context.here.confirmedOff.get(former.host) ?? 0) >= former.inc || hasRejoined(context, former);
 }
 
@@ -88,12 +88,12 @@ export function formerOwners(context: ControllerContext, g: GuestState): readonl
 export function forgetFormerOwners(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (promise.acquiresDisks !== true) return;
   const isNamed = unfencedOf(ownedClaim(g)?.runId ?? "").length > 0;
-  if (isNamed && promise.diskFence === undefined) remember(context, g, [], now);
+  if (isNamed && promise.diskFence === undefined) setUnfenced(context, g, [], now);
   g.fencedOwners = [];
 }
 
 /** Persists the new list of unfenced hosts, and schedules an immediate refresh that sends it to the voters. */
-function remember(context: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
+function setUnfenced(context: ControllerContext, g: GuestState, hosts: readonly Unfenced[], now: Now): void {
   const claim = ownedClaim(g);
   if (claim === undefined) return;
   const dropped = unfencedOf(claim.runId).filter(({ host }) => hosts.every((kept) => kept.host !== host));

@@ -89,7 +89,7 @@ export function noteHandedOver(context: ControllerContext, guest: GuestId, now: 
  * Whether the drain keeps this host from claiming the guest. A guest that was just handed over and may not stay down is
  * exempt.
  */
-export function isDrainedOf(context: ControllerContext, guest: GuestId, now: Now): boolean {
+export function drainBlocksClaim(context: ControllerContext, guest: GuestId, now: Now): boolean {
   const { here, rules } = context;
   if (!here.draining) return false;
   return !rules.takesBack(now.bootMs < (here.handedOver.get(guest) ?? 0) && drainLimit(context, guest) !== "down");
@@ -109,11 +109,11 @@ export function setCordon(context: ControllerContext, isOn: boolean): void {
  * Whether the cordon keeps this host from claiming the guest. Exempt are a takeover by an operator, a handover that was
  * in progress, and a guest that last ran here, which may have no other host after a reboot or a stop.
  */
-export function isCordonedOff(
+export function cordonBlocksClaim(
   { here, self }: ControllerContext,
-  { guest, known, claimRequested: wished }: GuestState,
+  { guest, known, claimRequested }: GuestState,
 ): boolean {
-  if (here.cordon === undefined || wished || known?.owner === self) return false;
+  if (here.cordon === undefined || claimRequested || known?.owner === self) return false;
   return typeof known?.owner === "string" || !(known?.next === self || here.cordon.has(guest));
 }
 
@@ -141,6 +141,6 @@ function storeCordon({ here, outbox }: ControllerContext, kept: readonly GuestId
 function storeTerms({ here, outbox }: ControllerContext, terms: DrainTerms): void {
   here.drainTerms = terms;
   const { bootId, handedOver } = here;
-  const hasMoments = terms.bootAtMs !== undefined || handedOver.size > 0;
-  outbox.persist({ kind: "draining", value: true, terms, ...(hasMoments && { bootId, handedOver: [...handedOver] }) });
+  const hasDeadlines = terms.bootAtMs !== undefined || handedOver.size > 0;
+  outbox.persist({ kind: "draining", value: true, terms, ...(hasDeadlines && { bootId, handedOver: [...handedOver] }) });
 }

@@ -3,7 +3,7 @@
  * one by one and may be reverted. Once all hosts agree, the guest becomes unmanaged: it has no claim and no dead-man
  * protection, and is adopted if policy promises it again.
  */
-import { hostMarks } from "../placement/host-marks.ts";
+import { hostTags } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
@@ -19,15 +19,15 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
   // A guest that Berth itself paused is resumed first.
   if (g.observed?.state !== "running" && claim.pausedByHand !== true) return false;
   const agreedMs = now.bootMs - Math.max(samePolicySinceMs, g.droppedMs);
-  if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || othersWantOthers(context)) return false;
+  if (!context.rules.mayLeaveRunning(agreedMs) || isRenamed(context, g) || isPolicyDifferentElsewhere(context)) return false;
   const { inc, epoch } = claim;
   setClaim(context, g, claim.by === "gossip" ? free : { is: "released", claim: { inc, epoch } });
   g.lastPromise = undefined;
-  g.earlier = undefined;
+  g.earlierFeedEntry = undefined;
   context.forgetName(g);
   context.claimant.abandon(g.guest);
   const text = `${g.guest} is no longer in any host's policy: it keeps running, unmanaged`;
-  context.outbox.note({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
+  context.outbox.log({ level: "info", code: "LEFT_TO_LIBVIRT", guest: g.guest, text });
   proposeRelease(context, g, now);
   return true;
 }
@@ -36,9 +36,9 @@ export function leaveToLibvirt(context: ControllerContext, g: GuestState, now: N
  * Whether another host promises a different set of guests, and so might start this one. The same policy text can
  * evaluate differently, for example after `abortclasses`.
  */
-function othersWantOthers({ gathering, gossip, here }: ControllerContext): boolean {
-  const adverts = gathering.others.flatMap(({ host }) => gossip.store.hosts.get(host) ?? []);
-  return adverts.some((advert) => (hostMarks(advert).policy ?? here.policy) !== here.policy);
+function isPolicyDifferentElsewhere({ startupBarrier, gossip, here }: ControllerContext): boolean {
+  const adverts = startupBarrier.others.flatMap(({ host }) => gossip.store.hosts.get(host) ?? []);
+  return adverts.some((advert) => (hostTags(advert).policy ?? here.policy) !== here.policy);
 }
 
 /**

@@ -7,21 +7,21 @@ import type { ControllerContext } from "./context.ts";
 /** Raises one alarm for each UUID and set of hosts. */
 export class DuplicateWatch {
   readonly #context: ControllerContext;
-  readonly #told = new Map<string, string>();
+  readonly #reported = new Map<string, string>();
 
   constructor(context: ControllerContext) {
     this.#context = context;
   }
 
   /** Checks a UUID after one of its adverts or observations has changed. */
-  look(uuid: string, guest: GuestId, now: Now): void {
+  check(uuid: string, guest: GuestId, now: Now): void {
     const hosts = hostsRunning(this.#context, uuid, now).join(", ");
     if (!hosts.includes(", ")) {
-      this.#told.delete(uuid);
+      this.#reported.delete(uuid);
       return;
     }
-    if (this.#told.get(uuid) === hosts) return;
-    this.#told.set(uuid, hosts);
-    this.#context.outbox.note({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
+    if (this.#reported.get(uuid) === hosts) return;
+    this.#reported.set(uuid, hosts);
+    this.#context.outbox.log({ level: "alarm", code: "DUPLICATE_GUEST", guest, text: `${uuid} runs on ${hosts}` });
   }
 }

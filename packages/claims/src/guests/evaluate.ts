@@ -11,7 +11,7 @@ import { beginAdoption } from "./adoption.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
-import { isAnothers } from "./copies.ts";
+import { isStrayCopy } from "./copies.ts";
 import { evaluateGossipMode } from "./gossip-mode.ts";
 import { evaluateSurrendered } from "./lost-store.ts";
 import { evaluateOwned } from "./owned.ts";
@@ -34,16 +34,16 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
   const isStray =
     g.promise === undefined &&
     isActive(g) &&
-    (g.claim.is === "lost" || context.rules.stopsStray(isAnothers(context, g, now)));
+    (g.claim.is === "lost" || context.rules.stopsStray(isStrayCopy(context, g, now)));
   if (effectivePromise(g) === undefined && context.here.policySeen && context.here.observedOnce)
-    g.lastPromise = leftOver(g, isStray);
+    g.lastPromise = substitutePromise(g, isStray);
   const promise = effectivePromise(g);
   if (promise === undefined) {
     setPhase(g, "idle", "not promised");
     proposeRelease(context, g, now);
     return;
   }
-  meetNew(context, g, now);
+  adoptIfNew(context, g, now);
   // Whether a copy from gossip mode is to be adopted depends on the first observation.
   if (!context.here.observedOnce && promise.mode === "quorum" && ownedClaim(g)?.by === "gossip") return;
   changeMode(context, g, promise, now);
@@ -71,10 +71,10 @@ function evaluateClaim(context: ControllerContext, g: GuestState, now: Now): voi
  * Adopts a guest that is promised for the first time and already running. Checked once, when both policy and
  * observation are known.
  */
-function meetNew(context: ControllerContext, g: GuestState, now: Now): void {
+function adoptIfNew(context: ControllerContext, g: GuestState, now: Now): void {
   if (!g.isNew || !context.here.observedOnce) return;
   g.isNew = false;
-  const ours = g.claim.is === "owned" || g.claim.is === "released" || g.earlier !== undefined;
+  const ours = g.claim.is === "owned" || g.claim.is === "released" || g.earlierFeedEntry !== undefined;
   if (!ours && g.observed?.state === "running") beginAdoption(context, g, false, now);
 }
 
@@ -107,14 +107,14 @@ function changeMode(context: ControllerContext, g: GuestState, promise: Promised
  * off, it is released, because other hosts may promise it. A stray copy of another host's guest also gets one, so that
  * it is stopped like a promised guest.
  */
-function leftOver(g: GuestState, isStray: boolean): PromisedGuest | undefined {
+function substitutePromise(g: GuestState, isStray: boolean): PromisedGuest | undefined {
   const owned = ownedClaim(g);
   if (owned === undefined && !isStray) return undefined;
   return {
     guest: g.guest,
-    uuid: g.observed?.uuid ?? g.earlier?.uuid ?? "",
+    uuid: g.observed?.uuid ?? g.earlierFeedEntry?.uuid ?? "",
     mode: owned?.by ?? "quorum",
-    onIsolated: g.earlier?.onIsolated ?? { kind: "pause" },
+    onIsolated: g.earlierFeedEntry?.onIsolated ?? { kind: "pause" },
     wanted: "running",
     keep: "longest_running",
     placementKey: "",

@@ -1,7 +1,7 @@
 /** Handles a failure inside a guest whose process keeps running. It counts as a crash. */
 import type { HostEvent } from "../events.ts";
 import type { Now } from "../time.ts";
-import { force, isFree } from "./actions.ts";
+import { force, canBeginAction } from "./actions.ts";
 import { type ControllerContext, deadManAlive } from "./context.ts";
 import { noteReset } from "./runs.ts";
 import { type GuestState, isUnknown } from "./state.ts";
@@ -26,6 +26,6 @@ export function onGuestFault(
 function mayRestart(context: ControllerContext, g: GuestState, now: Now): boolean {
   const { here, holder } = context;
   const isRunning = g.promise?.wanted === "running" && g.phase === "running" && g.observed?.state === "running";
-  const isUndisturbed = isFree(context, g, now) && !isUnknown(g) && g.storeLoss === undefined;
+  const isUndisturbed = canBeginAction(context, g, now) && !isUnknown(g) && g.storeLoss === undefined;
   return isRunning && isUndisturbed && here.hypervisorUp && deadManAlive(here, now) && holder.isSteady(now);
 }

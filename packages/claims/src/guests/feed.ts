@@ -40,7 +40,7 @@ export function buildFeed(
 
 function deadManTimes({ rules, holder, membership, here }: ControllerContext): DeadManTimes {
   const ms = (name: keyof DeadManTimes) =>
-    rules.deadManMs(here.deadManTimes[name], membership.config.profile[name], holder.wasGrantedByPresent);
+    rules.deadManMs(here.deadManTimes[name], membership.config.profile[name], holder.wasGrantedByCurrent);
   here.deadManTimes = { killMs: ms("killMs"), stopMs: ms("stopMs"), pollMs: ms("pollMs") };
   return here.deadManTimes;
 }
@@ -55,7 +55,7 @@ function isProtected({ rules }: ControllerContext, g: GuestState): boolean {
   if (promise?.onIsolated.kind === "run") return false;
   if (g.claim.is === "owned" || g.arrival !== undefined) return true;
   if (!isActive(g) || (g.claim.is === "adopting" && !rules.protectsAdopted(g.claim.ours))) return false;
-  return promise?.mode === "quorum" || (promise === undefined && g.earlier !== undefined);
+  return promise?.mode === "quorum" || (promise === undefined && g.earlierFeedEntry !== undefined);
 }
 
 /** Whether the guest may resume with its memory under this incarnation's next lease. */
@@ -76,7 +76,7 @@ function feedGuest(context: ControllerContext, g: GuestState): FeedGuest {
     uuid: g.observed?.uuid ?? promise?.uuid ?? "",
     ...(process === undefined ? {} : { process }),
     resumeInFlight: g.resumeInFlight,
-    onIsolated: promise?.onIsolated ?? g.earlier?.onIsolated ?? { kind: "pause" },
+    onIsolated: promise?.onIsolated ?? g.earlierFeedEntry?.onIsolated ?? { kind: "pause" },
     ...(staysPaused && { staysPaused }),
     ...(isOwned(context, g) && { owned: true }),
     ...(isSurrendering(g) && { surrender: true }),

@@ -27,9 +27,9 @@ export function isForgettable(context: ControllerContext, g: GuestState, now: No
 /** Whether the guest has no local process, claim or pending work. */
 function isQuiet({ here, claimant }: ControllerContext, g: GuestState): boolean {
   if (!here.policySeen || !here.observedOnce || isActive(g)) return false;
-  const kept = [g.act, g.forced, g.release, g.earlier, g.arrival];
+  const kept = [g.action, g.forced, g.release, g.earlierFeedEntry, g.arrival];
   if (g.claim.is !== "free" || kept.some((each) => each !== undefined)) return false;
-  return !g.resumeInFlight && !g.awaitsObservation && !g.claimRequested && !claimant.isTrying(g.guest);
+  return !g.resumeInFlight && !g.awaitsObservation && !g.claimRequested && !claimant.isProposing(g.guest);
 }
 
 /**

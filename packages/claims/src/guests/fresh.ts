@@ -3,7 +3,7 @@
  * hosts that should get a share: members that have not come up (`placement/startup-barrier.ts`), and hosts that receive
  * the policy later than this one.
  */
-import { hostMarks } from "../placement/host-marks.ts";
+import { hostTags } from "../placement/host-marks.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
@@ -18,14 +18,14 @@ const policyMaxMs = 30_000;
 
 /** Whether the plan still waits for a host that may match this placement key. */
 export function awaitsOthers(context: ControllerContext, placementKey: string, now: Now): boolean {
-  const { gathering, here, rules } = context;
+  const { startupBarrier, here, rules } = context;
   const waitMs = Math.min(policyMaxMs, policyMs + policyEachMs * here.newlyWanted);
-  const isSpreading = rules.awaitsPolicy(now.bootMs < here.policyHeardMs + waitMs);
-  const named = gathering.namedBy(placementKey);
-  return gathering.others.some(({ host }) => {
+  const isSpreading = rules.awaitsPolicy(now.bootMs < here.policyReceivedMs + waitMs);
+  const named = startupBarrier.namedBy(placementKey);
+  return startupBarrier.others.some(({ host }) => {
     if (named?.has(host) === false) return false;
     return (
-      (gathering.awaits(host, now) && mayMatch(context, host, placementKey)) ||
+      (startupBarrier.awaits(host, now) && mayMatch(context, host, placementKey)) ||
       (isSpreading && lags(context, host, now))
     );
   });
@@ -35,22 +35,22 @@ export function awaitsOthers(context: ControllerContext, placementKey: string, n
  * Whether a live host has a different policy, or is late with a renewal, as happens while it evaluates a large policy.
  */
 function lags({ gossip, holder, membership, here }: ControllerContext, host: HostId, now: Now): boolean {
-  const said = gossip.store.hosts.get(host);
-  if (said === undefined || said.draining) return false;
-  const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, said.inc);
-  return goneMs > now.bootMs && (Number.isFinite(goneMs) || (hostMarks(said).policy ?? here.policy) !== here.policy);
+  const hostAdvert = gossip.store.hosts.get(host);
+  if (hostAdvert === undefined || hostAdvert.draining) return false;
+  const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, hostAdvert.inc);
+  return goneMs > now.bootMs && (Number.isFinite(goneMs) || (hostTags(hostAdvert).policy ?? here.policy) !== here.policy);
 }
 
 /**
  * Whether another member may match the placement key. Its advert decides, once there is one. Until then, if other hosts
  * advertise their keys and none matches, the key is assumed to be specific to this host.
  */
-function mayMatch({ gathering, gossip, self }: ControllerContext, host: HostId, placementKey: string): boolean {
-  const said = gossip.store.hosts.get(host);
-  if (said !== undefined) return said.hypervisor && !said.draining && said.matches.includes(placementKey);
-  if (gathering.namedBy(placementKey) !== undefined) return true;
-  const heard = [...gossip.store.hosts].flatMap(([other, advert]) =>
-    other === self ? [] : [hostMarks(advert).matches],
+function mayMatch({ startupBarrier, gossip, self }: ControllerContext, host: HostId, placementKey: string): boolean {
+  const hostAdvert = gossip.store.hosts.get(host);
+  if (hostAdvert !== undefined) return hostAdvert.hypervisor && !hostAdvert.draining && hostAdvert.matches.includes(placementKey);
+  if (startupBarrier.namedBy(placementKey) !== undefined) return true;
+  const advertisedKeys = [...gossip.store.hosts].flatMap(([other, advert]) =>
+    other === self ? [] : [hostTags(advert).matches],
   );
-  return heard.some((matches) => matches.has(placementKey)) || heard.every(({ size }) => size === 0);
+  return advertisedKeys.some((matches) => matches.has(placementKey)) || advertisedKeys.every(({ size }) => size === 0);
 }

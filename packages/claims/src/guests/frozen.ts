@@ -24,10 +24,10 @@ export function noteFrozen(context: ControllerContext, guests: readonly GuestId[
     g.forced = undefined;
     if (g.storeLoss?.next !== undefined || context.here.surrendered.has(guest)) continue;
     const text = `${guest} is frozen: it could not be paused in time when the lease expired`;
-    context.outbox.note({ level: "warning", code: "GUEST_FROZEN", guest, text });
+    context.outbox.log({ level: "warning", code: "GUEST_FROZEN", guest, text });
   }
 }
 
-export function sayFrozen(g: GuestState, leased: boolean): void {
+export function setFrozenPhase(g: GuestState, leased: boolean): void {
   setPhase(g, "isolated", leased ? "frozen: it continues when its storage responds" : "frozen: this host has no lease");
 }

@@ -5,7 +5,7 @@
  * first are stopped.
  */
 
-import { heldAway } from "../hold/held-guests.ts";
+import { holdReason } from "../hold/held-guests.ts";
 import type { GuestAdvert } from "../messages.ts";
 import type { OwnedClaim } from "../records.ts";
 import type { Now } from "../time.ts";
@@ -16,7 +16,7 @@ import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, deadManAlive, memoryLeftKib } from "./context.ts";
 import { freshMs, isFresh } from "./copies.ts";
-import { isCordonedOff, isDrainedOf } from "./drain-terms.ts";
+import { cordonBlocksClaim, drainBlocksClaim } from "./drain-terms.ts";
 import { evaluateOwned, isEntitled } from "./owned.ts";
 import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
@@ -27,7 +27,7 @@ import { type Copy, survivor } from "./survivor-order.ts";
 /** How long a claim is advertised before the guest starts, so that a competing claim can arrive. */
 const bidMs = 500;
 /** Interval at which to check for a higher-ranked copy. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** Time from the first contact with a returning host until its adverts have been exchanged. */
 const updateMs = 1_500;
 
@@ -44,13 +44,13 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
   }
   const mayRun = g.observed?.state === "running" || !context.here.observedOnce;
   const rivals = mayRun ? others.filter(({ host }) => isAlive(context, g, host)) : others;
-  const stays = survivor(g.guest, promise.keep, [...rivals, ownCopy(context, g, promise)]);
-  if (stays !== undefined && stays.host !== context.self) {
-    if (!awaitsUpdate(context, g, stays.host, now)) yieldTo(context, g, stays.host, now);
+  const winner = survivor(g.guest, promise.keep, [...rivals, ownCopy(context, g, promise)]);
+  if (winner !== undefined && winner.host !== context.self) {
+    if (!awaitsUpdate(context, g, winner.host, now)) yieldTo(context, g, winner.host, now);
     return;
   }
   g.outrankedSinceMs = undefined;
-  if (isPassedBy(context, g)) {
+  if (isSuperseded(context, g)) {
     yieldTo(context, g, g.known?.owner ?? "", now);
     return;
   }
@@ -59,7 +59,7 @@ export function evaluateGossipMode(context: ControllerContext, g: GuestState, pr
     return;
   }
   if (g.claim.is !== "owned" || (others.length === 0 && hasOutlastedRival(g))) claim(context, g, now);
-  context.wakeGuest(g, now.bootMs + lookMs);
+  context.wakeGuest(g, now.bootMs + pollMs);
   if (!isActive(g) && now.bootMs < g.nextTryMs) {
     setPhase(g, "claiming", "claimed by gossip; waiting for competing claims");
     context.wakeGuest(g, g.nextTryMs);
@@ -77,14 +77,14 @@ function evaluateAbsence(
 ): void {
   const { here } = context;
   const best = survivor(g.guest, promise.keep, others);
-  const away = best === undefined ? (heldAway(context, g) ?? ownObstacle(context, g)) : `runs on ${best.host}`;
-  context.wakeGuest(g, now.bootMs + lookMs);
+  const away = best === undefined ? (holdReason(context, g) ?? ownObstacle(context, g)) : `runs on ${best.host}`;
+  context.wakeGuest(g, now.bootMs + pollMs);
   if (
     away !== undefined ||
     promise.wanted === "down" ||
     !promise.eligible ||
-    isDrainedOf(context, g.guest, now) ||
-    isCordonedOff(context, g) ||
+    drainBlocksClaim(context, g.guest, now) ||
+    cordonBlocksClaim(context, g) ||
     !here.hypervisor
   ) {
     g.knownSinceMs = now.bootMs;
@@ -98,14 +98,14 @@ function evaluateAbsence(
     return;
   }
   const next = g.known?.owner === null ? g.known.next : undefined;
-  const listenedMs = context.gathering.allHeardMs(context.rules.listensAtStartMs(freshMs(context))) + lookMs;
-  const dueMs = Math.max(g.knownSinceMs, listenedMs) + (next === undefined ? 0 : 5_000);
-  const isHeir = next === context.self && memoryLeftKib(here) >= promise.memoryKib;
-  if (!isHeir && dueMs > now.bootMs) {
+  const advertsCompleteMs = context.startupBarrier.allSeenMs(context.rules.listensAtStartMs(freshMs(context))) + pollMs;
+  const dueMs = Math.max(g.knownSinceMs, advertsCompleteMs) + (next === undefined ? 0 : 5_000);
+  const isDestination = next === context.self && memoryLeftKib(here) >= promise.memoryKib;
+  if (!isDestination && dueMs > now.bootMs) {
     context.wakeGuest(g, dueMs);
     return;
   }
-  if (!isHeir && !g.claimRequested && !isOwnTurn(context, g, promise, noteVacant(g, dueMs), now)) return;
+  if (!isDestination && !g.claimRequested && !isOwnTurn(context, g, promise, noteVacant(g, dueMs), now)) return;
   claim(context, g, now);
   g.nextTryMs = now.bootMs + bidMs;
   setPhase(g, "claiming", "no reachable host runs it; claimed by gossip");
@@ -120,7 +120,7 @@ function evaluateAbsence(
 function mayBePausedElsewhere(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
   const owner = g.known?.owner;
   if (typeof owner !== "string" || owner === context.self || promise.onIsolated.kind === "run") return false;
-  return !isEntitled(context, promise, now) || now.bootMs < context.gathering.lastLeaseMs + updateMs;
+  return !isEntitled(context, promise, now) || now.bootMs < context.startupBarrier.lastLeaseMs + updateMs;
 }
 
 /**
@@ -140,7 +140,7 @@ function awaitsUpdate(context: ControllerContext, g: GuestState, host: HostId, n
  * Whether another host has run the guest since this copy was paused. Its memory is then stale and must not be resumed
  * on newer disks.
  */
-function isPassedBy(context: ControllerContext, g: GuestState): boolean {
+function isSuperseded(context: ControllerContext, g: GuestState): boolean {
   const owned = ownedClaim(g);
   if (owned === undefined || g.observed?.state !== "paused" || !g.hasRun || g.known === undefined) return false;
   return g.known.epoch > owned.epoch && g.known.owner !== context.self;
@@ -189,11 +189,11 @@ function yieldTo(context: ControllerContext, g: GuestState, host: string, now: N
     force(context, g, "destroy", `the copy on ${host} stays`, now);
     return;
   }
-  if (g.act !== undefined) return;
+  if (g.action !== undefined) return;
   const owned = ownedClaim(g);
   const { inc, epoch, registered } = owned ?? {};
-  const isTold = inc === undefined || epoch === undefined || registered === undefined;
-  setClaim(context, g, isTold ? free : { is: "released", claim: { inc, epoch, registered } });
+  const needsNoRelease = inc === undefined || epoch === undefined || registered === undefined;
+  setClaim(context, g, needsNoRelease ? free : { is: "released", claim: { inc, epoch, registered } });
   g.known = undefined;
   g.knownSinceMs = now.bootMs;
 }
@@ -206,7 +206,7 @@ function otherCopies(context: ControllerContext, g: GuestState, now: Now): reado
   const copies: Copy[] = [];
   for (const [host, advert] of context.gossip.store.guest(g.guest)) {
     if (host === context.self || (advert.owner !== host && advert.state !== "running")) continue;
-    if (!isFresh(context, host, now) || isOverThere(context, host, advert)) continue;
+    if (!isFresh(context, host, now) || isOutdatedClaim(context, host, advert)) continue;
     const startedAtMs = advert.state === "running" ? advert.startedAtMs : Number.POSITIVE_INFINITY;
     copies.push({ host, holdsClaim: false, classMatch: advert.classMatch, startedAtMs, epoch: advert.epoch });
   }
@@ -218,16 +218,16 @@ function otherCopies(context: ControllerContext, g: GuestState, now: Now): reado
  * relays it, so a second contact is required. That contact must also be newer than this host's claim, which may have
  * been a failover from that host.
  */
-function isAlive({ gossip, gathering, self }: ControllerContext, g: GuestState, host: HostId): boolean {
+function isAlive({ gossip, startupBarrier, self }: ControllerContext, g: GuestState, host: HostId): boolean {
   const claimedMs = g.known?.owner === self ? g.knownSinceMs : 0;
-  return (gossip.heardMs(host) ?? 0) > Math.max(gathering.firstHeardMs(host), claimedMs);
+  return (gossip.lastSeenMs(host) ?? 0) > Math.max(startupBarrier.firstSeenMs(host), claimedMs);
 }
 
 /**
  * Whether the advert is a claim of an earlier incarnation without a running copy. Its host has reincarnated and no
  * longer owns the guest.
  */
-function isOverThere({ gossip, rules }: ControllerContext, host: HostId, advert: GuestAdvert): boolean {
+function isOutdatedClaim({ gossip, rules }: ControllerContext, host: HostId, advert: GuestAdvert): boolean {
   return advert.state !== "running" && rules.isOutlived(advert, gossip.store.hosts.get(host)?.inc ?? 0);
 }
 

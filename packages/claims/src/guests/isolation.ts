@@ -6,7 +6,7 @@ import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
 import { force } from "./actions.ts";
 import type { ControllerContext } from "./context.ts";
-import { isFrozen, sayFrozen } from "./frozen.ts";
+import { isFrozen, setFrozenPhase } from "./frozen.ts";
 import { type GuestState, isActive, setPhase } from "./state.ts";
 
 /** Applies `on_isolated` to an owned guest while this host has no lease. */
@@ -24,7 +24,7 @@ export function isolate(context: ControllerContext, g: GuestState, promise: Prom
   }
   if (downAtMs !== undefined) context.wakeGuest(g, downAtMs);
   if (g.observed?.state === "running") force(context, g, "suspend", "this host has no lease", now);
-  if (isFrozen(context, g)) sayFrozen(g, false);
+  if (isFrozen(context, g)) setFrozenPhase(g, false);
   else setPhase(g, "isolated", "paused: this host has no lease");
 }
 

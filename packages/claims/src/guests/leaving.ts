@@ -13,7 +13,7 @@ import type { ControllerContext } from "./context.ts";
 import { canTake, destinationOf } from "./destinations.ts";
 import { drainLimit } from "./drain-terms.ts";
 import { obstacleOn } from "./readiness.ts";
-import { crashWord } from "./runs.ts";
+import { crashNote } from "./runs.ts";
 import { type GuestState, isActive, whyDown } from "./state.ts";
 import { type Leaving, stop } from "./stopping.ts";
 
@@ -22,7 +22,7 @@ const startFailuresMax = 3;
 /** How long a host avoids a guest that it could not start. */
 const avoidMs = 60_000;
 /** Interval at which a guest that must leave checks for a ready destination. */
-const strandedLookMs = 1_000;
+const strandedPollMs = 1_000;
 
 /** Takes the next step for a guest that must leave. Returns false if the guest stays, at least for now. */
 export function leave(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): boolean {
@@ -37,15 +37,15 @@ export function leave(context: ControllerContext, g: GuestState, promise: Promis
     return false;
   }
   const isDrained = context.here.draining && leaving.live === true;
-  if (leaving.next === undefined && leaving.live === true && awaitsHeir(context, g, now)) {
+  if (leaving.next === undefined && leaving.live === true && awaitsDestination(context, g, now)) {
     if (isDrained) g.drainWaits = "the other hosts that may run it are held or unreachable";
     return false;
   }
   if (leaving.next !== undefined && goesLive(g, leaving)) return depart(context, g, leaving.next, leaving.why, now);
-  const wish = leaving.live === true ? g.departure?.wish : undefined;
-  if (wish !== undefined && (leaving.next === undefined || (!wish.boots && isActive(g)))) {
+  const request = leaving.live === true ? g.departure?.request : undefined;
+  if (request !== undefined && (leaving.next === undefined || (!request.boots && isActive(g)))) {
     refuseMove(context, g, leaving.next === undefined ? "no other host can take it" : "it cannot migrate live");
-    if (isDrained) context.wakeGuest(g, now.bootMs + strandedLookMs);
+    if (isDrained) context.wakeGuest(g, now.bootMs + strandedPollMs);
     return false;
   }
   if (isDrained) return stopForDrain(context, g, leaving, now);
@@ -54,24 +54,24 @@ export function leave(context: ControllerContext, g: GuestState, promise: Promis
     stop(context, g, leaving, now);
     return true;
   }
-  if (wish !== undefined) refuseMove(context, g, stranded);
-  context.wakeGuest(g, now.bootMs + strandedLookMs);
+  if (request !== undefined) refuseMove(context, g, stranded);
+  context.wakeGuest(g, now.bootMs + strandedPollMs);
   return false;
 }
 
 /** Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if it is off. */
 function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): boolean {
-  const next = stillFit(context, g, leaving.next, now);
-  const wish = g.departure?.wish;
+  const next = validDestination(context, g, leaving.next, now);
+  const request = g.departure?.request;
   const limit = drainLimit(context, g.guest);
   const stranded = whyStranded(context, g, next);
   let why: string | undefined;
   if (limit === "down") why = undefined;
   else if (stranded !== undefined || next === undefined) why = stranded ?? "no other host can take it";
-  else if (limit === "live" && wish?.boots !== true && isActive(g) && g.stoppingSinceMs === undefined)
+  else if (limit === "live" && request?.boots !== true && isActive(g) && g.stoppingSinceMs === undefined)
     why = "it cannot migrate live, and the drain may not restart it";
   // A dead host's relayed adverts look fresh until the voters have replied.
-  else if (now.bootMs < context.here.startedMs + settleMs && g.stoppingSinceMs === undefined && wish === undefined)
+  else if (now.bootMs < context.here.startedMs + settleMs && g.stoppingSinceMs === undefined && request === undefined)
     why = "the agent has just started and is waiting for the status of the other hosts";
   else if (awaitsResume(g)) why = "resuming it first so that it can shut down";
   if (why === undefined) {
@@ -79,16 +79,16 @@ function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leavin
     return true;
   }
   g.drainWaits = why;
-  context.wakeGuest(g, now.bootMs + strandedLookMs);
+  context.wakeGuest(g, now.bootMs + strandedPollMs);
   // One missed renewal by the destination is no reason to restart the guest here.
-  if (g.stoppingSinceMs !== undefined && next === undefined && isHeirAway(context, g, now, false)) return true;
+  if (g.stoppingSinceMs !== undefined && next === undefined && isDestinationUnavailable(context, g, now, false)) return true;
   g.stoppingSinceMs = undefined;
-  if (wish !== undefined && !awaitsResume(g)) refuseMove(context, g, why);
+  if (request !== undefined && !awaitsResume(g)) refuseMove(context, g, why);
   return false;
 }
 
 /** Returns `host`, or a new destination if `host` can no longer take the guest. */
-function stillFit(context: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
+function validDestination(context: ControllerContext, g: GuestState, host: HostId | undefined, now: Now): HostId | undefined {
   return host !== undefined && canTake(context, g, host) ? host : destinationOf(context, g, now);
 }
 
@@ -103,7 +103,7 @@ function awaitsResume(g: GuestState): boolean {
 export function strandedGuests(context: ControllerContext, now: Now): GuestId[] {
   const isStranded = (g: GuestState) =>
     nextHost(context, g, now) === undefined &&
-    !isHeirAway(context, g, now, true) &&
+    !isDestinationUnavailable(context, g, now, true) &&
     whyStranded(context, g, undefined) === undefined;
   return [...context.all.values()]
     .filter((g) => g.claim.is === "owned" && g.promise?.wanted !== "down" && isStranded(g))
@@ -126,13 +126,13 @@ function whyStranded(context: ControllerContext, g: GuestState, next: HostId | u
 /** An operator's release that would leave the guest off is dropped, unless the operator has accepted that. */
 function reviewRelease(context: ControllerContext, g: GuestState, now: Now): void {
   if (g.release?.byDrain === true) {
-    const to = stillFit(context, g, g.release.to, now);
+    const to = validDestination(context, g, g.release.to, now);
     g.release = to === undefined ? undefined : { ...g.release, to };
     if (to === undefined) {
       // That destination was planned for a restart, and the drain may still migrate the guest.
       g.plannedDestination = undefined;
       const text = `${g.guest} stays here: no other host can start it`;
-      context.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
+      context.outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
     }
   }
   const { release } = g;
@@ -145,25 +145,25 @@ function reviewRelease(context: ControllerContext, g: GuestState, now: Now): voi
   }
   g.release = undefined;
   const text = `${g.guest} stays here: ${stranded}`;
-  context.outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
+  context.outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text });
 }
 
 function nextHost(context: ControllerContext, g: GuestState, now: Now): HostId | undefined {
-  return g.act?.kind === "move" ? g.act.to : destinationOf(context, g, now);
+  return g.action?.kind === "move" ? g.action.to : destinationOf(context, g, now);
 }
 
 /**
  * Whether to wait for a destination. A drain stops no guest just because the other hosts are held or have missed a
  * renewal.
  */
-function awaitsHeir(context: ControllerContext, g: GuestState, now: Now): boolean {
-  if (g.departure?.wish !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
+function awaitsDestination(context: ControllerContext, g: GuestState, now: Now): boolean {
+  if (g.departure?.request !== undefined || g.stoppingSinceMs !== undefined || !isActive(g)) return false;
   context.wakeGuest(g, now.bootMs + 500);
-  return isHeirAway(context, g, now, true);
+  return isDestinationUnavailable(context, g, now, true);
 }
 
 /** Whether a host that may run the guest is late but cannot be fenced yet, or with `orHeld`, is on hold. */
-function isHeirAway(context: ControllerContext, g: GuestState, now: Now, orHeld: boolean): boolean {
+function isDestinationUnavailable(context: ControllerContext, g: GuestState, now: Now, orHeld: boolean): boolean {
   const { self, gossip, holds, holder, membership } = context;
   return [...gossip.store.hosts].some(([host, { inc, matches }]) => {
     const goneMs = holder.late.fenceableFromMs(membership.voterIds, host, inc);
@@ -179,20 +179,20 @@ function reasonToLeave(
   promise: PromisedGuest,
   now: Now,
 ): Leaving | undefined {
-  const heir = () => nextHost(context, g, now);
+  const destination = () => nextHost(context, g, now);
   if (context.here.switchingOff) return { why: "this host is shutting down", next: undefined };
   if (isHeld(context, g)) return undefined;
   if (promise.wanted === "down") return { why: whyDown(promise), next: undefined };
-  if (g.release !== undefined) return { why: "its release was requested", ...g.release, next: g.release.to ?? heir() };
+  if (g.release !== undefined) return { why: "its release was requested", ...g.release, next: g.release.to ?? destination() };
   if (g.promise === undefined)
     return isActive(g) ? undefined : { why: "policy no longer promises it and it is off", next: undefined };
   if (promise.guarded === true && !isActive(g))
     return { why: "policy no longer promises it here and it is off", next: undefined };
   if (context.holds.holdsHost(context.self)) return undefined;
-  const wish = g.departure?.wish;
-  if (wish !== undefined) return { why: "its move was requested", next: wish.to ?? heir(), live: true };
-  if (context.here.draining) return { why: "this host is being drained", next: heir(), live: true };
-  return betterElsewhere(context, g, promise, heir, now);
+  const request = g.departure?.request;
+  if (request !== undefined) return { why: "its move was requested", next: request.to ?? destination(), live: true };
+  if (context.here.draining) return { why: "this host is being drained", next: destination(), live: true };
+  return betterElsewhere(context, g, promise, destination, now);
 }
 
 /**
@@ -203,22 +203,22 @@ function betterElsewhere(
   { rules }: ControllerContext,
   g: GuestState,
   promise: PromisedGuest,
-  heir: () => Leaving["next"],
+  destination: () => Leaving["next"],
   now: Now,
 ): Leaving | undefined {
-  const { short, hasTriedElsewhere, isByHand } = g.runs;
-  const crashes = !isByHand && rules.triesAnotherHost(short, hasTriedElsewhere);
+  const { short, hasTriedElsewhere, endedManually: isManual } = g.runs;
+  const crashes = !isManual && rules.triesAnotherHost(short, hasTriedElsewhere);
   const failed = (crashes || g.startFailures >= startFailuresMax) && !isActive(g);
   // Finding a destination requires a plan, so skip it for a guest that has no reason to leave.
   if (!failed && (promise.eligible || promise.guarded === true)) return undefined;
-  const next = heir();
+  const next = destination();
   if (next === undefined) return undefined;
   if (!failed) return { why: "its class is no longer defined here", next, live: true };
   // Avoid the guest for a while, and record the release so that later evaluations complete the handover.
   g.avoidUntilMs = now.bootMs + avoidMs;
   g.startFailures = 0;
   g.runs.hasTriedElsewhere ||= crashes;
-  const reason = crashes ? { why: "it keeps crashing here", word: crashWord } : { why: "it cannot be started here" };
+  const reason = crashes ? { why: "it keeps crashing here", word: crashNote } : { why: "it cannot be started here" };
   g.release = { to: next, ...reason };
   return { ...reason, next };
 }

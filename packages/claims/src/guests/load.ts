@@ -10,40 +10,40 @@ import { type Counted, effectivePromise, type GuestState, isActive } from "./sta
 const names = ["load", "memoryPendingKib", "memoryPromisedKib", "claiming", "starting"] as const;
 
 /** Keeps {@link LocalState.load} and the related counters up to date. */
-export class LoadCount {
-  readonly #claimant: Pick<Claimant, "isTrying">;
+export class LoadCounter {
+  readonly #claimant: Pick<Claimant, "isProposing">;
   readonly #here: LocalState;
   /**
    * The values last advertised. A claim counts as load before it is won, so changes are detected against these values.
    */
-  #told = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0 };
+  #advertised = { load: 0, memoryPendingKib: 0, memoryPromisedKib: 0 };
 
-  constructor(components: { readonly claimant: Pick<Claimant, "isTrying">; readonly here: LocalState }) {
-    this.#claimant = components.claimant;
-    this.#here = components.here;
+  constructor(deps: { readonly claimant: Pick<Claimant, "isProposing">; readonly here: LocalState }) {
+    this.#claimant = deps.claimant;
+    this.#here = deps.here;
   }
 
   /** Updates the counters for one guest. */
   count(g: GuestState): void {
-    const claiming = g.phase === "claiming" && this.#claimant.isTrying(g.guest);
+    const claiming = g.phase === "claiming" && this.#claimant.isProposing(g.guest);
     const load = g.claim.is === "owned" || g.claim.is === "adopting" || claiming || g.arrival !== undefined ? 1 : 0;
     const waits = load === 1 && !isActive(g);
     const memoryPromisedKib = load === 1 ? (effectivePromise(g)?.memoryKib ?? 0) : 0;
     const memoryPendingKib = waits ? memoryPromisedKib : 0;
-    const starting = Number(g.act?.kind === "start-paused");
-    const now: Counted = { load, memoryPendingKib, memoryPromisedKib, claiming: Number(claiming), starting };
-    const changed = names.filter((name) => now[name] !== g.counted[name]);
-    for (const name of changed) this.#here[name] += now[name] - g.counted[name];
-    if (changed.length > 0) g.counted = now;
+    const starting = Number(g.action?.kind === "start-paused");
+    const current: Counted = { load, memoryPendingKib, memoryPromisedKib, claiming: Number(claiming), starting };
+    const changed = names.filter((name) => current[name] !== g.counted[name]);
+    for (const name of changed) this.#here[name] += current[name] - g.counted[name];
+    if (changed.length > 0) g.counted = current;
   }
 
   /** Whether the load must be advertised again; true once after each change. */
-  takeNews(): boolean {
+  takeChanged(): boolean {
     const { load, memoryPendingKib, memoryPromisedKib } = this.#here;
-    const now = { load, memoryPendingKib, memoryPromisedKib };
-    const told = this.#told;
-    if (names.every((name) => name === "claiming" || name === "starting" || now[name] === told[name])) return false;
-    this.#told = now;
+    const current = { load, memoryPendingKib, memoryPromisedKib };
+    const advertised = this.#advertised;
+    if (names.every((name) => name === "claiming" || name === "starting" || current[name] === advertised[name])) return false;
+    this.#advertised = current;
     return true;
   }
 }

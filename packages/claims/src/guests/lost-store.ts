@@ -13,11 +13,11 @@ import type { GuestId, HostId } from "../types.ts";
 import { ownedClaim } from "./claim.ts";
 import type { ControllerContext } from "./context.ts";
 import { buildPlacementSnapshot } from "./placement-input.ts";
-import { whereItGoes } from "./planning.ts";
+import { expectedLocation } from "./planning.ts";
 import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
 import { proposeRelease, releaseClaim } from "./stopping.ts";
 import type { Span, StoreLoss } from "./store-loss.ts";
-import { lostStoreWord } from "./store-word.ts";
+import { lostStoreNote } from "./store-word.ts";
 
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;
@@ -52,9 +52,9 @@ function setLoss(context: ControllerContext, g: GuestState, loss: StoreLoss | un
   const { guest } = g;
   if (before === undefined && loss !== undefined) {
     const text = `${guest} has lost its storage: ${loss.problem}`;
-    context.outbox.note({ level: "alarm", code: "STORE_LOST", guest, text });
+    context.outbox.log({ level: "alarm", code: "STORE_LOST", guest, text });
   } else if (loss === undefined && g.claim.is === "owned" && isActive(g))
-    context.outbox.note({ level: "info", code: "STORE_BACK", guest, text: `${guest} has its storage again` });
+    context.outbox.log({ level: "info", code: "STORE_BACK", guest, text: `${guest} has its storage again` });
 }
 
 function assess(context: ControllerContext, now: Now): ReadonlyMap<GuestId, StoreLoss> {
@@ -133,7 +133,7 @@ function whyItStays(context: ControllerContext, g: GuestState): string | undefin
   if (promise?.onIsolated.kind === "hold") return "on_isolated=hold keeps its memory";
   const isKeptPaused = ownedClaim(g)?.pausedByHand === true || (observed?.cause ?? "io-error") !== "io-error";
   if (promise?.wanted !== "running" || isKeptPaused) return "it is not meant to be running";
-  if (g.act?.kind === "move" || g.stoppingSinceMs !== undefined) return "it is already being migrated or stopped";
+  if (g.action?.kind === "move" || g.stoppingSinceMs !== undefined) return "it is already being migrated or stopped";
   return undefined;
 }
 
@@ -162,18 +162,18 @@ function chooseHosts(
   now: Now,
 ): (readonly [GuestId, HostId | undefined])[] {
   if (due.size === 0) return [];
-  const books = buildPlacementSnapshot(context, now, (g) =>
-    due.has(g.guest) ? { host: context.self } : whereItGoes(context, g, now),
+  const snapshot = buildPlacementSnapshot(context, now, (g) =>
+    due.has(g.guest) ? { host: context.self } : expectedLocation(context, g, now),
   );
-  const guests = books.guests.map((booked) => {
-    const proven = due.get(booked.guest);
-    if (proven === undefined) return booked;
-    const others = books.hosts.filter(({ host }) => !proven.has(host));
+  const guests = snapshot.guests.map((entry) => {
+    const proven = due.get(entry.guest);
+    if (proven === undefined) return entry;
+    const others = snapshot.hosts.filter(({ host }) => !proven.has(host));
     const unproven = Object.fromEntries(others.map(({ host }) => [host, { why: "it may not reach the storage" }]));
-    return { ...booked, obstacles: { ...unproven, ...booked.obstacles } };
+    return { ...entry, obstacles: { ...unproven, ...entry.obstacles } };
   });
-  const places = planLeaving({ ...books, guests }, [...due.keys()], context.rules.placement);
-  return [...due.keys()].map((guest) => [guest, places.get(guest)?.host ?? undefined]);
+  const placements = planLeaving({ ...snapshot, guests }, [...due.keys()], context.rules.placement);
+  return [...due.keys()].map((guest) => [guest, placements.get(guest)?.host ?? undefined]);
 }
 
 /**
@@ -230,6 +230,6 @@ function release(context: ControllerContext, g: GuestState, now: Now): void {
   const { next, lateWrites = "possible", problem = "its storage is lost" } = g.storeLoss ?? {};
   const unfenced = rules.releasesUnfenced(lateWrites) ? [{ host: self, inc: holder.identity.inc }] : [];
   g.storeLoss = undefined;
-  outbox.note({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
-  releaseClaim(context, g, { next, word: withUnfenced(lostStoreWord(self), unfenced) }, now);
+  outbox.log({ level: "warning", code: "STORE_FAILOVER", guest: g.guest, text: `${g.guest} fails over: ${problem}` });
+  releaseClaim(context, g, { next, word: withUnfenced(lostStoreNote(self), unfenced) }, now);
 }

@@ -21,15 +21,15 @@ export function applyObservations(context: ControllerContext, observed: readonly
     // Ignore untracked domains that are off and have no autostart.
     if (state === "off" && autostart !== true && !context.all.has(guest)) continue;
     seen.add(guest);
-    look(context, stateOf(context, guest), observation, now);
+    applyObservation(context, stateOf(context, guest), observation, now);
   }
   for (const g of context.all.values())
     if (!seen.has(g.guest) && (g.observed !== undefined || g.awaitsObservation || g.resumeInFlight))
-      look(context, g, undefined, now);
+      applyObservation(context, g, undefined, now);
   context.here.observedOnce = true;
 }
 
-function look(context: ControllerContext, g: GuestState, observation: GuestObservation | undefined, now: Now): void {
+function applyObservation(context: ControllerContext, g: GuestState, observation: GuestObservation | undefined, now: Now): void {
   const before = g.observed;
   noteRun(context, g, observation, now);
   g.observed = observation?.state === "off" ? undefined : observation;
@@ -56,31 +56,31 @@ function look(context: ControllerContext, g: GuestState, observation: GuestObser
   }
   if (g.observed === undefined) {
     if (g.claim.is === "lost" || g.claim.is === "adopting") setClaim(context, g, free);
-    g.earlier = undefined;
+    g.earlierFeedEntry = undefined;
   }
   if (observation?.autostart === true && g.promise !== undefined && !isUnknown(g))
-    context.outbox.act({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
+    context.outbox.addAction({ kind: "clear-autostart", guest: g.guest, why: "Berth decides where it starts" });
   context.touch(g);
 }
 
-export function noteActDone(
+export function applyActionResult(
   context: ControllerContext,
   done: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
 ): void {
-  const { act, outcome, reason } = done;
-  const g = stateOf(context, act.guest);
+  const { act: action, outcome, reason } = done;
+  const g = stateOf(context, action.guest);
   const inFlight = g.resumeInFlight;
   const before = g.awaits;
-  const isFailedStart = act.kind === "start-paused" && outcome === "failed" && g.act?.id === act.id;
+  const isFailedStart = action.kind === "start-paused" && outcome === "failed" && g.action?.id === action.id;
   if (isFailedStart && !context.rules.countsFailedStartAsRun()) g.runs.sinceMs = undefined;
   onActionDone(g, done, context.here.hypervisorUp, now);
   context.touch(g);
-  if (act.kind === "move") {
+  if (action.kind === "move") {
     onMoveDone(context, g, done, now);
     return;
   }
-  if (act.kind === "fence-disk") {
+  if (action.kind === "fence-disk") {
     onDiskFenced(context, g, done, now);
     return;
   }
@@ -89,10 +89,10 @@ export function noteActDone(
     return;
   }
   if (inFlight !== g.resumeInFlight) context.feedChanged();
-  if (outcome === "failed" && g.failures === failuresBeforeAlarm) alarmStuck(context, g, act);
+  if (outcome === "failed" && g.failures === failuresBeforeAlarm) alarmStuck(context, g, action);
   if (outcome === "done") return;
-  const text = `${act.kind} failed${reason === undefined ? "" : `: ${reason}`}`;
-  context.outbox.note({ level: "warning", code: "ACT_FAILED", guest: act.guest, text });
+  const text = `${action.kind} failed${reason === undefined ? "" : `: ${reason}`}`;
+  context.outbox.log({ level: "warning", code: "ACT_FAILED", guest: action.guest, text });
 }
 
 /**
@@ -101,5 +101,5 @@ export function noteActDone(
  */
 function alarmStuck({ outbox }: ControllerContext, { guest }: GuestState, { kind }: Action): void {
   const text = `${guest} is not responding: ${kind} failed ${failuresBeforeAlarm} times; its process may be stuck in the kernel`;
-  outbox.note({ level: "alarm", code: "GUEST_STUCK", guest, text });
+  outbox.log({ level: "alarm", code: "GUEST_STUCK", guest, text });
 }

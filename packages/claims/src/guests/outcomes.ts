@@ -6,10 +6,10 @@ import type { Now } from "../time.ts";
 import type { ClaimValue } from "../types.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
-import { askAgainAt, verifyClaim } from "./claim-verification.ts";
+import { retryVerificationAt, verifyClaim } from "./claim-verification.ts";
 import type { ControllerContext } from "./context.ts";
 import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
-import { crashWord } from "./runs.ts";
+import { crashNote } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
 import { lostStoreHost } from "./store-word.ts";
@@ -35,7 +35,7 @@ export function onOutcome(context: ControllerContext, g: GuestState, outcome: Ou
       if (outcome.intent === "refresh") g.nextRefreshMs = outcome.retryAtMs;
       // A failed claim does not show whether a silent owner is alive, so check again soon.
       if (outcome.intent === "claim") g.silenceAskedMs = 0;
-      if (outcome.intent === "refresh") askAgainAt(g, outcome.retryAtMs);
+      if (outcome.intent === "refresh") retryVerificationAt(g, outcome.retryAtMs);
       return;
   }
 }
@@ -58,7 +58,7 @@ function onChosen(
   context.advertChanged(g);
   if (intent === "release") {
     if (!context.rules.forgetsBeforeTelling()) context.outbox.persist({ kind: "owned", guest: g.guest, value: null });
-    if (value.next !== undefined && runName(value.runId) !== "") context.gossip.hurry(guestKey(g.guest), value.next);
+    if (value.next !== undefined && runName(value.runId) !== "") context.gossip.sendDirectly(guestKey(g.guest), value.next);
     if (g.claim.is === "released") setClaim(context, g, free);
     return;
   }
@@ -95,7 +95,7 @@ function onChosen(
   if (hasArrived) {
     g.runs.runningMs = undefined;
     g.runs.isUp = true;
-    context.outbox.note({
+    context.outbox.log({
       level: "info",
       code: "MOVED",
       guest: g.guest,
@@ -103,17 +103,17 @@ function onChosen(
     });
   }
   g.claimRequested = false;
-  if (known?.runId === crashWord)
+  if (known?.runId === crashNote)
     Object.assign(g.runs, { hasTriedElsewhere: true, short: 3, endedMs: now.bootMs, ended: "crashed" });
   g.awaits = undefined;
-  const cutOff = lostStoreHost(known?.runId);
-  const former = known?.owner ?? cutOff;
+  const storeLostOn = lostStoreHost(known?.runId);
+  const former = known?.owner ?? storeLostOn;
   g.takenFrom = former === context.self ? undefined : former;
   // The host that lost its store may need no fence, but it could not release its locks.
-  const advert = cutOff === context.self ? undefined : context.gossip.store.hosts.get(cutOff ?? "");
-  g.fencedOwners = cutOff === undefined || advert === undefined ? [] : [{ host: cutOff, inc: advert.inc }];
+  const advert = storeLostOn === context.self ? undefined : context.gossip.store.hosts.get(storeLostOn ?? "");
+  g.fencedOwners = storeLostOn === undefined || advert === undefined ? [] : [{ host: storeLostOn, inc: advert.inc }];
   g.nextRefreshMs = refreshDueMs(now, refreshMs);
-  context.outbox.note({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
+  context.outbox.log({ level: "info", code: "CLAIMED", guest: g.guest, text: `${g.guest} claimed, epoch ${epoch}` });
 }
 
 function onElsewhere(
@@ -143,7 +143,7 @@ function onElsewhere(
  */
 function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue | undefined): void {
   setClaim(context, g, free);
-  context.outbox.note({
+  context.outbox.log({
     level: "alarm",
     code: "CLAIM_LOST",
     guest: g.guest,
@@ -153,7 +153,7 @@ function loseClaim(context: ControllerContext, g: GuestState, value: ClaimValue 
 
 /** Records the register's value, which takes precedence over adverts of the same epoch. */
 function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now: Now): void {
-  if (g.known !== undefined && g.known.epoch > value.epoch && !isLeftOver(context, g)) return;
+  if (g.known !== undefined && g.known.epoch > value.epoch && !isGossipLeftover(context, g)) return;
   if (g.known?.epoch !== value.epoch || g.known.owner !== value.owner) g.knownSinceMs = now.bootMs;
   g.known = { ...value, runId: runName(value.runId) };
 }
@@ -162,7 +162,7 @@ function learn(context: ControllerContext, g: GuestState, value: ClaimValue, now
  * Whether the known claim is a leftover from gossip mode that its owner no longer advertises. Other hosts remember such
  * a claim after a change to quorum mode, with an epoch that no register has.
  */
-function isLeftOver({ gossip, self }: ControllerContext, g: GuestState): boolean {
+function isGossipLeftover({ gossip, self }: ControllerContext, g: GuestState): boolean {
   const owner = g.known?.owner ?? null;
   if (owner === null || isActive(g) || g.claim.is !== "free") return false;
   return owner === self || gossip.store.guest(g.guest).get(owner)?.owner !== owner;

@@ -4,17 +4,17 @@ import { isHeld } from "../hold/held-guests.ts";
 import { watchMove } from "../move/departure.ts";
 import type { Now } from "../time.ts";
 import type { PromisedGuest } from "../types.ts";
-import { beginAction, failuresBeforeAlarm, force, isFree } from "./actions.ts";
+import { beginAction, failuresBeforeAlarm, force, canBeginAction } from "./actions.ts";
 import { ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import { type ControllerContext, deadManAlive, freeSlots } from "./context.ts";
 import { fenceDisks, forgetFormerOwners } from "./disk-fence.ts";
 import { leaveToLibvirt } from "./dropped.ts";
-import { isFrozen, sayFrozen } from "./frozen.ts";
+import { isFrozen, setFrozenPhase } from "./frozen.ts";
 import { isolate } from "./isolation.ts";
 import { leave } from "./leaving.ts";
 import { awaitsSurrender } from "./lost-store.ts";
-import { noteDiskWell, staysPaused } from "./pauses.ts";
+import { noteDiskRecovered, staysPaused } from "./pauses.ts";
 import { awaitsText, forgetPause, runsText, seconds } from "./runs.ts";
 import { awaitsDependencies } from "./start-order.ts";
 import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
@@ -35,12 +35,12 @@ export function refreshDueMs(now: Now, everyMs: number): number {
 }
 
 /** Interval at which a guest whose class no longer holds here checks for another host. */
-const unwantedLookMs = 500;
+const ineligiblePollMs = 500;
 /**
  * Retry intervals for a start that waits. @default 1 s for another host's lock, where each try costs one short-lived
  * QEMU process; 10 s for memory that an operator saved, and restores without Berth
  */
-const heldAgainMs = { disk: 1_000, memory: 10_000 };
+const startRetryMs = { disk: 1_000, memory: 10_000 };
 
 /** Evaluates an owned guest: isolates, releases, starts or resumes it, or leaves it as it is. */
 export function evaluateOwned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
@@ -55,10 +55,10 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
   if (awaitsSurrender(context, g, now)) return;
   // Do not hand over a frozen guest: that would destroy a guest that can still shut down or migrate once thawed.
   if (isFrozen(context, g) && promise.wanted !== "down") {
-    sayFrozen(g, true);
+    setFrozenPhase(g, true);
     return;
   }
-  if (isUnknown(g) && g.act?.kind !== "move") {
+  if (isUnknown(g) && g.action?.kind !== "move") {
     const why = `its state is unknown: ${g.observed?.unknownReason}`;
     g.drainWaits = context.here.draining ? why : undefined;
     setPhase(g, "unknown", why);
@@ -68,7 +68,7 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
   if (leave(context, g, promise, now)) return;
   if (leaveToLibvirt(context, g, now)) return;
   refresh(context, g, now);
-  if (!context.here.observedOnce || !isFree(context, g, now)) return;
+  if (!context.here.observedOnce || !canBeginAction(context, g, now)) return;
   if (dropStaleCopy(context, g, now)) return;
   if (!isActive(g)) {
     if (isHeld(context, g)) setPhase(g, "idle", "held: it stays off until it is started manually or the hold ends");
@@ -83,8 +83,8 @@ export function evaluateOwned(context: ControllerContext, g: GuestState, promise
   if (g.observed?.state === "running") {
     const runs = g.storeLoss === undefined ? runsText(g) : `its storage is lost (${g.storeLoss.problem})`;
     setPhase(g, "running", `owned and running here${runs === "" ? "" : `, but ${runs}`}`);
-    noteDiskWell(context, g, now);
-    if (!promise.eligible) context.wakeGuest(g, now.bootMs + unwantedLookMs);
+    noteDiskRecovered(context, g, now);
+    if (!promise.eligible) context.wakeGuest(g, now.bootMs + ineligiblePollMs);
     return;
   }
   if (g.promise === undefined && !context.rules.resumesDropped()) return;
@@ -111,7 +111,7 @@ function dropStaleCopy(context: ControllerContext, g: GuestState, now: Now): boo
 }
 
 function refresh(context: ControllerContext, g: GuestState, now: Now): void {
-  if (ruledByGossip(g)) return;
+  if (isInGossipMode(g)) return;
   if (g.nextRefreshMs <= now.bootMs) {
     g.nextRefreshMs = refreshDueMs(now, refreshMs);
     const runId = ownedClaim(g)?.runId;
@@ -121,7 +121,7 @@ function refresh(context: ControllerContext, g: GuestState, now: Now): void {
   context.wakeGuest(g, g.nextRefreshMs);
 }
 
-function ruledByGossip(g: GuestState): boolean {
+function isInGossipMode(g: GuestState): boolean {
   return (g.promise ?? g.lastPromise)?.mode === "gossip";
 }
 
@@ -136,7 +136,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
     return;
   }
   if (g.startFailures > 0) {
-    const againMs = g.actSinceMs + Math.min(30_000, 500 * 2 ** g.startFailures);
+    const againMs = g.actionSinceMs + Math.min(30_000, 500 * 2 ** g.startFailures);
     if (now.bootMs < againMs) {
       context.wakeGuest(g, againMs);
       return;
@@ -153,7 +153,7 @@ function start(context: ControllerContext, g: GuestState, promise: PromisedGuest
   if (ownedClaim(g)?.saved !== true && awaitsDependencies(context, g, promise, now)) return;
   if (freeSlots(here, "starting") === 0) {
     setPhase(g, "starting", "claimed; queued behind other starts on this host");
-    context.awaitRoom(g, "starting");
+    context.awaitSlot(g, "starting");
     return;
   }
   if (g.awaits === undefined) setPhase(g, "starting", "claimed; starts paused");
@@ -176,7 +176,7 @@ function startWait(
   g: GuestState,
   now: Now,
 ): { readonly why: string; readonly untilMs: number } | undefined {
-  const heldUntilMs = g.awaits === undefined ? 0 : g.failedMs + heldAgainMs[g.awaits];
+  const heldUntilMs = g.awaits === undefined ? 0 : g.failedMs + startRetryMs[g.awaits];
   if (g.awaits !== undefined && now.bootMs < heldUntilMs) return { why: awaitsText(g, g.awaits), untilMs: heldUntilMs };
   const untilMs = g.runs.endedMs + rules.crashPauseMs(g.runs.short);
   if (now.bootMs >= untilMs) return undefined;
@@ -212,7 +212,7 @@ function resume(context: ControllerContext, g: GuestState, promise: PromisedGues
     return;
   }
   // Resuming all guests at once could cost an overloaded host its next lease.
-  if (promise.mode === "quorum" && context.holder.isShaky(now)) {
+  if (promise.mode === "quorum" && context.holder.isUnstable(now)) {
     context.wakeGuest(g, now.bootMs + context.membership.config.profile.renewMs / 2);
     setPhase(g, "isolated", "paused: the lease is unstable; waiting for its next renewal");
     return;

@@ -17,16 +17,16 @@ const diskPauseMs = 5_000;
 /** Limit on that delay, so that the guest continues soon after space becomes available. */
 const diskPauseMaxMs = 30_000;
 /** Interval at which a guest that stays paused is checked again. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** A heartbeat that is read this long after a pause was certainly written after the pause. */
 const heartbeatMs = 600;
 /** A suspend from the previous agent run that hung in QEMU can still take effect this long after this run began. */
-const earlierLifeMs = 55_000;
+const lateSuspendMs = 55_000;
 /** libvirt closes the job of an abandoned migration within this time. */
 const migrationCleanupMs = 2_000;
 
 /** Status texts for the causes that keep a guest paused. The hypervisor reports the end of each as a state change. */
-const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, string>>> = {
+const pauseReasons: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, string>>> = {
   job: "paused by libvirt for a save, a snapshot or a migration; it resumes automatically",
   crashed: "crashed and preserved (on_crash=preserve); `berth retry` restarts it",
   watchdog: "paused by its own watchdog, as its definition specifies; `virsh resume` resumes it",
@@ -36,16 +36,16 @@ const kept: Readonly<Partial<Record<NonNullable<GuestObservation["cause"]>, stri
 export function staysPaused(context: ControllerContext, g: GuestState, now: Now): boolean {
   const cause = g.observed?.cause;
   const isOurs = cause === "job" && isJobOver(g);
-  const why = cause === undefined || isOurs ? undefined : kept[cause];
+  const why = cause === undefined || isOurs ? undefined : pauseReasons[cause];
   if (why !== undefined) {
     if (cause !== "job" && g.reason !== why)
-      note(context, g, cause === "crashed" ? "GUEST_CRASHED" : "GUEST_PAUSED", `${g.guest} is ${why}`);
+      logWarning(context, g, cause === "crashed" ? "GUEST_CRASHED" : "GUEST_PAUSED", `${g.guest} is ${why}`);
     setPhase(g, "suspended", why);
-    context.wakeGuest(g, now.bootMs + lookMs);
+    context.wakeGuest(g, now.bootMs + pollMs);
     return true;
   }
   if (cause === "io-error") return waitsForDisk(context, g, now);
-  if (cause !== "halted") return isPausedByHand(context, g, now);
+  if (cause !== "halted") return isPausedManually(context, g, now);
   endHalted(context, g, now);
   return true;
 }
@@ -64,7 +64,7 @@ function endHalted(context: ControllerContext, g: GuestState, now: Now): void {
   const why = "halted by a KVM error; see its log in /var/log/libvirt/qemu";
   if (context.holds.ofGuest(g.guest) !== undefined) {
     setPhase(g, "suspended", `${why}; it restarts when the hold ends`);
-    context.wakeGuest(g, now.bootMs + lookMs);
+    context.wakeGuest(g, now.bootMs + pollMs);
     return;
   }
   g.runs.failure = "halted";
@@ -77,7 +77,7 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
   const { runs } = g;
   if (runs.diskAgainMs === 0) {
     runs.diskAgainMs = now.bootMs + diskPauseMs;
-    note(context, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`);
+    logWarning(context, g, "GUEST_IO_ERROR", `${g.guest} is paused by an I/O error: no space, or its disk is unreachable`);
   }
   if (now.bootMs < runs.diskAgainMs) {
     const leftMs = runs.diskAgainMs - now.bootMs;
@@ -86,7 +86,7 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
       "suspended",
       `paused by an I/O error: no space, or its disk is unreachable; retrying in ${seconds(leftMs)}`,
     );
-    context.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + lookMs));
+    context.wakeGuest(g, Math.min(runs.diskAgainMs, now.bootMs + pollMs));
     return true;
   }
   runs.diskTries += 1;
@@ -95,7 +95,7 @@ function waitsForDisk(context: ControllerContext, g: GuestState, now: Now): bool
 }
 
 /** Resets the I/O error backoff once the guest has kept running through the whole delay after its last resume. */
-export function noteDiskWell(context: ControllerContext, g: GuestState, now: Now): void {
+export function noteDiskRecovered(context: ControllerContext, g: GuestState, now: Now): void {
   const { runs } = g;
   if (runs.diskAgainMs === 0) return;
   if (now.bootMs < runs.diskAgainMs) {
@@ -106,22 +106,22 @@ export function noteDiskWell(context: ControllerContext, g: GuestState, now: Now
   runs.diskTries = 0;
 }
 
-const byHand = "suspended manually; `virsh resume` resumes it";
+const manualPauseText = "suspended manually; `virsh resume` resumes it";
 
 /**
  * Whether an operator paused the guest: neither agent nor dead-man has stopped it since it was last observed running.
  * The result is persisted with the claim, so that a later pause by the dead-man or an agent restart does not make it
  * Berth's own pause.
  */
-function isPausedByHand(context: ControllerContext, g: GuestState, now: Now): boolean {
+function isPausedManually(context: ControllerContext, g: GuestState, now: Now): boolean {
   const claim = ownedClaim(g);
   const { runs } = g;
   const { deadManStoppedMs, deadManSeenMs, startedMs } = context.here;
   if (claim?.pausedByHand !== true) {
     if (claim === undefined || deadManStoppedMs === undefined || runs.runningMs === undefined) return false;
     const stoppedMs = Math.max(runs.suspendedMs, deadManStoppedMs);
-    if (!context.rules.isPausedByHand(Math.max(stoppedMs, startedMs + earlierLifeMs), runs.runningMs)) {
-      if (context.rules.isPausedByHand(stoppedMs, runs.runningMs)) noteGoesOn(context, g);
+    if (!context.rules.isPausedByHand(Math.max(stoppedMs, startedMs + lateSuspendMs), runs.runningMs)) {
+      if (context.rules.isPausedByHand(stoppedMs, runs.runningMs)) logUncertainResume(context, g);
       return false;
     }
     if (deadManSeenMs < runs.pausedMs + heartbeatMs) {
@@ -130,20 +130,20 @@ function isPausedByHand(context: ControllerContext, g: GuestState, now: Now): bo
       return true;
     }
     setClaim(context, g, { is: "owned", claim: { ...claim, pausedByHand: true } });
-    note(context, g, "GUEST_PAUSED", `${g.guest} is ${byHand}`);
+    logWarning(context, g, "GUEST_PAUSED", `${g.guest} is ${manualPauseText}`);
   }
-  setPhase(g, "suspended", byHand);
+  setPhase(g, "suspended", manualPauseText);
   return true;
 }
 
 /** Logs the resume, because an operator may have paused the guest after all. */
-function noteGoesOn(context: ControllerContext, g: GuestState): void {
+function logUncertainResume(context: ControllerContext, g: GuestState): void {
   const why = `${g.guest} was paused within a minute of the agent's start, possibly by the previous agent run: resuming it`;
   if (g.reason !== why)
-    note(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
+    logWarning(context, g, "GUEST_RESUMED", `${why}; \`virsh suspend\` keeps it paused after that minute`);
   setPhase(g, "starting", why);
 }
 
-function note({ outbox }: ControllerContext, { guest }: GuestState, code: string, text: string): void {
-  outbox.note({ level: "warning", code, guest, text });
+function logWarning({ outbox }: ControllerContext, { guest }: GuestState, code: string, text: string): void {
+  outbox.log({ level: "warning", code, guest, text });
 }

@@ -5,8 +5,8 @@
  * longer than gossip takes, and for as long as its guests keep being claimed. Guests that are still unclaimed after
  * that are planned again, excluding any host that claimed none.
  */
-import { hostMarks, isDraining } from "../placement/host-marks.ts";
-import { type Place, plan } from "../placement/plan.ts";
+import { hostTags, isDraining } from "../placement/host-marks.ts";
+import { type Placement, plan } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../types.ts";
 import { shutdownMsOf } from "./actions.ts";
@@ -15,28 +15,28 @@ import { type ControllerContext, memoryLeftKib } from "./context.ts";
 import { isFresh } from "./copies.ts";
 import { isClosed, noteTakenElsewhere } from "./drain-terms.ts";
 import { awaitsOthers } from "./fresh.ts";
-import { buildPlacementSnapshot, type Whereabouts, whereItIs, withoutClaimsUnderWay } from "./placement-input.ts";
+import { buildPlacementSnapshot, type GuestLocation, currentLocation, withoutPendingClaims } from "./placement-input.ts";
 import { type GuestState, setPhase } from "./state.ts";
-import type { PlansWanted, Vacancy } from "./vacancy.ts";
+import type { PlanRequests, Vacancy } from "./vacancy.ts";
 
 /**
  * A plan is valid for this long, plus some time for each of its guests: many claims take a while, and competing claims
  * only slow them down.
  */
-const standsMs = 1_000;
-const standsEachMs = 30;
-const standsMaxMs = 30_000;
+const planValidMs = 1_000;
+const planValidEachMs = 30;
+const planValidMaxMs = 30_000;
 /** A host that did not claim its planned guest is excluded for this long. */
-const passedMs = 60_000;
+const excludedMs = 60_000;
 /** Interval at which a guest without a suitable host is planned again. */
-const nowhereMs = 2_000;
+const unplacedRetryMs = 2_000;
 /**
  * Guests that become free or are claimed within this time belong to one plan, because hosts plan at slightly different
  * times.
  */
-const togetherMs = 2_000;
+const batchWindowMs = 2_000;
 /** Interval at which to check whether never-claimed guests still wait for other hosts. */
-const freshLookMs = 100;
+const freshPollMs = 100;
 
 /**
  * Records that any host may claim the guest from `dueMs` on. This applies even if this host cannot run the guest,
@@ -49,7 +49,7 @@ export function noteVacant(g: GuestState, dueMs: number): Vacancy {
       epoch,
       dueMs,
       isFresh: owner === null && next === undefined && g.promise?.mode !== "gossip",
-      passed: new Map(),
+      excluded: new Map(),
     };
   g.vacancy.dueMs = dueMs;
   g.vacancy.takenMs = undefined;
@@ -68,22 +68,22 @@ export function noteOccupied(context: ControllerContext, g: GuestState, now: Now
   const owner = g.known?.owner;
   if (typeof owner === "string") noteProgress(context.here.plans, vacancy, owner, now);
   const isTaken = vacancy.planned === undefined && (g.known?.epoch ?? 0) > vacancy.epoch;
-  if (!isTaken || now.bootMs - vacancy.takenMs > togetherMs) g.vacancy = undefined;
+  if (!isTaken || now.bootMs - vacancy.takenMs > batchWindowMs) g.vacancy = undefined;
 }
 
-function noteProgress(plans: PlansWanted, vacancy: Vacancy, owner: HostId, now: Now): void {
+function noteProgress(plans: PlanRequests, vacancy: Vacancy, owner: HostId, now: Now): void {
   const { host, progress, forMs = 0 } = vacancy.planned ?? {};
   if (owner === host) plans.tookMs.set(owner, now.bootMs);
   if (progress === undefined) return;
   // A claim this close to the plan's expiry belongs to the next plan, which that host computed slightly earlier.
-  if (standsUntilMs(plans, vacancy) - now.bootMs < forMs / 10) vacancy.planned = undefined;
+  if (validUntilMs(plans, vacancy) - now.bootMs < forMs / 10) vacancy.planned = undefined;
   else {
     progress.tookMs = now.bootMs;
     progress.takers.add(owner);
   }
 }
 
-function standsUntilMs(plans: PlansWanted, { planned, dueMs }: Vacancy): number {
+function validUntilMs(plans: PlanRequests, { planned, dueMs }: Vacancy): number {
   if (planned === undefined) return 0;
   const tookMs = planned.progress?.tookMs ?? plans.tookMs.get(planned.host ?? "") ?? 0;
   return Math.max(planned.sinceMs, dueMs, tookMs) + planned.forMs;
@@ -102,9 +102,9 @@ export function isOwnTurn(
   // No plan assigns a guest to a drained or cordoned host, which gets here only for a guest that it would take back.
   const isOwn = planned?.host === self || (isClosed(here) && planned?.host === null);
   if (isOwn && rules.fitsOwnBooks(memoryLeftKib(here), promise.memoryKib)) return true;
-  const untilMs = standsUntilMs(here.plans, vacancy);
+  const untilMs = validUntilMs(here.plans, vacancy);
   if (planned !== undefined && (now.bootMs < untilMs || !rules.plansAgain())) {
-    if (planned.host === self) makeRoom(context, g, planned);
+    if (planned.host === self) displaceGuests(context, g, planned);
     setPhase(g, "idle", waitText(self, planned));
     context.wakeGuest(g, planned.host === self || untilMs <= now.bootMs ? now.bootMs + 250 : untilMs);
     return false;
@@ -112,7 +112,7 @@ export function isOwnTurn(
   // A host that claimed other guests merely had a different plan. Excluding it would make each host exclude a different
   // one, and the plans would never agree again.
   if (typeof planned?.host === "string" && planned.host !== self && planned.progress?.takers.has(planned.host) !== true)
-    vacancy.passed.set(planned.host, now.bootMs + passedMs);
+    vacancy.excluded.set(planned.host, now.bootMs + excludedMs);
   vacancy.planned = undefined;
   setPhase(g, "idle", "no host runs it; waiting briefly for the other hosts");
   if (!vacancy.isFresh) here.plans.isUrgent = true;
@@ -123,18 +123,18 @@ export function isOwnTurn(
   return false;
 }
 
-function waitText(self: HostId, { host, why, lacksMemory, stops }: Place): string {
+function waitText(self: HostId, { host, why, lacksMemory, stops }: Placement): string {
   if (lacksMemory === true || (host === self && stops === undefined)) return "not enough memory here";
   if (host === null) return why;
   return host === self ? `assigned to this host, ${why}` : `no host runs it; placement assigns it to ${host}: ${why}`;
 }
 
-function makeRoom({ all, outbox, touch }: ControllerContext, { guest }: GuestState, { stops = [] }: Place): void {
+function displaceGuests({ all, outbox, touch }: ControllerContext, { guest }: GuestState, { stops = [] }: Placement): void {
   for (const other of stops.flatMap((name) => all.get(name) ?? [])) {
     if (other.claim.is !== "owned" || other.release !== undefined) continue;
     const why = `its priority is 0, and ${guest} needs its memory`;
     other.release = { to: undefined, why };
-    outbox.note({
+    outbox.log({
       level: "warning",
       code: "GUEST_DISPLACED",
       guest: other.guest,
@@ -152,43 +152,43 @@ export function makePlan(context: ControllerContext, now: Now): void {
   const waits = (key: string) => awaited.get(key) ?? awaited.set(key, awaitsOthers(context, key, now)).get(key);
   const open = [...plans.fresh].filter((key) => !waits(key));
   for (const key of open) plans.fresh.delete(key);
-  plans.nextMs = plans.fresh.size > 0 ? now.bootMs + freshLookMs : Number.POSITIVE_INFINITY;
+  plans.nextMs = plans.fresh.size > 0 ? now.bootMs + freshPollMs : Number.POSITIVE_INFINITY;
   if (!plans.isUrgent && open.length === 0) return;
   plans.isUrgent = false;
   const batch = [...context.all.values()].filter(({ vacancy, promise }) => {
     if (vacancy === undefined || vacancy.planned !== undefined || promise === undefined) return false;
     const isNear =
-      vacancy.dueMs <= now.bootMs + togetherMs && (vacancy.takenMs ?? now.bootMs) >= now.bootMs - togetherMs;
+      vacancy.dueMs <= now.bootMs + batchWindowMs && (vacancy.takenMs ?? now.bootMs) >= now.bootMs - batchWindowMs;
     return isNear && !(vacancy.isFresh && waits(promise.placementKey));
   });
   planBatch(context, batch, now);
 }
 
 function planBatch(context: ControllerContext, batch: readonly GuestState[], now: Now): void {
-  const { all, rules, gathering } = context;
-  const usualMs = Math.min(standsMaxMs, standsMs + standsEachMs * batch.length);
-  const names = new Set(batch.filter((g) => !goesHome(context, g, usualMs, now)).map(({ guest }) => guest));
-  const heard = buildPlacementSnapshot(context, now, (g) =>
-    names.has(g.guest) ? { ...whereItIs(context, g), avoids: avoided(context, g, now) } : whereItGoes(context, g, now),
+  const { all, rules, startupBarrier } = context;
+  const usualMs = Math.min(planValidMaxMs, planValidMs + planValidEachMs * batch.length);
+  const names = new Set(batch.filter((g) => !reserveForOwner(context, g, usualMs, now)).map(({ guest }) => guest));
+  const observed = buildPlacementSnapshot(context, now, (g) =>
+    names.has(g.guest) ? { ...currentLocation(context, g), avoids: avoided(context, g, now) } : expectedLocation(context, g, now),
   );
-  const books = rules.countsClaimsOnce() ? withoutClaimsUnderWay(context, heard, now) : heard;
+  const snapshot = rules.countsClaimsOnce() ? withoutPendingClaims(context, observed, now) : observed;
   const progress = { tookMs: 0, takers: new Set<HostId>() };
-  for (const [guest, place] of plan(
-    books,
-    books.guests.filter(({ guest }) => names.has(guest)),
+  for (const [guest, placement] of plan(
+    snapshot,
+    snapshot.guests.filter(({ guest }) => names.has(guest)),
     rules.placement,
   )) {
     const g = all.get(guest);
     if (g?.vacancy === undefined) continue;
-    const stoppingMs = Math.max(0, ...(place.stops ?? []).flatMap((name) => all.get(name) ?? []).map(shutdownMsOf));
+    const stoppingMs = Math.max(0, ...(placement.stops ?? []).flatMap((name) => all.get(name) ?? []).map(shutdownMsOf));
     // All guests without a host are planned again at the same time, so that priority decides which gets freed capacity.
-    const forMs = place.host === null ? nowhereMs - (now.bootMs % nowhereMs) : usualMs + stoppingMs;
-    const settledMs = g.vacancy.isFresh ? (gathering.readyMs(place.host ?? "") ?? 0) : 0;
+    const forMs = placement.host === null ? unplacedRetryMs - (now.bootMs % unplacedRetryMs) : usualMs + stoppingMs;
+    const settledMs = g.vacancy.isFresh ? (startupBarrier.readyMs(placement.host ?? "") ?? 0) : 0;
     g.vacancy.planned = {
-      ...place,
+      ...placement,
       sinceMs: Math.max(now.bootMs, settledMs),
       forMs,
-      ...(place.host !== null && { progress }),
+      ...(placement.host !== null && { progress }),
     };
     context.touch(g);
   }
@@ -198,23 +198,23 @@ function planBatch(context: ControllerContext, batch: readonly GuestState[], now
  * Reserves the guest for its owner if that host has begun a new incarnation. The host may still need to get its lease
  * or read its policy.
  */
-function goesHome(context: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
+function reserveForOwner(context: ControllerContext, g: GuestState, usualMs: number, now: Now): boolean {
   const { vacancy, known, promise } = g;
   const host = known?.owner ?? "";
-  const said = context.gossip.store.hosts.get(host);
-  if (vacancy === undefined || said === undefined || said.inc <= (known?.inc ?? 0) || vacancy.passed.has(host))
+  const advert = context.gossip.store.hosts.get(host);
+  if (vacancy === undefined || advert === undefined || advert.inc <= (known?.inc ?? 0) || vacancy.excluded.has(host))
     return false;
-  const { matches, policy } = hostMarks(said);
-  if (isDraining(said) || !isFresh(context, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
+  const { matches, policy } = hostTags(advert);
+  if (isDraining(advert) || !isFresh(context, host, now) || !(policy === "" || matches.has(promise?.placementKey ?? "")))
     return false;
-  const comingMs = said.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
-  vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + comingMs };
+  const startupMs = advert.leased && policy !== "" ? 0 : context.rules.grantMs(context.membership.config.profile);
+  vacancy.planned = { host, why: "it ran there", sinceMs: now.bootMs, forMs: usualMs + startupMs };
   context.touch(g);
   return true;
 }
 
 function avoided(context: ControllerContext, g: GuestState, now: Now): readonly HostId[] {
-  const hosts = [...(g.vacancy?.passed ?? [])].filter(([, untilMs]) => untilMs > now.bootMs).map(([host]) => host);
+  const hosts = [...(g.vacancy?.excluded ?? [])].filter(([, untilMs]) => untilMs > now.bootMs).map(([host]) => host);
   if (g.promise?.eligible !== true || avoidsUntilMs(g) > now.bootMs) hosts.push(context.self);
   // In gossip mode there may be no voters to report hosts as late, so avoid hosts without fresh adverts.
   if (g.promise?.mode === "gossip")
@@ -223,13 +223,13 @@ function avoided(context: ControllerContext, g: GuestState, now: Now): readonly 
 }
 
 /** Returns where the guest will be once planned and running moves have completed. */
-export function whereItGoes(context: ControllerContext, g: GuestState, now: Now): Whereabouts {
-  const is = whereItIs(context, g);
-  const heir =
+export function expectedLocation(context: ControllerContext, g: GuestState, now: Now): GuestLocation {
+  const current = currentLocation(context, g);
+  const destination =
     g.plannedDestination !== undefined && g.plannedDestination.untilMs > now.bootMs
       ? g.plannedDestination.host
       : undefined;
   const handedTo = g.vacancy === undefined && g.known?.owner === null ? g.known.next : undefined;
-  const host = g.act?.kind === "move" ? g.act.to : (g.vacancy?.planned?.host ?? heir ?? handedTo);
-  return host === undefined || host === is.host ? is : { host, isExpected: true };
+  const host = g.action?.kind === "move" ? g.action.to : (g.vacancy?.planned?.host ?? destination ?? handedTo);
+  return host === undefined || host === current.host ? current : { host, isExpected: true };
 }

@@ -13,7 +13,7 @@ import { isActive } from "./state.ts";
 
 export class Promises {
   readonly #context: ControllerContext;
-  readonly #ever = new Set<GuestId>();
+  readonly #everPromised = new Set<GuestId>();
   /** The promises as policy states them, without stop orders applied. */
   #promised: readonly PromisedGuest[] = [];
   #stopsVersion = 0;
@@ -23,16 +23,16 @@ export class Promises {
   }
 
   /** Restores the names that were promised in earlier agent runs. */
-  recall(names: readonly GuestId[]): void {
-    for (const name of names) this.#ever.add(name);
+  restore(names: readonly GuestId[]): void {
+    for (const name of names) this.#everPromised.add(name);
   }
 
   forget(guest: GuestId): void {
-    if (this.#ever.delete(guest)) this.#persist();
+    if (this.#everPromised.delete(guest)) this.#persist();
   }
 
   /** Replaces the complete set of promises. */
-  take(promised: readonly PromisedGuest[], now: Now): void {
+  replace(promised: readonly PromisedGuest[], now: Now): void {
     const { all, here, advertChanged } = this.#context;
     here.policySeen = true;
     this.#promised = promised;
@@ -44,13 +44,13 @@ export class Promises {
         advertChanged(g);
       }
     const wanted = promised.filter((p) => p.wanted !== "down");
-    const policy = `${wanted.length}.${wanted.reduce((sum, p) => sum ^ hashText(p.guest), 0) >>> 0}`;
+    const policy = `${wanted.length}.${wanted.reduce((hash, p) => hash ^ hashText(p.guest), 0) >>> 0}`;
     if (policy !== here.policy) {
       here.policy = policy;
-      here.policyHeardMs = now.bootMs;
+      here.policyReceivedMs = now.bootMs;
       here.newlyWanted = wanted.filter((p) => (all.get(p.guest)?.promise?.wanted ?? "down") === "down").length;
     }
-    for (const promise of promised) this.#takeOne(this.#withStop(promise), now);
+    for (const promise of promised) this.#applyPromise(this.#withStop(promise), now);
     // Before the first observation it is unknown what runs. If this agent run ends before then, the names must still be
     // new to the next run.
     if (here.observedOnce) this.#remember(names);
@@ -81,13 +81,13 @@ export class Promises {
     return stoppedBy !== undefined && rules.obeysStop() ? { ...promise, wanted: "down", stoppedBy } : promise;
   }
 
-  #takeOne(promise: PromisedGuest, now: Now): void {
+  #applyPromise(promise: PromisedGuest, now: Now): void {
     const { all, gossip, advertChanged } = this.#context;
     const isUnknown = !all.has(promise.guest);
     const g = stateOf(this.#context, promise.guest);
     if (g.lastPromise?.eligible !== promise.eligible) g.startFailures = 0;
     if (g.lastPromise !== undefined && g.lastPromise.definition !== promise.definition) retry(this.#context, g, now);
-    if (!this.#ever.has(promise.guest)) g.isNew = true;
+    if (!this.#everPromised.has(promise.guest)) g.isNew = true;
     g.promise = promise;
     g.lastPromise = promise;
     if (isActive(g)) advertChanged(g);
@@ -98,16 +98,16 @@ export class Promises {
   }
 
   /** Records the promised names as known, once the first observation has arrived. */
-  looked(): void {
+  onFirstObservation(): void {
     const promised = [...this.#context.all.values()].filter((g) => g.promise !== undefined);
     this.#remember(new Set(promised.map((g) => g.guest)));
   }
 
   #remember(names: ReadonlySet<GuestId>): void {
-    if (rememberNames(this.#ever, names)) this.#persist();
+    if (rememberNames(this.#everPromised, names)) this.#persist();
   }
 
   #persist(): void {
-    this.#context.outbox.persist({ kind: "promised", value: [...this.#ever] });
+    this.#context.outbox.persist({ kind: "promised", value: [...this.#everPromised] });
   }
 }

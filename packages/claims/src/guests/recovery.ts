@@ -28,16 +28,16 @@ export function recoverGuests(
       context.advertChanged(g);
       g.nextTryMs = record.value.by === "gossip" ? untilMs : 0;
     } else if (record.kind === "released" && record.value !== null)
-      recallBesideOwned(context, record.guest, { is: "released", claim: record.value });
+      restoreUnlessOwned(context, record.guest, { is: "released", claim: record.value });
     else if (record.kind === "adopting" && record.value !== null) {
       const ours = feed?.guests.some(({ guest }) => guest === record.guest) === true;
-      recallBesideOwned(context, record.guest, { is: "adopting", untilMs, ours });
+      restoreUnlessOwned(context, record.guest, { is: "adopting", untilMs, ours });
     }
   }
   for (const guest of feed?.guests ?? []) {
     const g = stateOf(context, guest.guest);
     g.resumeInFlight = guest.resumeInFlight;
-    g.earlier = guest;
+    g.earlierFeedEntry = guest;
   }
 }
 
@@ -45,7 +45,7 @@ export function recoverGuests(
  * Restores a release or adoption unless the guest is owned. An older agent may have left such a record next to a newer
  * claim.
  */
-function recallBesideOwned(context: ControllerContext, guest: GuestId, claim: Claim): void {
+function restoreUnlessOwned(context: ControllerContext, guest: GuestId, claim: Claim): void {
   const g = stateOf(context, guest);
   if (g.claim.is !== "owned") g.claim = claim;
 }

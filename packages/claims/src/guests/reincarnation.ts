@@ -17,7 +17,7 @@ import { type GuestState, isActive, setPhase } from "./state.ts";
 function isOld(g: GuestState): boolean {
   const { claim } = g;
   if (claim.is === "owned") return claim.claim.by === "quorum";
-  return claim.is !== "released" && g.earlier !== undefined;
+  return claim.is !== "released" && g.earlierFeedEntry !== undefined;
 }
 
 /** Destroys the old incarnation's guests. Returns true once none is left and the next incarnation may begin. */
@@ -27,12 +27,12 @@ export function clearOldIncarnation(context: ControllerContext, now: Now): boole
   let pending = here.hypervisor && !here.observedOnce ? 1 : 0;
   for (const g of context.all.values()) {
     if (!isOld(g)) continue;
-    const landing = g.act?.kind === "start-paused" || g.act?.kind === "resume" || g.awaitsObservation;
+    const mayStillStart = g.action?.kind === "start-paused" || g.action?.kind === "resume" || g.awaitsObservation;
     if (isActive(g)) {
       setPhase(g, "losing", "this incarnation is fenced");
       force(context, g, "destroy", "this incarnation is fenced", now);
     }
-    if (isActive(g) || landing || g.resumeInFlight) pending += 1;
+    if (isActive(g) || mayStillStart || g.resumeInFlight) pending += 1;
   }
   if (!rules.mayReincarnate(pending)) return false;
   for (const g of context.all.values()) {

@@ -17,7 +17,7 @@ export interface Runs {
   /** The guest moved here because it crashed on another host. */
   hasTriedElsewhere: boolean;
   /** An operator ended the last run, which is no evidence against this host. */
-  isByHand: boolean;
+  endedManually: boolean;
   /**
    * Set if this run is about to end as a crash: KVM halted the guest, its guest agent is unresponsive, or its watchdog
    * expired.
@@ -40,7 +40,7 @@ export function noRuns(): Runs {
   return {
     ...{ sinceMs: undefined, runningMs: undefined, pausedMs: 0, suspendedMs: Number.NEGATIVE_INFINITY },
     migrationEndedMs: Number.NEGATIVE_INFINITY,
-    ...{ hasTriedElsewhere: false, isByHand: false, failure: undefined, isUp: false },
+    ...{ hasTriedElsewhere: false, endedManually: false, failure: undefined, isUp: false },
     ...{ short: 0, askedUntilMs: 0, endedMs: 0, ended: "", diskTries: 0, diskAgainMs: 0 },
   };
 }

@@ -20,7 +20,7 @@ const shortMs = 600_000;
  * The note in the release of a guest that leaves because it keeps crashing. The next host does not pass the guest on
  * again.
  */
-export const crashWord = "crashing";
+export const crashNote = "crashing";
 
 const endings: Readonly<Record<string, string>> = {
   crashed: "crashed",
@@ -42,7 +42,7 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
     if (!context.here.observedOnce) runs.askedUntilMs = now.bootMs + shutdownMsOf(g);
     runs.sinceMs ??= now.bootMs;
     if (now.bootMs - runs.sinceMs >= shortMs) forgetCrashes(g);
-    forgetMarks(context, g, seen.state);
+    clearClaimFlags(context, g, seen.state);
     return;
   }
   const { sinceMs, failure, askedUntilMs } = runs;
@@ -63,10 +63,10 @@ export function noteRun(context: ControllerContext, g: GuestState, seen: GuestOb
   const forMs = now.bootMs - sinceMs;
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.endedMs = now.bootMs;
-  runs.isByHand = cause === "destroyed";
+  runs.endedManually = cause === "destroyed";
   runs.ended = endings[cause ?? ""] ?? "ended by itself";
   const again = runs.short > 1 ? `; restarting it in ${seconds(context.rules.crashPauseMs(runs.short))}` : "";
-  context.outbox.note({
+  context.outbox.log({
     level: runs.short > 1 || hasCrashed ? "warning" : "info",
     code: hasCrashed ? "GUEST_CRASHED" : "GUEST_ENDED",
     guest: g.guest,
@@ -81,10 +81,10 @@ export function noteReset({ outbox }: ControllerContext, { guest, runs }: GuestS
   const forMs = now.bootMs - (runs.sinceMs ?? now.bootMs);
   runs.short = forMs < shortMs ? runs.short + 1 : 0;
   runs.sinceMs = now.bootMs;
-  runs.isByHand = false;
+  runs.endedManually = false;
   runs.ended = "was reset by its watchdog";
   const text = `${guest} ${runs.ended} ${seconds(forMs)} after its start`;
-  outbox.note({ level: "warning", code: "GUEST_CRASHED", guest, text });
+  outbox.log({ level: "warning", code: "GUEST_CRASHED", guest, text });
 }
 
 /**
@@ -106,7 +106,7 @@ function noteSaved(context: ControllerContext, g: GuestState): void {
 }
 
 /** Clears the claim's `saved` flag once the guest has a process, and its `pausedByHand` flag once it runs. */
-function forgetMarks(context: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
+function clearClaimFlags(context: ControllerContext, g: GuestState, state: GuestObservation["state"]): void {
   const claim = ownedClaim(g);
   if (claim?.saved !== true && (claim?.pausedByHand !== true || state !== "running")) return;
   const { saved: _saved, pausedByHand, ...rest } = claim;
@@ -130,8 +130,8 @@ export function forgetPause(context: ControllerContext, g: GuestState): void {
  */
 function endedByItself({ holder, holds }: ControllerContext, g: GuestState, now: Now): boolean {
   if (g.claim.is !== "owned" || g.forced?.kind === "destroy" || g.stoppingSinceMs !== undefined) return false;
-  if (g.act?.kind === "move" || holds.ofGuest(g.guest) !== undefined) return false;
-  return g.act?.kind !== "start-paused" && holder.isSteady(now);
+  if (g.action?.kind === "move" || holds.ofGuest(g.guest) !== undefined) return false;
+  return g.action?.kind !== "start-paused" && holder.isSteady(now);
 }
 
 function forgetCrashes({ runs }: GuestState): void {
@@ -182,5 +182,5 @@ export function awaitsText({ takenFrom, lockedDisk }: GuestState, awaits: StartA
 /** Logs what a start waits for. Called once per wait, however often the start is retried. */
 export function noteAwaits({ outbox }: ControllerContext, g: GuestState, awaits: StartAwaits): void {
   const code = awaits === "disk" ? "DISK_HELD" : "MEMORY_SAVED";
-  outbox.note({ level: "warning", code, guest: g.guest, text: `${g.guest} waits: ${awaitsText(g, awaits)}` });
+  outbox.log({ level: "warning", code, guest: g.guest, text: `${g.guest} waits: ${awaitsText(g, awaits)}` });
 }

@@ -10,7 +10,7 @@ import type { GuestId, PromisedGuest } from "../types.ts";
 import type { ControllerContext } from "./context.ts";
 import { type GuestState, isUnknown, setPhase } from "./state.ts";
 
-const lookMs = 250;
+const pollMs = 250;
 
 /** Whether the guest's start must wait for its dependencies. */
 export function awaitsDependencies(
@@ -37,11 +37,11 @@ export function awaitsDependencies(
   wait.isOver = !context.rules.startWaits(now.bootMs - wait.sinceMs);
   if (wait.isOver) {
     const text = `${g.guest} starts without ${names}: still not up after 2 min`;
-    context.outbox.note({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
+    context.outbox.log({ level: "warning", code: "STARTED_WITHOUT", guest: g.guest, text });
     return false;
   }
   setPhase(g, "starting", `waiting for ${names} to be up (depends_on)`);
-  context.wakeGuest(g, now.bootMs + lookMs);
+  context.wakeGuest(g, now.bootMs + pollMs);
   return true;
 }
 

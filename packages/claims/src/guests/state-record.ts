@@ -18,7 +18,7 @@ export function claimedVersion(g: GuestState): StateVersion | undefined {
  */
 export function needsRecord(g: GuestState): boolean {
   const claim = ownedClaim(g);
-  if (claim?.by !== "quorum" || claim.staleCopy === true || g.act?.kind === "start-paused") return false;
+  if (claim?.by !== "quorum" || claim.staleCopy === true || g.action?.kind === "start-paused") return false;
   return (claimedVersion(g)?.epoch ?? 0) < claim.epoch;
 }
 

@@ -45,12 +45,12 @@ export interface GuestState {
   /** According to the last state record under this claim, no other host has a current replica. */
   hasSoleReplica: boolean;
   /** When (boot time) the register was last read because the named owner does not advertise its claim. */
-  doubtedMs: number;
+  lastVerifiedMs: number;
   /** When (boot time) a claim was last proposed because the owner had gone silent. */
   silenceAskedMs: number;
   /** The action in progress. Only a forced suspend or destroy may overtake it. */
-  act: Action | undefined;
-  actSinceMs: number;
+  action: Action | undefined;
+  actionSinceMs: number;
   /** An action has ended, and no other begins until an observation shows its effect. */
   awaitsObservation: boolean;
   /** The forced action that was issued, and when (boot time) to repeat it. */
@@ -110,7 +110,7 @@ export interface GuestState {
    * The guest's entry in the dead-man's file of an earlier agent run in this boot. Such a guest is Berth's own and is
    * never adopted.
    */
-  earlier: FeedGuest | undefined;
+  earlierFeedEntry: FeedGuest | undefined;
   /** Until when (boot time) this host leaves the guest to others, after failing to start it or releasing it. */
   avoidUntilMs: number;
   /**
@@ -139,10 +139,10 @@ export function newGuestState(guest: GuestId): GuestState {
     nextRefreshMs: 0,
     isVersionPending: false,
     hasSoleReplica: false,
-    doubtedMs: 0,
+    lastVerifiedMs: 0,
     silenceAskedMs: 0,
-    act: undefined,
-    actSinceMs: 0,
+    action: undefined,
+    actionSinceMs: 0,
     awaitsObservation: false,
     forced: undefined,
     resumeInFlight: false,
@@ -171,7 +171,7 @@ export function newGuestState(guest: GuestId): GuestState {
     runs: noRuns(),
     failures: 0,
     failedMs: Number.NEGATIVE_INFINITY,
-    earlier: undefined,
+    earlierFeedEntry: undefined,
     avoidUntilMs: 0,
     quietSinceMs: undefined,
     phase: "idle",

@@ -6,7 +6,7 @@
 
 import { reservedMs } from "../claimant/on-prepare-reply.ts";
 import type { Now } from "../time.ts";
-import { beginAction, force, isFree, shutdownMsOf } from "./actions.ts";
+import { beginAction, force, canBeginAction, shutdownMsOf } from "./actions.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";
 import type { ControllerContext } from "./context.ts";
@@ -28,7 +28,7 @@ export interface Leaving {
  * Interval at which an ignored shutdown request is repeated. It shrinks so that six requests fit into a short shutdown
  * time. @default 10 s
  */
-const askAgainMs = 10_000;
+const shutdownRetryMs = 10_000;
 
 /** Stops an owned guest, then releases it. */
 export function stop(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
@@ -40,7 +40,7 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
     force(context, g, "destroy", `${leaving.why}; it did not shut down`, now);
     return;
   }
-  if (!isFree(context, g, now)) return;
+  if (!canBeginAction(context, g, now)) return;
   if (!context.rules.confirmedGone(g.observed?.state ?? "off")) {
     context.wakeGuest(g, g.stoppingSinceMs + shutdownMs);
     const paused = g.observed?.state === "paused";
@@ -51,10 +51,10 @@ export function stop(context: ControllerContext, g: GuestState, leaving: Leaving
 }
 
 function shutdownOnce(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): void {
-  const asked = g.stoppingSinceMs !== undefined && g.actSinceMs >= g.stoppingSinceMs && g.actSinceMs > 0;
+  const asked = g.stoppingSinceMs !== undefined && g.actionSinceMs >= g.stoppingSinceMs && g.actionSinceMs > 0;
   g.runs.askedUntilMs = Number.POSITIVE_INFINITY;
-  const againMs = Math.min(askAgainMs, shutdownMsOf(g) / 6);
-  if (!asked || now.bootMs - g.actSinceMs >= againMs)
+  const againMs = Math.min(shutdownRetryMs, shutdownMsOf(g) / 6);
+  if (!asked || now.bootMs - g.actionSinceMs >= againMs)
     beginAction(context, g, { kind: "shutdown", why: leaving.why }, now);
   context.wakeGuest(g, now.bootMs + againMs);
 }
@@ -88,7 +88,7 @@ export function releaseClaim(
   g.avoidUntilMs = Math.max(g.avoidUntilMs, now.bootMs + reservedMs);
   g.stoppingSinceMs = undefined;
   context.claimant.abandon(g.guest);
-  outbox.note({
+  outbox.log({
     level: "info",
     code: "RELEASED",
     guest: g.guest,

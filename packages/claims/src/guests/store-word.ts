@@ -6,7 +6,7 @@ import type { HostId } from "../types.ts";
 
 const prefix = "lost store on ";
 
-export function lostStoreWord(host: HostId): string {
+export function lostStoreNote(host: HostId): string {
   return `${prefix}${host}`;
 }
 

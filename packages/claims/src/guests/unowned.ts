@@ -14,7 +14,7 @@ import { runsElsewhere } from "./copies.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
 
 /** Interval at which the register is read for an unowned copy that this host cannot claim. */
-const askAgainMs = 5_000;
+const retryMs = 5_000;
 
 /** Evaluates an unowned copy: adopts, suspends or destroys it, or reads its register. */
 export function evaluateUnowned(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
@@ -32,13 +32,13 @@ export function evaluateUnowned(context: ControllerContext, g: GuestState, promi
     return;
   }
   setPhase(g, "suspended", "present without a claim; claim in progress");
-  ask(context, g, promise, now);
+  claimOrRead(context, g, promise, now);
 }
 
 /** Claims the guest if this host may have it, and otherwise only reads its register. */
-function ask(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
+function claimOrRead(context: ControllerContext, g: GuestState, promise: PromisedGuest, now: Now): void {
   if (g.nextTryMs <= now.bootMs) {
-    g.nextTryMs = now.bootMs + askAgainMs;
+    g.nextTryMs = now.bootMs + retryMs;
     // If the host named in a release does not claim the guest in time, any host may, as for a guest that is off.
     const evenIfReserved = now.bootMs >= g.knownSinceMs + reservedMs;
     // If the register names this host, the guest can be handed on only after it is claimed here, even if its class no
@@ -49,5 +49,5 @@ function ask(context: ControllerContext, g: GuestState, promise: PromisedGuest, 
     else if (context.holder.isLeased(now)) context.claimant.propose(g.guest, { kind: "refresh" });
     else g.nextTryMs = 0;
   }
-  context.wakeGuest(g, g.nextTryMs === 0 ? now.bootMs + askAgainMs : g.nextTryMs);
+  context.wakeGuest(g, g.nextTryMs === 0 ? now.bootMs + retryMs : g.nextTryMs);
 }

@@ -1,5 +1,5 @@
 /** The state of a guest while any host may claim it. */
-import type { Place } from "../placement/plan.ts";
+import type { Placement } from "../placement/plan.ts";
 import type { HostId } from "../types.ts";
 
 /** A guest that needs a host. Times are boot time. */
@@ -12,13 +12,13 @@ export interface Vacancy {
   readonly isFresh: boolean;
   planned?: Planned | undefined;
   /** The hosts that did not claim the guest in time, and until when each is excluded. */
-  readonly passed: Map<HostId, number>;
+  readonly excluded: Map<HostId, number>;
   /** When this host learned that another host had claimed the guest before this host had planned it. */
   takenMs?: number | undefined;
 }
 
 /** A guest's planned host, when it was planned, and for how long the plan is valid. */
-export interface Planned extends Place {
+export interface Planned extends Placement {
   readonly sinceMs: number;
   readonly forMs: number;
   /** Shared by all guests of one plan: when one of them was last seen claimed, and which hosts claimed any. */
@@ -26,7 +26,7 @@ export interface Planned extends Place {
 }
 
 /** The plans that evaluations have requested. */
-export interface PlansWanted {
+export interface PlanRequests {
   /** When (boot time) each host was last seen to claim a guest that was planned for it. */
   readonly tookMs: Map<HostId, number>;
   /** A guest that had an owner needs a plan immediately. */

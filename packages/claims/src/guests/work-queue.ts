@@ -12,21 +12,21 @@ const sweepMs = 5_000;
 /** Limit on the guests swept per period. */
 const sweptMax = 250;
 
-const portions: readonly BatchKind[] = ["claiming", "starting"];
+const batchKinds: readonly BatchKind[] = ["claiming", "starting"];
 
 export class WorkQueue {
   readonly #here: LocalState;
   readonly #dirty = new Set<GuestId>();
   readonly #schedule = new Schedule();
   /** Guests that wait for a free slot, longest waiting first. */
-  readonly #awaitRoom = { claiming: new Set<GuestId>(), starting: new Set<GuestId>() };
+  readonly #awaitingSlot = { claiming: new Set<GuestId>(), starting: new Set<GuestId>() };
   #sweep: Iterator<GuestId> | undefined;
   #sweptMs: number | undefined;
   /** The guest being evaluated, and the earliest wake time that this evaluation has requested. */
-  #looking: { readonly guest: GuestId; wakeMs: number } | undefined;
+  #current: { readonly guest: GuestId; wakeMs: number } | undefined;
 
-  constructor(components: { readonly here: LocalState }) {
-    this.#here = components.here;
+  constructor(deps: { readonly here: LocalState }) {
+    this.#here = deps.here;
   }
 
   touch(guest: GuestId): void {
@@ -38,40 +38,40 @@ export class WorkQueue {
    * evaluation.
    */
   wake(guest: GuestId, atMs: number): void {
-    const looking = this.#looking?.guest === guest ? this.#looking : undefined;
-    if (looking !== undefined) looking.wakeMs = Math.min(looking.wakeMs, atMs);
-    this.#schedule.set(guest, looking?.wakeMs ?? atMs);
+    const current = this.#current?.guest === guest ? this.#current : undefined;
+    if (current !== undefined) current.wakeMs = Math.min(current.wakeMs, atMs);
+    this.#schedule.set(guest, current?.wakeMs ?? atMs);
   }
 
-  awaitRoom(guest: GuestId, portion: BatchKind): void {
-    this.#awaitRoom[portion].add(guest);
+  awaitSlot(guest: GuestId, kind: BatchKind): void {
+    this.#awaitingSlot[kind].add(guest);
   }
 
   /** Runs one evaluation of the guest. */
-  look(guest: GuestId, work: () => void): void {
-    this.#looking = { guest, wakeMs: Number.POSITIVE_INFINITY };
+  evaluate(guest: GuestId, work: () => void): void {
+    this.#current = { guest, wakeMs: Number.POSITIVE_INFINITY };
     work();
-    this.#looking = undefined;
+    this.#current = undefined;
   }
 
   forget(guest: GuestId): void {
     this.#schedule.set(guest, Number.POSITIVE_INFINITY);
-    for (const portion of portions) this.#awaitRoom[portion].delete(guest);
+    for (const kind of batchKinds) this.#awaitingSlot[kind].delete(guest);
   }
 
   /** When the next evaluation is due (boot time). */
   get nextMs(): number {
     const isDue =
       this.#dirty.size > 0 ||
-      portions.some((portion) => this.#awaitRoom[portion].size > 0 && freeSlots(this.#here, portion) > 0);
+      batchKinds.some((kind) => this.#awaitingSlot[kind].size > 0 && freeSlots(this.#here, kind) > 0);
     return isDue ? 0 : this.#schedule.nextMs;
   }
 
   /** Returns the guests that are due, highest priority first. */
   take(all: ReadonlyMap<GuestId, GuestState>, now: Now): readonly GuestId[] {
     for (const name of this.#schedule.take(now.bootMs)) this.#dirty.add(name);
-    this.#takeSome(all, now);
-    for (const portion of portions) this.#admit(this.#awaitRoom[portion], freeSlots(this.#here, portion));
+    this.#sweepSome(all, now);
+    for (const kind of batchKinds) this.#admit(this.#awaitingSlot[kind], freeSlots(this.#here, kind));
     const names = [...this.#dirty];
     this.#dirty.clear();
     return names.sort((a, b) => priorityOf(all.get(b)?.promise) - priorityOf(all.get(a)?.promise));
@@ -81,7 +81,7 @@ export class WorkQueue {
    * Queues a few guests at each step, so that every guest is evaluated periodically and a missed wake-up cannot stall
    * it.
    */
-  #takeSome(all: ReadonlyMap<GuestId, unknown>, now: Now): void {
+  #sweepSome(all: ReadonlyMap<GuestId, unknown>, now: Now): void {
     const count = Math.floor((Math.min(sweptMax, all.size) * (now.bootMs - (this.#sweptMs ?? now.bootMs))) / sweepMs);
     if (this.#sweptMs !== undefined && count < 1 && all.size > 0) return;
     this.#sweptMs = now.bootMs;
@@ -94,11 +94,11 @@ export class WorkQueue {
   }
 
   /** Queues as many waiting guests as there are free slots. */
-  #admit(waiting: Set<GuestId>, most: number): void {
-    let room = most;
+  #admit(waiting: Set<GuestId>, slots: number): void {
+    let remaining = slots;
     for (const name of waiting) {
-      if (room <= 0) return;
-      room -= 1;
+      if (remaining <= 0) return;
+      remaining -= 1;
       waiting.delete(name);
       this.#dirty.add(name);
     }

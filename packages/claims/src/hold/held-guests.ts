@@ -13,7 +13,7 @@ export function isHeld({ holds, rules }: ControllerContext, { guest }: GuestStat
 /**
  * Returns why a hold keeps this host from claiming the guest, regardless of its owner's state; undefined if none does.
  */
-export function heldAway(
+export function holdReason(
   { self, holds, rules, here, gossip, holder, membership }: ControllerContext,
   g: GuestState,
 ): string | undefined {
@@ -27,16 +27,16 @@ export function heldAway(
   if ((here.confirmedOff.get(owner) ?? 0) >= inc) return undefined;
   if (restarts) return `owned by ${owner}, whose agent is restarting`;
   // Also trust the voters about the claim's incarnation: it may have been confirmed dead before this agent started.
-  const isReborn =
+  const isReincarnated =
     (gossip.store.hosts.get(owner)?.inc ?? 0) > inc ||
     holder.late.fenceableFromMs(membership.voterIds, owner, inc) === 0;
-  return isReborn || g.promise?.mode === "gossip" ? `owned by ${owner}, which is held` : undefined;
+  return isReincarnated || g.promise?.mode === "gossip" ? `owned by ${owner}, which is held` : undefined;
 }
 
 /** Whether the host is powering off and its long lease no longer keeps any guest running. */
 export function isSwitchedOff({ here, all }: ControllerContext): boolean {
   return (
-    here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.act === undefined))
+    here.switchingOff && [...all.values()].every((g) => g.claim.is !== "owned" || (!isActive(g) && g.action === undefined))
   );
 }
 

@@ -105,7 +105,7 @@ export interface StoredLease {
  * Interval at which the remaining time is persisted. A restart continues from the stored value, so it can only lengthen
  * the time.
  */
-export const notedMs = 60_000;
+export const persistIntervalMs = 60_000;
 
 /**
  * Another host's remaining time for the same order is adopted if it is shorter by more than this allowance for message

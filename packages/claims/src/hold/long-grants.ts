@@ -7,7 +7,7 @@ import type { DurableRecord } from "../records.ts";
 import type { Rules } from "../rules.ts";
 import { after, type Deadline, type Now, voterRemainingMs } from "../time.ts";
 import type { HostId, Profile } from "../types.ts";
-import { type Hold, notedMs, type StoredLease } from "./hold-messages.ts";
+import { type Hold, persistIntervalMs, type StoredLease } from "./hold-messages.ts";
 
 interface Grant extends Omit<StoredLease, "remainingMs"> {
   readonly expires: Deadline;
@@ -18,16 +18,16 @@ interface Grant extends Omit<StoredLease, "remainingMs"> {
  * again.
  */
 export class LongGrants {
-  readonly #parts: { readonly rules: Rules; readonly outbox: Outbox };
+  readonly #deps: { readonly rules: Rules; readonly outbox: Outbox };
   readonly #grants = new Map<HostId, Grant>();
   /** When (boot time) the remaining times are next persisted. */
   #nextMs = Number.POSITIVE_INFINITY;
 
-  constructor(parts: { readonly rules: Rules; readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
-    this.#parts = parts;
+  constructor(deps: { readonly rules: Rules; readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
+    this.#deps = deps;
     for (const { remainingMs, ...grant } of durable.find((r) => r.kind === "voter-holds")?.value ?? []) {
       this.#grants.set(grant.host, { ...grant, expires: after(now, remainingMs) });
-      if (remainingMs > 0) this.#nextMs = now.bootMs + notedMs;
+      if (remainingMs > 0) this.#nextMs = now.bootMs + persistIntervalMs;
     }
   }
 
@@ -44,7 +44,7 @@ export class LongGrants {
 
   /** Sets the host's long lease as requested. Returns false for a request that a later one has overtaken. */
   set(host: HostId, { inc, life, attempt, leaseMs }: Hold, profile: Profile, now: Now): boolean {
-    const { rules } = this.#parts;
+    const { rules } = this.#deps;
     const before = this.#grants.get(host);
     if (before?.inc === inc && !rules.isLaterHold({ life, attempt }, before)) return false;
     const expires = after(now, leaseMs === 0 ? 0 : rules.longGrantMs(profile, leaseMs));
@@ -69,8 +69,8 @@ export class LongGrants {
       ...grant,
       remainingMs: this.remainingMs(grant.host, now),
     }));
-    this.#parts.outbox.persist({ kind: "voter-holds", value });
+    this.#deps.outbox.persist({ kind: "voter-holds", value });
     const left = value.map(({ remainingMs }) => remainingMs).filter((ms) => ms > 0);
-    this.#nextMs = left.length === 0 ? Number.POSITIVE_INFINITY : now.bootMs + Math.min(notedMs, Math.max(...left));
+    this.#nextMs = left.length === 0 ? Number.POSITIVE_INFINITY : now.bootMs + Math.min(persistIntervalMs, Math.max(...left));
   }
 }

@@ -87,11 +87,11 @@ export class LongLease {
     const untilMs = Math.max(holds.hostUntilMs(self), holds.quorumGapUntilMs(self), this.ownUntilMs);
     const leaseMs = hypervisor && !this.#isGivenBack ? Math.max(0, untilMs - now.bootMs) : 0;
     if (rules.cutsBeforeAsking()) holder.cutHold(after(now, Math.max(leaseMs, membership.config.profile.fenceMs)));
-    this.#ask(leaseMs, now);
+    this.#request(leaseMs, now);
     return isNew;
   }
 
-  #ask(leaseMs: number, now: Now): void {
+  #request(leaseMs: number, now: Now): void {
     const { holds, holder, membership, outbox } = this.#deps;
     const { inc, nonce, life } = holder.identity;
     const attempt = ++this.#lastAttempt;

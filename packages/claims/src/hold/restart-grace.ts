@@ -103,19 +103,19 @@ export class RestartGrace {
     holds.order({ ...order, ...(coversAll && { owner: self }) }, now);
   }
 
-  #quorumRemains(answers: (voter: VoterEntry) => boolean): boolean {
+  #quorumRemains(responds: (voter: VoterEntry) => boolean): boolean {
     const { self, holds, membership, voter, rules } = this.#deps;
     if (!rules.coversLostQuorum(voter?.active === true)) return true;
     const { voters } = membership.config;
     const staying = voters.filter(({ host }) => host !== self && holds.restartOf(host) === undefined);
-    return staying.filter(answers).length >= majority(voters.length);
+    return staying.filter(responds).length >= majority(voters.length);
   }
 
   #areAllCovered(now: Now): boolean {
     const { self, voter, membership } = this.#deps;
     const sinceMs = now.bootMs - membership.config.profile.fenceMs;
-    return [...(voter?.state.heard ?? [])].every(
-      ([host, heard]) => host === self || heard.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
+    return [...(voter?.state.lastRenewalAt ?? [])].every(
+      ([host, lastSeen]) => host === self || lastSeen.bootMs < sinceMs || voter?.state.long.remainingMs(host, now) !== 0,
     );
   }
 
@@ -125,10 +125,10 @@ export class RestartGrace {
    */
   #return(now: Now): void {
     const { self, rules, holder, holds, longLease, voter } = this.#deps;
-    if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByPresent(now))) return;
+    if (!rules.returnsGrace(longLease.isSettled || holder.isGrantedByCurrent(now))) return;
     longLease.ownUntilMs = 0;
     const announced = holds.restartOf(self);
-    const isAwaited = (host: HostId) => voter?.state.heard.has(host) === false && holds.restartOf(host) === undefined;
+    const isAwaited = (host: HostId) => voter?.state.lastRenewalAt.has(host) === false && holds.restartOf(host) === undefined;
     if (announced?.owner !== undefined && voter?.state.long.holders(now).some(isAwaited) === true) return;
     this.#isReturning = false;
     if (announced !== undefined) holds.order({ subject: announced.subject, serial: 0, remainingMs: 0 }, now);

@@ -8,9 +8,9 @@ import type { Outbox } from "../outbox.ts";
 import type { DurableRecord } from "../records.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, VoterId } from "../types.ts";
-import { fitsOneMessage, notedMs, type StopOrder, skewMs } from "./hold-messages.ts";
+import { fitsOneMessage, persistIntervalMs, type StopOrder, skewMs } from "./hold-messages.ts";
 
-interface Kept extends Omit<StopOrder, "remainingMs"> {
+interface TrackedOrder extends Omit<StopOrder, "remainingMs"> {
   /** When the stop ends (boot time); 0 once it is lifted, and infinity if it is indefinite. */
   readonly untilMs: number;
 }
@@ -18,7 +18,7 @@ interface Kept extends Omit<StopOrder, "remainingMs"> {
 /** This host's table of stop orders, shared with its voter. */
 export class StopOrders {
   readonly #outbox: Outbox;
-  #kept = new Map<GuestId, Kept>();
+  #orders = new Map<GuestId, TrackedOrder>();
   /** The serials that each voter last reported from its disk. */
   readonly #reported = new Map<VoterId, ReadonlyMap<GuestId, number>>();
   /** The time of the last tick. Counting from an earlier time only overstates the remaining times. */
@@ -28,27 +28,27 @@ export class StopOrders {
   /** When (boot time) the next stop ends or the remaining times are next persisted. */
   nextMs = Number.POSITIVE_INFINITY;
 
-  constructor(components: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
-    this.#outbox = components.outbox;
+  constructor(deps: { readonly outbox: Outbox }, durable: readonly DurableRecord[], now: Now) {
+    this.#outbox = deps.outbox;
     this.#ticked = now;
     for (const order of durable.find((r) => r.kind === "stops")?.value ?? [])
-      this.#kept.set(order.guest, kept(order, now));
+      this.#orders.set(order.guest, toTracked(order, now));
     this.#schedule(now);
   }
 
   /** No guest was ever stopped. */
   get isEmpty(): boolean {
-    return this.#kept.size === 0;
+    return this.#orders.size === 0;
   }
 
   /** Returns who stopped the guest; undefined unless a stop is in force. */
   stoppedBy(guest: GuestId): string | undefined {
-    const found = this.#kept.get(guest);
+    const found = this.#orders.get(guest);
     return found !== undefined && found.untilMs > 0 ? found.by : undefined;
   }
 
   list(now: Now): readonly StopOrder[] {
-    return [...this.#kept.values()].map(({ untilMs, ...order }) =>
+    return [...this.#orders.values()].map(({ untilMs, ...order }) =>
       Number.isFinite(untilMs)
         ? { ...order, remainingMs: untilMs === 0 ? 0 : Math.max(1, untilMs - now.bootMs) }
         : order,
@@ -63,7 +63,7 @@ export class StopOrders {
   /** Whether the sender of `orders` has every order of this table. */
   isKnownFrom(orders: readonly StopOrder[] = []): boolean {
     const theirs = new Map(orders.map((order) => [order.guest, order]));
-    return [...this.#kept.values()].every(({ guest, serial, untilMs }) => {
+    return [...this.#orders.values()].every(({ guest, serial, untilMs }) => {
       const order = theirs.get(guest);
       return order?.serial === serial && (order.remainingMs === 0) === (untilMs === 0);
     });
@@ -71,12 +71,12 @@ export class StopOrders {
 
   /** Adds a local order, with a serial above all known orders for its guest. */
   order(order: StopOrder, now: Now): void {
-    this.merge([{ ...order, serial: Math.max(order.serial, (this.#kept.get(order.guest)?.serial ?? 0) + 1) }], now);
+    this.merge([{ ...order, serial: Math.max(order.serial, (this.#orders.get(order.guest)?.serial ?? 0) + 1) }], now);
   }
 
   merge(orders: readonly StopOrder[], now: Now): void {
-    const news = orders.map((order) => kept(order, now)).filter((one) => replaces(one, this.#kept.get(one.guest)));
-    if (news.length > 0) this.#change(news, now);
+    const updates = orders.map((order) => toTracked(order, now)).filter((received) => replaces(received, this.#orders.get(received.guest)));
+    if (updates.length > 0) this.#change(updates, now);
   }
 
   onReport(voter: VoterId, orders: readonly StopOrder[] = []): void {
@@ -91,46 +91,46 @@ export class StopOrders {
   tick(now: Now): void {
     this.#ticked = now;
     if (now.bootMs < this.nextMs) return;
-    const ended = [...this.#kept.values()].filter(({ untilMs }) => untilMs > 0 && untilMs <= now.bootMs);
+    const ended = [...this.#orders.values()].filter(({ untilMs }) => untilMs > 0 && untilMs <= now.bootMs);
     this.#change(
       ended.map((order) => ({ ...order, untilMs: 0 })),
       now,
     );
   }
 
-  #change(news: readonly Kept[], now: Now): void {
-    const before = this.#kept;
-    const all = [...new Map([...before, ...news.map((order) => [order.guest, order] as const)]).values()];
+  #change(updates: readonly TrackedOrder[], now: Now): void {
+    const before = this.#orders;
+    const all = [...new Map([...before, ...updates.map((order) => [order.guest, order] as const)]).values()];
     all.sort((a, b) => b.serial - a.serial || (a.guest < b.guest ? -1 : 1));
     const lifted = all.filter(({ untilMs }) => untilMs === 0);
     while (!fitsOneMessage(lifted)) lifted.pop();
-    this.#kept = new Map([...all.filter(({ untilMs }) => untilMs > 0), ...lifted].map((order) => [order.guest, order]));
-    for (const order of news)
-      if (before.has(order.guest) || this.#kept.has(order.guest)) this.#announce(order, before.get(order.guest));
+    this.#orders = new Map([...all.filter(({ untilMs }) => untilMs > 0), ...lifted].map((order) => [order.guest, order]));
+    for (const order of updates)
+      if (before.has(order.guest) || this.#orders.has(order.guest)) this.#announce(order, before.get(order.guest));
     this.#outbox.persist({ kind: "stops", value: this.list(now) });
     this.#schedule(now);
   }
 
-  #announce({ guest, serial, by, untilMs }: Kept, before: Kept | undefined): void {
+  #announce({ guest, serial, by, untilMs }: TrackedOrder, before: TrackedOrder | undefined): void {
     this.version += 1;
     if (untilMs > 0 && serial !== before?.serial)
-      this.#outbox.note({ level: "info", code: "STOP_BEGINS", guest, text: `${guest} is stopped by ${by}` });
+      this.#outbox.log({ level: "info", code: "STOP_BEGINS", guest, text: `${guest} is stopped by ${by}` });
     else if (untilMs === 0 && (before?.untilMs ?? 0) > 0)
-      this.#outbox.note({ level: "info", code: "STOP_ENDS", guest, text: `${guest} is no longer stopped` });
+      this.#outbox.log({ level: "info", code: "STOP_ENDS", guest, text: `${guest} is no longer stopped` });
   }
 
   #schedule(now: Now): void {
-    const ends = [...this.#kept.values()].map(({ untilMs }) => untilMs).filter((ms) => ms > 0 && Number.isFinite(ms));
-    this.nextMs = ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(now.bootMs + notedMs, ...ends);
+    const ends = [...this.#orders.values()].map(({ untilMs }) => untilMs).filter((ms) => ms > 0 && Number.isFinite(ms));
+    this.nextMs = ends.length === 0 ? Number.POSITIVE_INFINITY : Math.min(now.bootMs + persistIntervalMs, ...ends);
   }
 }
 
-function kept({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, now: Now): Kept {
+function toTracked({ remainingMs = Number.POSITIVE_INFINITY, ...order }: StopOrder, now: Now): TrackedOrder {
   return { ...order, untilMs: remainingMs > 0 ? now.bootMs + remainingMs : 0 };
 }
 
 /** For the same serial, the shorter remaining time wins, because a host that was off has not counted that time. */
-function replaces(other: Kept, own: Kept | undefined): boolean {
+function replaces(other: TrackedOrder, own: TrackedOrder | undefined): boolean {
   if (own === undefined || other.serial !== own.serial) return other.serial > (own?.serial ?? -1);
   return own.untilMs > 0 && (other.untilMs === 0 || other.untilMs < own.untilMs - skewMs);
 }

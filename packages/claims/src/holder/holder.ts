@@ -20,7 +20,7 @@ import { OverdueHosts } from "./overdue-hosts.ts";
  * A lease that was regained twice within this time counts as unstable until it is renewed once more.
  * @default 30 s: an overload that costs one lease costs the next within seconds
  */
-const shakyMs = 30_000;
+const unstableWindowMs = 30_000;
 
 interface Attempt {
   readonly sentAt: Now;
@@ -35,7 +35,7 @@ export interface HolderDependencies {
 }
 
 /** What a RENEW reply changed. */
-export interface RenewNews {
+export interface RenewResult {
   /** The lease has become long enough to claim under, or this voter has started to refuse the incarnation. */
   readonly changed: boolean;
   /** The hosts whose entry in the voter's list of late hosts has changed. */
@@ -47,7 +47,7 @@ export class Holder {
   readonly #deps: HolderDependencies;
   readonly #host: HostId;
   readonly late = new OverdueHosts();
-  readonly #heard = new Map<VoterId, Now>();
+  readonly #lastReplyAt = new Map<VoterId, Now>();
   #identity: Identity;
   #attempts = new Map<number, Attempt>();
   #lastAttempt = 0;
@@ -55,11 +55,11 @@ export class Holder {
   /** The end of the lease without the lease extender's extensions. */
   #renewedUntil: Deadline | undefined;
   #heldUntil: Deadline | undefined;
-  #ordered: Pick<OwnLease, "cfg" | "validUntil"> | undefined;
+  #sentToExtender: Pick<OwnLease, "cfg" | "validUntil"> | undefined;
   #fencedBy: VoterId[] = [];
   #fencedInc = 0;
-  #corneredSince: Now | undefined;
-  #cornered = false;
+  #splitSince: Now | undefined;
+  #hasGivenUp = false;
   #nextRenewMs = 0;
   #paused = false;
   /**
@@ -112,13 +112,13 @@ export class Holder {
   }
 
   /** Passes each change of the lease to the lease extender, which also proves that this agent is not stuck. */
-  orderKeeper(bootId: string): void {
+  updateExtender(bootId: string): void {
     const { number: cfg, voters, profile } = this.#deps.membership.config;
     const validUntil = this.#paused || this.isFenced ? undefined : this.#validUntil;
-    if (validUntil === this.#ordered?.validUntil && cfg === (this.#ordered?.cfg ?? cfg)) return;
+    if (validUntil === this.#sentToExtender?.validUntil && cfg === (this.#sentToExtender?.cfg ?? cfg)) return;
     const lease = validUntil && { ...this.#identity, bootId, cfg, voters, profile, validUntil };
-    this.#ordered = lease;
-    this.#deps.outbox.order({ kind: "own", lease });
+    this.#sentToExtender = lease;
+    this.#deps.outbox.commandExtender({ kind: "own", lease });
   }
 
   /** Whether there is a lease and neither clock has reached its end. */
@@ -128,23 +128,23 @@ export class Holder {
   }
 
   /** Whether the current configuration has granted a renewal in this agent run. */
-  get wasGrantedByPresent(): boolean {
+  get wasGrantedByCurrent(): boolean {
     return this.#grantedBy === this.#deps.membership.config.number;
   }
 
   /** Whether the lease is valid and comes from the current voter set, and not from the previous one. */
-  isGrantedByPresent(now: Now): boolean {
-    return this.isLeased(now) && this.wasGrantedByPresent;
+  isGrantedByCurrent(now: Now): boolean {
+    return this.isLeased(now) && this.wasGrantedByCurrent;
   }
 
   /**
    * Whether the lease was regained twice within a short time and has not been renewed since, so that it may be lost
    * again. Never true after a single loss.
    */
-  isShaky(now: Now): boolean {
+  isUnstable(now: Now): boolean {
     const [last, before] = this.#regained;
     if (last === undefined || before === undefined || this.#validUntil === undefined) return false;
-    return now.bootMs - before.atMs < shakyMs && this.#validUntil.bootMs <= last.untilMs;
+    return now.bootMs - before.atMs < unstableWindowMs && this.#validUntil.bootMs <= last.untilMs;
   }
 
   /** Whether the lease has been held for T_fence without a gap, which suggests that any start-up load is over. */
@@ -172,15 +172,15 @@ export class Holder {
    * it for too long. All guests must then be stopped before {@link reincarnate}.
    */
   get isFenced(): boolean {
-    return this.#cornered || this.#deps.rules.isQuorum(this.#deps.membership.voterIds, this.#fencedBy);
+    return this.#hasGivenUp || this.#deps.rules.isQuorum(this.#deps.membership.voterIds, this.#fencedBy);
   }
 
   /** Counts the voters of the current set that replied within T_fence. */
-  votersHeard(now: Now): number {
+  reachableVoters(now: Now): number {
     const { membership } = this.#deps;
-    const recent = (heard: Now | undefined) =>
-      heard !== undefined && now.bootMs - heard.bootMs < membership.config.profile.fenceMs;
-    return membership.voterIds.filter((voter) => recent(this.#heard.get(voter))).length;
+    const recent = (replyAt: Now | undefined) =>
+      replyAt !== undefined && now.bootMs - replyAt.bootMs < membership.config.profile.fenceMs;
+    return membership.voterIds.filter((voter) => recent(this.#lastReplyAt.get(voter))).length;
   }
 
   /** When the next renewal is due (boot time). */
@@ -200,7 +200,7 @@ export class Holder {
    * Renews if that is due, or will be within `aheadMs`. An early renewal is as valid as any other (protocol, step 3).
    */
   tick(now: Now, aheadMs = 0): void {
-    this.#watchCorner(now);
+    this.#checkSplitVoters(now);
     if (this.#paused || now.bootMs + aheadMs < this.#nextRenewMs) return;
     this.#renew(now);
   }
@@ -210,20 +210,20 @@ export class Holder {
    * grant a lease or complete the fence, so its guests could never run again. Unreachable voters get D_A to return,
    * because giving up loses the memory of the suspended guests.
    */
-  #watchCorner(now: Now): void {
+  #checkSplitVoters(now: Now): void {
     const { rules, membership, outbox } = this.#deps;
-    const divided =
+    const isSplit =
       this.#fencedBy.length > 0 &&
       !this.isLeased(now) &&
-      this.votersHeard(now) >= majority(membership.config.voters.length);
-    if (!divided) {
-      this.#corneredSince = undefined;
+      this.reachableVoters(now) >= majority(membership.config.voters.length);
+    if (!isSplit) {
+      this.#splitSince = undefined;
       return;
     }
-    this.#corneredSince ??= now;
-    if (this.#cornered || holderElapsedMs(this.#corneredSince, now) < rules.grantMs(membership.config.profile)) return;
-    this.#cornered = true;
-    outbox.note({
+    this.#splitSince ??= now;
+    if (this.#hasGivenUp || holderElapsedMs(this.#splitSince, now) < rules.grantMs(membership.config.profile)) return;
+    this.#hasGivenUp = true;
+    outbox.log({
       level: "warning",
       code: "INCARNATION_GIVEN_UP",
       host: this.#host,
@@ -252,7 +252,7 @@ export class Holder {
     this.#lastAttempt += 1;
     // Renew early during a change: new voters may not be active yet, and a longer profile's renewal interval can exceed
     // the previous profile's lease.
-    const isChanging = this.#grantedBy !== undefined && !this.wasGrantedByPresent && this.isLeased(now);
+    const isChanging = this.#grantedBy !== undefined && !this.wasGrantedByCurrent && this.isLeased(now);
     const periodMs = isChanging ? Math.min(renewMs, Math.max(50, this.remainingMs(now) / 4)) : renewMs;
     this.#nextRenewMs = now.bootMs + periodMs;
     for (const [number, attempt] of this.#attempts)
@@ -270,8 +270,8 @@ export class Holder {
     for (const { host } of membership.config.voters) outbox.send(host, request);
   }
 
-  onRenewReply(reply: RenewReply, now: Now): RenewNews {
-    this.#heard.set(reply.voter, now);
+  onRenewReply(reply: RenewReply, now: Now): RenewResult {
+    this.#lastReplyAt.set(reply.voter, now);
     const late = this.late.learn(reply.voter, reply.late, now);
     const before = this.#fencedBy.length;
     let changed = false;
@@ -325,7 +325,7 @@ export class Holder {
    * whose disk was wiped rejoins the same way.
    */
   #onClone(voter: VoterId): void {
-    this.#deps.outbox.note({
+    this.#deps.outbox.log({
       level: "alarm",
       code: "IDENTITY_CLONED",
       host: this.#host,
@@ -338,7 +338,7 @@ export class Holder {
     this.#fencedInc = Math.max(this.#fencedInc, fenced);
     if (this.#fencedBy.includes(voter)) return;
     this.#fencedBy.push(voter);
-    this.#deps.outbox.note({
+    this.#deps.outbox.log({
       level: this.isFenced ? "warning" : "info",
       code: this.isFenced ? "FENCED" : "FENCED_BY_ONE",
       host: this.#host,
@@ -362,7 +362,7 @@ export class Holder {
     this.#attempts = new Map();
     this.#forgetFences();
     this.#nextRenewMs = 0;
-    this.#deps.outbox.note({
+    this.#deps.outbox.log({
       level: "info",
       code: "REINCARNATED",
       host: this.#host,
@@ -381,7 +381,7 @@ export class Holder {
 
   #forgetFences(): void {
     this.#fencedBy = [];
-    this.#corneredSince = undefined;
-    this.#cornered = false;
+    this.#splitSince = undefined;
+    this.#hasGivenUp = false;
   }
 }

@@ -9,7 +9,7 @@ import type { HostId, VoterId } from "../types.ts";
 
 export class OverdueHosts {
   /** By voter and host: from when (boot time) the voter would fence the incarnation. */
-  readonly #byVoter = new Map<VoterId, Map<HostId, Moment>>();
+  readonly #byVoter = new Map<VoterId, Map<HostId, LateEntry>>();
   /** By voter: the hosts that it would already have fenced at its first reply in this agent run. */
   readonly #goneAtFirst = new Map<VoterId, ReadonlySet<HostId>>();
 
@@ -19,7 +19,7 @@ export class OverdueHosts {
       this.#goneAtFirst.set(voter, new Set(late.filter((l) => l.remainingMs === 0).map(({ host }) => host)));
     const before = this.#byVoter.get(voter);
     if (late.length === 0 && (before === undefined || before.size === 0)) return noHost;
-    const list = new Map<HostId, Moment>();
+    const list = new Map<HostId, LateEntry>();
     for (const entry of late)
       list.set(entry.host, { inc: entry.inc, fromMs: fromMs(entry, before?.get(entry.host), now) });
     this.#byVoter.set(voter, list);
@@ -28,7 +28,7 @@ export class OverdueHosts {
 
   /** Updates one host's entry from a voter's FENCE reply. */
   correct(voter: VoterId, late: LateHost, now: Now): void {
-    const list = this.#byVoter.get(voter) ?? new Map<HostId, Moment>();
+    const list = this.#byVoter.get(voter) ?? new Map<HostId, LateEntry>();
     list.set(late.host, { inc: late.inc, fromMs: fromMs(late, list.get(late.host), now) });
     this.#byVoter.set(voter, list);
   }
@@ -42,16 +42,16 @@ export class OverdueHosts {
    * incarnation, since its report may predate the incarnation.
    */
   fenceableFromMs(voters: readonly VoterId[], host: HostId, inc: number): number {
-    const moments: number[] = [];
+    const timesMs: number[] = [];
     let knownFromMs = Number.POSITIVE_INFINITY;
     for (const voter of voters) {
       const late = this.#byVoter.get(voter)?.get(host);
       if (late === undefined) continue;
       const lateFromMs = late.inc > inc ? 0 : late.fromMs;
-      moments.push(lateFromMs);
+      timesMs.push(lateFromMs);
       if (late.inc >= inc) knownFromMs = Math.min(knownFromMs, lateFromMs);
     }
-    return Math.max(knownFromMs, reachedByMajority(voters.length, moments));
+    return Math.max(knownFromMs, reachedByMajority(voters.length, timesMs));
   }
 
   /**
@@ -59,9 +59,9 @@ export class OverdueHosts {
    * either still grant it a lease or have never seen it.
    */
   silentOn(voters: readonly VoterId[], host: HostId, inc: number, now: Now): readonly VoterId[] {
-    const said = (voter: VoterId) => this.#byVoter.get(voter)?.get(host);
-    const isGone = voters.map(said).some((late) => late !== undefined && late.inc >= inc && late.fromMs <= now.bootMs);
-    return isGone ? voters.filter((voter) => said(voter) === undefined) : [];
+    const entryAt = (voter: VoterId) => this.#byVoter.get(voter)?.get(host);
+    const isGone = voters.map(entryAt).some((late) => late !== undefined && late.inc >= inc && late.fromMs <= now.bootMs);
+    return isGone ? voters.filter((voter) => entryAt(voter) === undefined) : [];
   }
 
   /**
@@ -78,14 +78,14 @@ export class OverdueHosts {
   }
 }
 
-interface Moment {
+interface LateEntry {
   readonly inc: number;
   readonly fromMs: number;
 }
 
 const noHost: ReadonlySet<HostId> = new Set();
 
-function differing(before: ReadonlyMap<HostId, Moment>, now: ReadonlyMap<HostId, Moment>): ReadonlySet<HostId> {
+function differing(before: ReadonlyMap<HostId, LateEntry>, now: ReadonlyMap<HostId, LateEntry>): ReadonlySet<HostId> {
   const hosts = new Set<HostId>();
   for (const host of before.keys()) if (!now.has(host)) hosts.add(host);
   for (const [host, { inc, fromMs }] of now) {
@@ -96,7 +96,7 @@ function differing(before: ReadonlyMap<HostId, Moment>, now: ReadonlyMap<HostId,
 }
 
 /** A time that has already passed is kept, so that waits that count from it do not restart with every reply. */
-function fromMs(late: LateHost, before: Moment | undefined, now: Now): number {
+function fromMs(late: LateHost, before: LateEntry | undefined, now: Now): number {
   const passed = before !== undefined && before.inc === late.inc && before.fromMs <= now.bootMs;
   return passed && late.remainingMs === 0 ? before.fromMs : now.bootMs + late.remainingMs;
 }

@@ -9,12 +9,12 @@ import { after, holderRemainingMs, later, type Now } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
 import type { ExtendedLease, ExtenderCommand, ExtenderReport, Extension, Grant, OwnLease } from "./types.ts";
 
-export interface KeeperPorts {
+export interface ExtenderPorts {
   now(): Now;
   /** Requests a call of `wake` at this boot time; replaces the previous request. */
   wakeAt(bootMs: number, now: Now): void;
   /** Returns every command that the protocol machine has issued up to this call. */
-  takeOrders(): readonly ExtenderCommand[];
+  takeCommands(): readonly ExtenderCommand[];
   /** The report must be visible to any `takeReports` that begins after this call. */
   report(report: ExtenderReport): void;
   /** Passes the extended deadline to the dead-man. */
@@ -33,7 +33,7 @@ interface Attempt {
 }
 
 export class LeaseExtender {
-  readonly #ports: KeeperPorts;
+  readonly #ports: ExtenderPorts;
   readonly #rules: Rules;
   readonly #grants = new Map<HostId, Grant>();
   /** The newest request granted to each host. An older request is a replay. */
@@ -44,7 +44,7 @@ export class LeaseExtender {
   #lastAttempt = 0;
   #retryMs = 0;
 
-  constructor(ports: KeeperPorts, rules: Rules = productionRules) {
+  constructor(ports: ExtenderPorts, rules: Rules = productionRules) {
     this.#ports = ports;
     this.#rules = rules;
   }
@@ -52,7 +52,7 @@ export class LeaseExtender {
   /** Call when the timer fires and when commands arrive. */
   wake(): void {
     const now = this.#ports.now();
-    this.#takeOrders();
+    this.#takeCommands();
     const own = this.#own;
     if (own === undefined || this.#rules.holderPassed(own.validUntil, now) || now.bootMs >= this.#giveUpMs) return;
     const { fenceMs, renewMs } = own.profile;
@@ -69,16 +69,16 @@ export class LeaseExtender {
     return undefined;
   }
 
-  #takeOrders(): void {
-    for (const order of this.#ports.takeOrders()) {
-      if (order.kind === "own") this.#keep(order.lease, order.giveUpMs ?? 0);
-      else if (order.kind === "grant") this.#allow(order.grant);
-      else if (order.host === undefined) this.#grants.clear();
-      else this.#grants.delete(order.host);
+  #takeCommands(): void {
+    for (const command of this.#ports.takeCommands()) {
+      if (command.kind === "own") this.#setOwnLease(command.lease, command.giveUpMs ?? 0);
+      else if (command.kind === "grant") this.#addGrant(command.grant);
+      else if (command.host === undefined) this.#grants.clear();
+      else this.#grants.delete(command.host);
     }
   }
 
-  #keep(lease: OwnLease | undefined, giveUpMs: number): void {
+  #setOwnLease(lease: OwnLease | undefined, giveUpMs: number): void {
     const before = this.#own;
     this.#giveUpMs = giveUpMs;
     if (lease?.cfg !== before?.cfg || lease?.inc !== before?.inc) this.#attempts.clear();
@@ -86,7 +86,7 @@ export class LeaseExtender {
     this.#own = lease && before && isNewer ? { ...lease, validUntil: before.validUntil } : lease;
   }
 
-  #allow(grant: Grant): void {
+  #addGrant(grant: Grant): void {
     const before = this.#grants.get(grant.host);
     const expires =
       before !== undefined && isSameLease(before, grant) ? later(before.expires, grant.expires) : grant.expires;
@@ -130,7 +130,7 @@ export class LeaseExtender {
    */
   #onRequest(from: HostId, request: Extension): Extension | undefined {
     const now = this.#ports.now();
-    this.#takeOrders();
+    this.#takeCommands();
     const grant = this.#grants.get(from);
     if (grant === undefined || !isSameLease(grant, request)) return undefined;
     const reply: Extension = { ...request, kind: "extended" };

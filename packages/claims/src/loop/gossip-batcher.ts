@@ -11,7 +11,7 @@
  */
 import { entriesPerMessage, type GossipEntry, type GossipPush } from "../messages.ts";
 
-export interface HoldTimer {
+export interface BatchTimer {
   /** The current time, from an arbitrary origin. */
   nowMs(): number;
   /** Calls `work` once after `ms`. @returns a function that cancels the call */
@@ -22,44 +22,44 @@ export interface HoldTimer {
  * The batching delay on a host without overload. @default 20 ms: longer than a claim takes, and 1% of the digest
  * interval
  */
-export const gossipHoldMs = 20;
+export const gossipDelayMs = 20;
 /**
  * The maximum delay. @default 2 s: one digest interval, which leaves two more before a silent host's adverts become
  * stale
  */
-export const gossipHoldMaxMs = 2_000;
+export const gossipDelayMaxMs = 2_000;
 /** A timer that fires later than this indicates an overloaded event loop; less is ordinary jitter. */
 const lateMs = 25;
 /** The delay is this multiple of the timer's lateness, so that publishing takes at most a tenth of the loop's time. */
-const patience = 10;
+const latenessFactor = 10;
 /**
  * Every publication is work for every host. Above this fleet size the delays grow in proportion, by at most
  * {@link scaleMax}.
  */
 const fewHosts = 10;
-const crowdMax = 8;
+const scaleMax = 8;
 /** After this long without a publication, the delay is reset to its minimum. */
-const forgottenMs = 30_000;
+const resetAfterMs = 30_000;
 
 export class GossipBatcher {
   readonly #publish: (push: GossipPush) => void;
-  readonly #timer: HoldTimer;
+  readonly #timer: BatchTimer;
   readonly #hosts: () => number;
   readonly #entries = new Map<string, GossipEntry>();
   #head: GossipPush | undefined;
-  #takeBack: (() => void) | undefined;
-  #holdMs = gossipHoldMs;
+  #cancelTimer: (() => void) | undefined;
+  #delayMs = gossipDelayMs;
   #dueMs = 0;
   #firedMs = 0;
 
-  constructor(publish: (push: GossipPush) => void, timer: HoldTimer, hosts: () => number = () => fewHosts) {
+  constructor(publish: (push: GossipPush) => void, timer: BatchTimer, hosts: () => number = () => fewHosts) {
     this.#hosts = hosts;
     this.#publish = publish;
     this.#timer = timer;
   }
 
   /** Queues a push for the next publication. */
-  take(push: GossipPush): void {
+  add(push: GossipPush): void {
     this.#head = push;
     for (const entry of push.entries) {
       const id = `${entry.origin}\n${entry.key}`;
@@ -67,16 +67,16 @@ export class GossipBatcher {
       this.#entries.delete(id);
       this.#entries.set(id, entry);
     }
-    if (this.#takeBack !== undefined) return;
-    if (this.#timer.nowMs() - this.#firedMs > forgottenMs) this.#holdMs = gossipHoldMs;
-    this.#dueMs = this.#timer.nowMs() + this.#holdMs;
-    this.#takeBack = this.#timer.after(this.#holdMs, () => this.#fire());
+    if (this.#cancelTimer !== undefined) return;
+    if (this.#timer.nowMs() - this.#firedMs > resetAfterMs) this.#delayMs = gossipDelayMs;
+    this.#dueMs = this.#timer.nowMs() + this.#delayMs;
+    this.#cancelTimer = this.#timer.after(this.#delayMs, () => this.#fire());
   }
 
   /** Publishes the queued entries immediately, in as many messages as needed, under the newest configuration. */
   flush(): void {
-    this.#takeBack?.();
-    this.#takeBack = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
     const head = this.#head;
     if (head === undefined) return;
     const entries = [...this.#entries.values()];
@@ -88,18 +88,18 @@ export class GossipBatcher {
   }
 
   /** Flushes together with other outgoing messages, unless the host is overloaded. */
-  flushIfCalm(): void {
-    if (this.#holdMs === gossipHoldMs) this.flush();
+  flushUnlessOverloaded(): void {
+    if (this.#delayMs === gossipDelayMs) this.flush();
   }
 
   #fire(): void {
     this.#firedMs = this.#timer.nowMs();
-    const byMs = this.#firedMs - this.#dueMs;
-    const crowd = Math.min(crowdMax, Math.max(1, this.#hosts() / fewHosts));
+    const latenessMs = this.#firedMs - this.#dueMs;
+    const scale = Math.min(scaleMax, Math.max(1, this.#hosts() / fewHosts));
     // In a large fleet, one slightly late timer does not show that the overload has eased.
-    const lastingMs = this.#holdMs * Math.min(2, crowd - 1);
-    const wantedMs = byMs > lateMs ? Math.max(lastingMs, byMs * patience * crowd) : this.#holdMs / 2;
-    this.#holdMs = Math.min(gossipHoldMaxMs * crowd, Math.max(gossipHoldMs, wantedMs));
+    const lastingMs = this.#delayMs * Math.min(2, scale - 1);
+    const wantedMs = latenessMs > lateMs ? Math.max(lastingMs, latenessMs * latenessFactor * scale) : this.#delayMs / 2;
+    this.#delayMs = Math.min(gossipDelayMaxMs * scale, Math.max(gossipDelayMs, wantedMs));
     this.flush();
   }
 }

@@ -25,10 +25,10 @@ export interface LoopPorts {
   feed(feed: DeadManFeed): void;
   send(send: Send): void;
   /** Begins an action. Its result arrives later as an event, never synchronously. */
-  act(act: Action): void;
-  note(note: LogEvent): void;
+  beginAction(act: Action): void;
+  log(logEvent: LogEvent): void;
   /** The command must be visible to any `takeCommands` of the lease extender that begins after this call. */
-  order(order: ExtenderCommand): void;
+  commandExtender(command: ExtenderCommand): void;
   /** Returns every report that the lease extender has made up to this call. */
   takeReports(): readonly ExtenderReport[];
   /** The loop has ended because a clock, the state machine or a port threw. */
@@ -81,9 +81,9 @@ export class HostLoop {
   #executing = false;
   #ended = false;
 
-  constructor(components: { readonly machine: Pick<Host, "step" | "takeReady">; readonly ports: LoopPorts }) {
-    this.#machine = components.machine;
-    this.#ports = components.ports;
+  constructor(deps: { readonly machine: Pick<Host, "step" | "takeReady">; readonly ports: LoopPorts }) {
+    this.#machine = deps.machine;
+    this.#ports = deps.ports;
   }
 
   get ended(): boolean {
@@ -120,9 +120,9 @@ export class HostLoop {
     this.#machine.step(event, now);
     const ready = this.#machine.takeReady();
     if (ready.nextWakeMs !== undefined) this.#ports.wakeAt(ready.nextWakeMs, now);
-    for (const note of ready.notes) this.#ports.note(note);
-    const { persist, feed, send, act, keeper } = ready;
-    if (persist.length + send.length + act.length === 0 && feed === undefined && keeper === undefined) return;
+    for (const logEvent of ready.notes) this.#ports.log(logEvent);
+    const { persist, feed, send, act, keeper: extenderCommands } = ready;
+    if (persist.length + send.length + act.length === 0 && feed === undefined && extenderCommands === undefined) return;
     const blocks = persist.flatMap(blockedBy);
     const batch: Batch = { ready, written: persist.length === 0, takenMs: now.bootMs, blocks, number: ++this.#taken };
     if (persist.length > 0) this.#revokeGrants(persist);
@@ -147,12 +147,12 @@ export class HostLoop {
       ? [undefined]
       : records.flatMap((record) => (record.kind === "voter-host" ? [record.host] : []));
     for (const host of hosts) {
-      this.#ports.order(host === undefined ? { kind: "revoke" } : { kind: "revoke", host });
-      const stands = (order: ExtenderCommand) =>
-        order.kind !== "grant" || (host !== undefined && order.grant.host !== host);
+      this.#ports.commandExtender(host === undefined ? { kind: "revoke" } : { kind: "revoke", host });
+      const isStillValid = (command: ExtenderCommand) =>
+        command.kind !== "grant" || (host !== undefined && command.grant.host !== host);
       for (const batch of this.#batches)
         if (batch.ready.keeper !== undefined)
-          batch.ready = { ...batch.ready, keeper: batch.ready.keeper.filter(stands) };
+          batch.ready = { ...batch.ready, keeper: batch.ready.keeper.filter(isStillValid) };
     }
   }
 
@@ -160,21 +160,21 @@ export class HostLoop {
     const oldestMs = this.#batches[0]?.takenMs ?? batch.takenMs;
     const blocked = this.#blockedUpTo;
     if (blocked.has(everyone) || batch.takenMs - oldestMs > stuckMs) return;
-    const { send, feed, keeper = [] } = batch.ready;
+    const { send, feed, keeper: extenderCommands = [] } = batch.ready;
     const sendPasses = ({ to, message: { kind } }: Send) =>
       kind === "renew" || (kind === "renew-reply" && !blocked.has(to));
-    const orderPasses = (order: ExtenderCommand) => order.kind !== "grant" || !blocked.has(order.grant.host);
+    const commandPasses = (command: ExtenderCommand) => command.kind !== "grant" || !blocked.has(command.grant.host);
     batch.ready = {
       ...batch.ready,
       send: send.filter((each) => !sendPasses(each)),
-      keeper: keeper.filter((each) => !orderPasses(each)),
+      keeper: extenderCommands.filter((each) => !commandPasses(each)),
     };
     if (feed !== undefined && this.#fed !== undefined) {
       const { deadline } = feed;
       this.#overtaken = { upTo: batch.number, deadline };
       if (deadline.bootMs !== this.#fed.deadline.bootMs) this.#feed({ ...this.#fed, deadline });
     }
-    this.#order(keeper.filter(orderPasses), oldestMs);
+    this.#commandExtender(extenderCommands.filter(commandPasses), oldestMs);
     for (const each of send) if (sendPasses(each)) this.#ports.send(each);
   }
 
@@ -186,15 +186,15 @@ export class HostLoop {
   }
 
   #execute({ ready, number, takenMs, blocks }: Batch): void {
-    const { persist, feed, send, act, keeper = [] } = ready;
+    const { persist, feed, send, act, keeper: extenderCommands = [] } = ready;
     for (const host of blocks) if (this.#blockedUpTo.get(host) === number) this.#blockedUpTo.delete(host);
     if (persist.length > 0) this.#ports.stored(persist);
     const overtaken = this.#overtaken;
     if (feed !== undefined)
       this.#feed(overtaken && number <= overtaken.upTo ? { ...feed, deadline: overtaken.deadline } : feed);
-    this.#order(keeper, takenMs);
+    this.#commandExtender(extenderCommands, takenMs);
     for (const each of send) this.#ports.send(each);
-    for (const each of act) this.#ports.act(each);
+    for (const each of act) this.#ports.beginAction(each);
   }
 
   #feed(feed: DeadManFeed): void {
@@ -202,9 +202,9 @@ export class HostLoop {
     this.#ports.feed(feed);
   }
 
-  #order(orders: readonly ExtenderCommand[], workingMs: number): void {
-    for (const order of orders)
-      this.#ports.order(order.kind === "own" ? { ...order, giveUpMs: workingMs + stuckMs } : order);
+  #commandExtender(commands: readonly ExtenderCommand[], workingMs: number): void {
+    for (const command of commands)
+      this.#ports.commandExtender(command.kind === "own" ? { ...command, giveUpMs: workingMs + stuckMs } : command);
   }
 
   #orFail(work: () => void): void {

@@ -7,33 +7,33 @@
  */
 export class ObservationOrder {
   readonly #ended: (() => void)[] = [];
-  #looking = false;
+  #observing = false;
   #again = false;
 
   /** Returns whether an observation may begin. If not, another is requested after the current one. */
   request(): boolean {
-    if (this.#looking) this.#again = true;
-    return !this.#looking;
+    if (this.#observing) this.#again = true;
+    return !this.#observing;
   }
 
   begin(): void {
-    this.#looking = true;
+    this.#observing = true;
     this.#again = false;
   }
 
   /** Calls `deliver` for an action's result: immediately, or after the observation in progress. */
-  actEnded(tell: () => void): void {
-    if (this.#looking) this.#ended.push(tell);
-    else tell();
+  actionEnded(deliver: () => void): void {
+    if (this.#observing) this.#ended.push(deliver);
+    else deliver();
   }
 
   /**
    * Ends an observation, successful or not: calls `deliver`, then delivers the held results. @returns whether to
    * observe again soon
    */
-  end(tell: () => void): boolean {
-    this.#looking = false;
-    tell();
+  end(deliver: () => void): boolean {
+    this.#observing = false;
+    deliver();
     const ends = this.#ended.splice(0);
     for (const each of ends) each();
     return this.#again || ends.length > 0;

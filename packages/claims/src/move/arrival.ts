@@ -18,9 +18,9 @@ import { type Arrival, type ArrivalEvent, slowHandoverMs } from "./move-state.ts
  * The owner's confirmation normally arrives by gossip within milliseconds. Otherwise the register is read at this
  * interval.
  */
-const askMs = 1_000;
+const confirmationPollMs = 1_000;
 /** Timeout for the owner's confirmation. The copy may hold disk locks that the owner needs to restart the guest. */
-const wordMs = 8_000;
+const confirmationTimeoutMs = 8_000;
 /** A process that was being created when the migration failed appears within this time. */
 const lingerMs = 1_000;
 
@@ -41,9 +41,9 @@ export function refusesArrival(context: ControllerContext, guest: GuestId, from:
   if (
     isActive(g) ||
     g.arrival !== undefined ||
-    g.act !== undefined ||
+    g.action !== undefined ||
     g.claim.is !== "free" ||
-    claimant.isTrying(guest)
+    claimant.isProposing(guest)
   )
     return `${self} is still busy with an earlier copy or claim of it`;
   if (g.known?.owner !== from) return `${self} does not know yet that ${from} owns it`;
@@ -59,7 +59,7 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
   context.touch(g);
   if (event.kind === "arrival-over") {
     if (g.arrival?.ticket !== event.ticket) return;
-    g.arrival.overMs ??= now.bootMs;
+    g.arrival.transferEndedMs ??= now.bootMs;
     if (event.failed) drop(context, g, g.arrival, "the move failed", now);
     return;
   }
@@ -69,9 +69,9 @@ export function onArrival(context: ControllerContext, event: ArrivalEvent, now: 
     from: event.from,
     pausedByHand: event.pausedByHand === true,
     ticket: context.claimant.newRunId(),
-    sourceLife: context.gossip.store.get(event.from, "host")?.life,
+    sourceRun: context.gossip.store.get(event.from, "host")?.life,
     inc,
-    overMs: undefined,
+    transferEndedMs: undefined,
     dropped: undefined,
   };
   g.nextTryMs = 0;
@@ -86,14 +86,14 @@ export function evaluateArrival(context: ControllerContext, g: GuestState, now: 
   if (g.observed?.state === "running") force(context, g, "suspend", "its claim has not been transferred yet", now);
   const why = reasonToDrop(context, g, arrival, now);
   if (why !== undefined) drop(context, g, arrival, why, now);
-  if (arrival.dropped !== undefined) return clearAway(context, g, arrival.dropped, now);
+  if (arrival.dropped !== undefined) return removeDroppedCopy(context, g, arrival.dropped, now);
   setPhase(g, "arriving", `migrating here from ${arrival.from}`);
   // Restart the timeout while this host has no lease, because it cannot read the register.
-  if (arrival.overMs !== undefined && !context.holder.isLeased(now)) arrival.overMs = now.bootMs;
-  const askedMs = Math.min((arrival.overMs ?? Number.POSITIVE_INFINITY) + askMs, claimDueMs(context, g));
-  const atMs = Math.max(hasWord(g, arrival) ? 0 : askedMs, g.nextTryMs);
+  if (arrival.transferEndedMs !== undefined && !context.holder.isLeased(now)) arrival.transferEndedMs = now.bootMs;
+  const askedMs = Math.min((arrival.transferEndedMs ?? Number.POSITIVE_INFINITY) + confirmationPollMs, claimDueMs(context, g));
+  const atMs = Math.max(isConfirmed(g, arrival) ? 0 : askedMs, g.nextTryMs);
   if (atMs <= now.bootMs && mayAdopt(context, now)) claim(context, g, arrival);
-  context.wakeGuest(g, Math.min(now.bootMs + askMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
+  context.wakeGuest(g, Math.min(now.bootMs + confirmationPollMs, atMs > now.bootMs ? atMs : Number.POSITIVE_INFINITY));
   return true;
 }
 
@@ -107,7 +107,7 @@ function claim(context: ControllerContext, g: GuestState, { ticket }: Arrival): 
   context.claimant.propose(g.guest, { kind: "claim", evenIfReserved: false, ticket, needsTicket }, owner);
 }
 
-function hasWord({ known }: GuestState, { ticket }: Arrival): boolean {
+function isConfirmed({ known }: GuestState, { ticket }: Arrival): boolean {
   return runName(known?.runId ?? "") === ticket;
 }
 
@@ -115,10 +115,10 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
   if (g.promise?.mode !== "quorum" || g.promise.wanted === "down") return "its promise has changed";
   // After a `reset-quorum` the register may no longer show whether another host ran the guest since the confirmation.
   if (context.here.clearing || arrival.inc !== context.holder.identity.inc) return "this host was fenced";
-  const taken = context.claimant.takenBy(g.guest);
-  if (hasWord(g, arrival)) return taken;
+  const taken = context.claimant.conflictOf(g.guest);
+  if (isConfirmed(g, arrival)) return taken;
   if (g.known?.owner !== arrival.from) return "its claim went to another host";
-  const isLate = arrival.overMs !== undefined && now.bootMs - arrival.overMs >= patienceMs(context, g, arrival);
+  const isLate = arrival.transferEndedMs !== undefined && now.bootMs - arrival.transferEndedMs >= timeoutMs(context, g, arrival);
   return isLate && context.rules.dropsUnvouched()
     ? `${arrival.from} never confirmed that the migration completed`
     : undefined;
@@ -128,23 +128,23 @@ function reasonToDrop(context: ControllerContext, g: GuestState, arrival: Arriva
  * Returns how long to wait for the confirmation. A source that has neither restarted nor reported the guest since may
  * still be writing its release to a slow disk.
  */
-function patienceMs({ gossip }: ControllerContext, g: GuestState, { from, sourceLife, overMs }: Arrival): number {
-  if (!isActive(g)) return wordMs;
+function timeoutMs({ gossip }: ControllerContext, g: GuestState, { from, sourceRun: sourceLife, transferEndedMs: overMs }: Arrival): number {
+  if (!isActive(g)) return confirmationTimeoutMs;
   const { guest } = g;
   const isReported = (gossip.arrivedMs(from, guestKey(guest)) ?? 0) > (overMs ?? 0);
   const continues = isReported && gossip.store.guest(guest).get(from)?.state === "running";
-  return continues || gossip.store.get(from, "host")?.life !== sourceLife ? wordMs : slowHandoverMs;
+  return continues || gossip.store.get(from, "host")?.life !== sourceLife ? confirmationTimeoutMs : slowHandoverMs;
 }
 
 function drop({ outbox }: ControllerContext, { guest }: GuestState, arrival: Arrival, why: string, now: Now): void {
   if (arrival.dropped !== undefined) return;
   arrival.dropped = { why, sinceMs: now.bootMs };
   const text = `migration of ${guest} from ${arrival.from} aborted: ${why}`;
-  outbox.note({ level: "warning", code: "ARRIVAL_DROPPED", guest, text });
+  outbox.log({ level: "warning", code: "ARRIVAL_DROPPED", guest, text });
 }
 
 /** Destroys an abandoned copy. Returns true while its process may still exist or appear. */
-function clearAway(
+function removeDroppedCopy(
   context: ControllerContext,
   g: GuestState,
   dropped: NonNullable<Arrival["dropped"]>,

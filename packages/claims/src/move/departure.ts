@@ -1,6 +1,6 @@
 /** The source's side of a live migration: begins it, cancels it in time, and hands over the claim when it completes. */
 import type { HostEvent } from "../events.ts";
-import { beginAction, isFree } from "../guests/actions.ts";
+import { beginAction, canBeginAction } from "../guests/actions.ts";
 import { ownedClaim } from "../guests/claim.ts";
 import type { ControllerContext } from "../guests/context.ts";
 import { drainLimit } from "../guests/drain-terms.ts";
@@ -27,22 +27,22 @@ const soleReplica = "the other replica of its disk is out of date";
  * hypervisor resumes a guest whose migration fails, so the dead-man would have to kill a guest that is still migrating.
  */
 export function watchMove(context: ControllerContext, g: GuestState, isWanted: boolean, now: Now): boolean {
-  const { act, departure } = g;
-  if (act?.kind !== "move" || departure === undefined) return false;
-  setPhase(g, "moving", `migrating to ${act.to}: ${act.why}`);
+  const { action, departure } = g;
+  if (action?.kind !== "move" || departure === undefined) return false;
+  setPhase(g, "moving", `migrating to ${action.to}: ${action.why}`);
   const spareMs = spareLeaseMs(context, now);
   const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
   if (isWanted && isReplicated && ownedClaim(g)?.by === "quorum" && context.rules.goesOnMoving(spareMs)) {
     if (spareMs > 0) context.wakeGuest(g, now.bootMs + spareMs);
     return true;
   }
-  if (departure.cancelledMs === undefined || now.bootMs >= departure.cancelledMs + againMs) {
-    departure.cancelledMs = now.bootMs;
+  if (departure.canceledMs === undefined || now.bootMs >= departure.canceledMs + againMs) {
+    departure.canceledMs = now.bootMs;
     const unwanted = isReplicated ? "the migration is no longer needed" : soleReplica;
     const why = spareMs > 0 ? unwanted : "this host's lease is about to expire";
-    context.outbox.act({ kind: "cancel-move", guest: g.guest, why });
+    context.outbox.addAction({ kind: "cancel-move", guest: g.guest, why });
   }
-  context.wakeGuest(g, departure.cancelledMs + againMs);
+  context.wakeGuest(g, departure.canceledMs + againMs);
   return true;
 }
 
@@ -58,22 +58,22 @@ export function goesLive(g: GuestState, { live, next }: Leaving): boolean {
 export function canGoLive(g: GuestState): boolean {
   const claim = ownedClaim(g);
   if (g.promise?.movable !== true || claim?.by !== "quorum" || g.release !== undefined) return false;
-  const isWell = isActive(g) && (g.observed?.cause ?? "job") === "job" && claim.staleCopy !== true;
-  return isWell && g.departure?.boots !== true && g.stoppingSinceMs === undefined;
+  const isHealthy = isActive(g) && (g.observed?.cause ?? "job") === "job" && claim.staleCopy !== true;
+  return isHealthy && g.departure?.boots !== true && g.stoppingSinceMs === undefined;
 }
 
 /** Begins the migration when a slot is free. Returns false if the guest must be resumed first. */
 export function depart(context: ControllerContext, g: GuestState, to: HostId, why: string, now: Now): boolean {
   const pausedByHand = ownedClaim(g)?.pausedByHand === true;
-  const restsHere = g.promise?.wanted === "suspended" || pausedByHand;
-  if (g.observed?.state !== "running" && !restsHere) return false;
+  const staysPaused = g.promise?.wanted === "suspended" || pausedByHand;
+  if (g.observed?.state !== "running" && !staysPaused) return false;
   const { moving } = context.here;
   g.departure ??= {};
   if (!context.rules.replicas.migrates(g.hasSoleReplica) && now.bootMs >= (g.departure.failed?.againMs ?? 0))
     noteFailure(context, g, to, soleReplica, now);
   const { failed } = g.departure;
   const isTurn = moving.size < movesMax && !moving.has(to) && now.bootMs >= (failed?.againMs ?? 0);
-  if (!isTurn || spareLeaseMs(context, now) <= 0 || !isFree(context, g, now)) {
+  if (!isTurn || spareLeaseMs(context, now) <= 0 || !canBeginAction(context, g, now)) {
     if (context.here.draining && failed !== undefined) g.drainWaits = `its last migration failed: ${failed.why}`;
     setPhase(
       g,
@@ -96,13 +96,13 @@ export function depart(context: ControllerContext, g: GuestState, to: HostId, wh
 
 /** Whether a guest that turns out unable to migrate is restarted at the destination instead. */
 function mayBoot(context: ControllerContext, g: GuestState): boolean {
-  return g.departure?.wish?.boots ?? drainLimit(context, g.guest) !== "live";
+  return g.departure?.request?.boots ?? drainLimit(context, g.guest) !== "live";
 }
 
 /** Drops a migration request that cannot be met, and logs why. The operator decides what to do next. */
 export function refuseMove({ outbox }: ControllerContext, g: GuestState, why: string): void {
-  if (g.departure !== undefined) g.departure.wish = undefined;
-  outbox.note({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
+  if (g.departure !== undefined) g.departure.request = undefined;
+  outbox.log({ level: "warning", code: "MOVE_FAILED", guest: g.guest, text: `${g.guest} stays here: ${why}` });
 }
 
 /** Handles the hypervisor's result of a migration. */
@@ -112,21 +112,21 @@ export function onMoveDone(
   done: Extract<HostEvent, { kind: "act-done" }>,
   now: Now,
 ): void {
-  const { act, outcome, ticket, reason = "no reason given" } = done;
-  if (act.kind !== "move") return;
-  context.here.moving.delete(act.to);
+  const { act: action, outcome, ticket, reason = "no reason given" } = done;
+  if (action.kind !== "move") return;
+  context.here.moving.delete(action.to);
   g.runs.migrationEndedMs = now.bootMs;
   for (const other of context.all.values()) if (other.departure !== undefined) context.touch(other);
   const { departure } = g;
   if (departure === undefined) return;
-  departure.cancelledMs = undefined;
+  departure.canceledMs = undefined;
   // The hypervisor paused the guest for the final copy round, and may have left it paused.
   g.runs.suspendedMs = now.bootMs;
   const isReplicated = context.rules.replicas.migrates(g.hasSoleReplica);
   if (ticket !== undefined && context.rules.vouchesForCopy(outcome) && isReplicated) {
     // Release without waiting for an observation or a lease: the guest is paused meanwhile, and `done` guarantees that
     // it never executes here again.
-    releaseClaim(context, g, { next: act.to, word: ticket }, now);
+    releaseClaim(context, g, { next: action.to, word: ticket }, now);
     g.observed = undefined;
     return;
   }
@@ -134,11 +134,11 @@ export function onMoveDone(
   if (done.boots === true && mayBoot(context, g)) {
     departure.boots = true;
     g.failedMs = Number.NEGATIVE_INFINITY;
-    const text = `${g.guest} restarts on ${act.to}: ${reason}`;
-    context.outbox.note({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
+    const text = `${g.guest} restarts on ${action.to}: ${reason}`;
+    context.outbox.log({ level: "info", code: "MOVE_BOOTS", guest: g.guest, text });
     return;
   }
-  noteFailure(context, g, act.to, isReplicated ? reason : soleReplica, now);
+  noteFailure(context, g, action.to, isReplicated ? reason : soleReplica, now);
 }
 
 function noteFailure(context: ControllerContext, g: GuestState, to: HostId, reason: string, now: Now): void {

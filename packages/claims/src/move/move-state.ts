@@ -23,13 +23,13 @@ export interface Arrival {
   readonly from: HostId;
   readonly ticket: string;
   /** The number of the source's agent run at the time of the offer. */
-  readonly sourceLife: number | undefined;
+  readonly sourceRun: number | undefined;
   /** An operator had suspended the guest on the source, so it stays paused. */
   readonly pausedByHand: boolean;
   /** This host's incarnation when it issued the ticket. */
   readonly inc: number;
   /** When the transfer ended; undefined before that. */
-  overMs: number | undefined;
+  transferEndedMs: number | undefined;
   /** Why the copy will never be resumed, and since when. */
   dropped: { readonly why: string; readonly sinceMs: number } | undefined;
 }
@@ -43,11 +43,11 @@ export interface Departure {
    * An operator's migration request. `boots`: if the guest cannot migrate live, it is shut down and started on the
    * destination.
    */
-  wish?: { readonly to: HostId | undefined; readonly boots: boolean } | undefined;
+  request?: { readonly to: HostId | undefined; readonly boots: boolean } | undefined;
   /** The guest cannot migrate live and is restarted instead. */
   boots?: true;
   /** When the migration in progress was last canceled (boot time). */
-  cancelledMs?: number | undefined;
+  canceledMs?: number | undefined;
   /** The number of consecutive failed migrations, the last reason, and when the next may begin (boot time). */
   failed?: { readonly count: number; readonly why: string; readonly againMs: number };
 }

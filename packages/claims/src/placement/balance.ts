@@ -4,7 +4,7 @@
  */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
-import { conditions, guestOrder, wishes } from "./placement-rules.ts";
+import { conditions, guestOrder, affinity } from "./placement-rules.ts";
 import { migratingLive, type PlacementGuest, type PlacementSnapshot } from "./snapshot.ts";
 
 /** A host sheds guests while its promised memory is more than ten percentage points above the fleet's mean. */
@@ -25,24 +25,24 @@ export interface BalanceMove {
 /** A measure by which a host can be overloaded. */
 interface Measure {
   /** The host's level, optionally with `guest` added or removed. */
-  readonly level: (room: HostLoad, guest?: PlacementGuest, by?: 1 | -1) => number;
+  readonly level: (hostLoad: HostLoad, guest?: PlacementGuest, by?: 1 | -1) => number;
   readonly limit: number;
-  readonly why: (room: HostLoad) => string;
+  readonly why: (hostLoad: HostLoad) => string;
 }
 
 /** Returns the moves that balance the fleet, in order; none if it is balanced enough. */
-export function balance(books: PlacementSnapshot): readonly BalanceMove[] {
-  const rooms = [...hostLoadsOf({ ...books, guests: books.guests.map(migratingLive) }).values()].filter(
+export function balance(snapshot: PlacementSnapshot): readonly BalanceMove[] {
+  const hostLoads = [...hostLoadsOf({ ...snapshot, guests: snapshot.guests.map(migratingLive) }).values()].filter(
     ({ of }) => of.closed === undefined && !of.isHeld && of.weight > 0 && of.capacityKib > 0,
   );
   const moves: BalanceMove[] = [];
-  for (const measure of measures(rooms)) {
+  for (const measure of measures(hostLoads)) {
     const stuck = new Set<HostLoad>();
     for (;;) {
-      const over = rooms.filter((room) => !stuck.has(room) && measure.level(room) > measure.limit);
+      const over = hostLoads.filter((hostLoad) => !stuck.has(hostLoad) && measure.level(hostLoad) > measure.limit);
       const [from] = over.sort((a, b) => measure.level(b) - measure.level(a));
       if (from === undefined) break;
-      const move = bestMove(from, rooms, measure);
+      const move = bestMove(from, hostLoads, measure);
       if (move === undefined) stuck.add(from);
       else {
         moves.push({ guest: move.guest.guest, from: from.of.host, to: move.to.of.host, why: measure.why(from) });
@@ -54,15 +54,15 @@ export function balance(books: PlacementSnapshot): readonly BalanceMove[] {
   return moves;
 }
 
-function measures(rooms: readonly HostLoad[]): readonly Measure[] {
-  const mean = rooms.reduce((sum, room) => sum + room.fullness(), 0) / rooms.length;
+function measures(hostLoads: readonly HostLoad[]): readonly Measure[] {
+  const mean = hostLoads.reduce((sum, hostLoad) => sum + hostLoad.fullness(), 0) / hostLoads.length;
   const percent = (share: number) => `${Math.round(share * 100)} %`;
   return [
     {
-      level: (room, guest, by = 1) => room.fullness(by * (guest?.memoryKib ?? 0)),
+      level: (hostLoad, guest, by = 1) => hostLoad.fullness(by * (guest?.memoryKib ?? 0)),
       limit: mean + fullnessAbove,
-      why: (room) =>
-        `${room.of.host} has ${percent(room.fullness())} of its memory assigned, the mean is ${percent(mean)}`,
+      why: (hostLoad) =>
+        `${hostLoad.of.host} has ${percent(hostLoad.fullness())} of its memory assigned, the mean is ${percent(mean)}`,
     },
     {
       level: ({ guests, share }, guest, by = 1) => (guests.size + (guest === undefined ? 0 : by)) / share,
@@ -73,10 +73,10 @@ function measures(rooms: readonly HostLoad[]): readonly Measure[] {
 }
 
 /** Returns the move that minimizes the level of the fuller of the two hosts. */
-function bestMove(from: HostLoad, rooms: readonly HostLoad[], { level }: Measure) {
+function bestMove(from: HostLoad, hostLoads: readonly HostLoad[], { level }: Measure) {
   let found: { readonly guest: PlacementGuest; readonly to: HostLoad } | undefined;
   let lowest = level(from);
-  const emptiestFirst = rooms.filter((room) => room !== from).sort((a, b) => level(a) - level(b));
+  const emptiestFirst = hostLoads.filter((hostLoad) => hostLoad !== from).sort((a, b) => level(a) - level(b));
   for (const guest of [...from.guests]
     .filter(({ isPinned }) => isPinned !== true)
     .sort(guestOrder)
@@ -95,7 +95,7 @@ function isNoWorse(guest: PlacementGuest, from: HostLoad, to: HostLoad): boolean
   if (!conditions.every(({ holds }) => holds(to, guest)) || to.fullness(guest.memoryKib) > from.fullness())
     return false;
   from.remove(guest);
-  const suffers = wishes
+  const suffers = affinity
     .map(({ cost }) => cost(guest))
     .some((costOf) => costOf !== undefined && costOf(to) > costOf(from));
   from.add(guest);

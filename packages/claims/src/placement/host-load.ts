@@ -64,7 +64,7 @@ export function hostLoadsOf({ hosts, guests }: PlacementSnapshot): ReadonlyMap<H
   const total = weights.reduce((sum, weight) => sum + weight, 0);
   const fleet = { guestsPerWeight: total > 0 ? guests.length / total : 0, weightMost: Math.max(0, ...weights) || 1 };
   const inOrder = hosts.toSorted((a, b) => (a.host < b.host ? -1 : 1));
-  const rooms = new Map(inOrder.map((host) => [host.host, new HostLoad(host, fleet)]));
-  for (const guest of guests) rooms.get(guest.host ?? "")?.add(guest, guest.isExpected !== true);
-  return rooms;
+  const hostLoads = new Map(inOrder.map((host) => [host.host, new HostLoad(host, fleet)]));
+  for (const guest of guests) hostLoads.get(guest.host ?? "")?.add(guest, guest.isExpected !== true);
+  return hostLoads;
 }

@@ -5,7 +5,7 @@
 import type { HostAdvert } from "../messages.ts";
 
 /** An advert's placement keys, separated from its tags. */
-export interface HostMarks {
+export interface HostTags {
   readonly matches: ReadonlySet<string>;
   readonly prefers: ReadonlySet<string>;
   /** Undefined if the host does not advertise it. */
@@ -17,45 +17,45 @@ export interface HostMarks {
   readonly policy: string | undefined;
 }
 
-const read = new WeakMap<HostAdvert, HostMarks>();
+const cache = new WeakMap<HostAdvert, HostTags>();
 
 /** Encodes the tags as placement keys. */
-export function markTexts(capacityKib: number, policy: string, prefers: readonly string[]): readonly string[] {
+export function encodeTags(capacityKib: number, policy: string, prefers: readonly string[]): readonly string[] {
   return [`~memory=${capacityKib}`, `~policy=${policy}`, ...prefers.map((key) => `~prefer=${key}`)];
 }
 
-const [cordonMark, drainMark] = ["~cordoned", "~draining"];
+const [cordonTag, drainTag] = ["~cordoned", "~draining"];
 
 /**
  * A cordoned host advertises `draining`, so that hosts of every release send it no guests. These tags let newer
  * releases tell a cordon from a drain.
  */
-export function cordonMarks(isAlsoDraining: boolean): readonly string[] {
-  return isAlsoDraining ? [cordonMark, drainMark] : [cordonMark];
+export function cordonTags(isAlsoDraining: boolean): readonly string[] {
+  return isAlsoDraining ? [cordonTag, drainTag] : [cordonTag];
 }
 
 export function isCordoned({ draining, matches }: HostAdvert): boolean {
-  return draining && matches.includes(cordonMark);
+  return draining && matches.includes(cordonTag);
 }
 
 /** Whether the host gives up its guests, and is not merely cordoned. */
 export function isDraining(advert: HostAdvert): boolean {
-  return isCordoned(advert) ? advert.matches.includes(drainMark) : advert.draining;
+  return isCordoned(advert) ? advert.matches.includes(drainTag) : advert.draining;
 }
 
 /** Parses an advert's keys and tags. The result is cached per advert. */
-export function hostMarks(advert: HostAdvert): HostMarks {
-  const known = read.get(advert);
+export function hostTags(advert: HostAdvert): HostTags {
+  const known = cache.get(advert);
   if (known !== undefined) return known;
   const values = (start: string) =>
     advert.matches.filter((key) => key.startsWith(start)).map((key) => key.slice(start.length));
   const capacityKib = Number(values("~memory=")[0]);
-  const marks = {
+  const tags = {
     matches: new Set(advert.matches.filter((key) => !key.startsWith("~"))),
     prefers: new Set(values("~prefer=")),
     capacityKib: capacityKib >= 0 ? capacityKib : undefined,
     policy: values("~policy=")[0],
   };
-  read.set(advert, marks);
-  return marks;
+  cache.set(advert, tags);
+  return tags;
 }

@@ -13,16 +13,16 @@ import { type PlacementGuest, priorityOf } from "./snapshot.ts";
 /** A hard requirement on a host. */
 export interface Condition {
   readonly name: string;
-  readonly holds: (room: HostLoad, guest: PlacementGuest) => boolean;
+  readonly holds: (hostLoad: HostLoad, guest: PlacementGuest) => boolean;
   /** Explains why none of these hosts, which met the earlier conditions, can take the guest. */
-  readonly whyNot: (rooms: readonly HostLoad[], guest: PlacementGuest) => string;
+  readonly whyNot: (hostLoads: readonly HostLoad[], guest: PlacementGuest) => string;
 }
 
 /** A soft criterion that ranks hosts. */
 export interface Preference {
   readonly name: string;
   /** The lowest cost wins. Undefined if the preference does not apply to the guest. */
-  readonly cost: (guest: PlacementGuest) => ((room: HostLoad) => number) | undefined;
+  readonly cost: (guest: PlacementGuest) => ((hostLoad: HostLoad) => number) | undefined;
   /** The explanation that is shown if this preference decided. */
   readonly why: (guest: PlacementGuest) => string;
 }
@@ -44,48 +44,48 @@ export const conditions: readonly Condition[] = [
   {
     name: "open",
     holds: ({ of }) => of.closed === undefined,
-    whyNot: (rooms) =>
-      some(
-        rooms.map(({ of }) => `${of.host} ${of.closed}`),
+    whyNot: (hostLoads) =>
+      joinTruncated(
+        hostLoads.map(({ of }) => `${of.host} ${of.closed}`),
         "; ",
       ),
   },
   {
     name: "ready",
     holds: ({ of }, { obstacles }) => obstacles?.[of.host] === undefined,
-    whyNot: (rooms, { obstacles }) =>
-      some(
-        rooms.map(({ of }) => `on ${of.host}: ${obstacles?.[of.host]?.why}`),
+    whyNot: (hostLoads, { obstacles }) =>
+      joinTruncated(
+        hostLoads.map(({ of }) => `on ${of.host}: ${obstacles?.[of.host]?.why}`),
         "; ",
       ),
   },
   {
     name: "memory",
-    holds: (room, { memoryKib }) => memoryKib === 0 || room.leftKib >= memoryKib,
-    whyNot: (rooms, { memoryKib }) =>
-      `it needs ${Math.ceil(memoryKib / 1_024)} MiB, which ${some(
-        rooms.map(({ of }) => of.host),
+    holds: (hostLoad, { memoryKib }) => memoryKib === 0 || hostLoad.leftKib >= memoryKib,
+    whyNot: (hostLoads, { memoryKib }) =>
+      `it needs ${Math.ceil(memoryKib / 1_024)} MiB, which ${joinTruncated(
+        hostLoads.map(({ of }) => of.host),
         ", ",
       )} would not have free`,
   },
 ];
 
 /** The preferences that come from a promise's affinity rules. */
-export const wishes: readonly Preference[] = [
+export const affinity: readonly Preference[] = [
   {
     name: "apart",
-    cost: ({ wishes: { apart } }) => apart && ((room) => room.members("apart", apart)),
-    why: ({ wishes }) => `apart=${wishes.apart?.join(",")}`,
+    cost: ({ wishes: { apart } }) => apart && ((hostLoad) => hostLoad.members("apart", apart)),
+    why: ({ wishes: affinity }) => `apart=${affinity.apart?.join(",")}`,
   },
   {
     name: "with",
-    cost: ({ wishes: { with: groups } }) => groups && ((room) => -room.members("with", groups)),
-    why: ({ wishes }) => `with=${wishes.with?.join(",")}`,
+    cost: ({ wishes: { with: groups } }) => groups && ((hostLoad) => -hostLoad.members("with", groups)),
+    why: ({ wishes: affinity }) => `with=${affinity.with?.join(",")}`,
   },
   {
     name: "prefer",
     cost: ({ wishes: { prefer } }) => prefer && (({ of }) => prefer.filter((key) => !of.prefers.has(key)).length),
-    why: ({ wishes }) => `prefer=${wishes.prefer?.join(",")}`,
+    why: ({ wishes: affinity }) => `prefer=${affinity.prefer?.join(",")}`,
   },
 ];
 
@@ -99,13 +99,13 @@ export const preferences: readonly Preference[] = [
         Number(of.isHeld),
     why: () => "the others are held",
   },
-  ...wishes,
+  ...affinity,
   {
     name: "emptiest",
     cost:
       ({ memoryKib }) =>
-      (room) =>
-        Math.floor(room.fullness(memoryKib) / fullnessStep),
+      (hostLoad) =>
+        Math.floor(hostLoad.fullness(memoryKib) / fullnessStep),
     why: () => "it is the least loaded with this guest",
   },
   {
@@ -140,6 +140,6 @@ export const placementRules = { guestOrder, conditions, preferences, givesWay };
 /** The simulator weakens one of these rules at a time. */
 export type PlacementRules = typeof placementRules;
 
-function some(texts: readonly string[], between: string): string {
-  return texts.length <= 4 ? texts.join(between) : `${texts.slice(0, 3).join(between)} and ${texts.length - 3} more`;
+function joinTruncated(texts: readonly string[], separator: string): string {
+  return texts.length <= 4 ? texts.join(separator) : `${texts.slice(0, 3).join(separator)} and ${texts.length - 3} more`;
 }

@@ -1,11 +1,11 @@
 /** Applies the placement rules to guests in sequence, so that each placement counts for the next. */
 import type { GuestId, HostId } from "../types.ts";
 import { type HostLoad, hostLoadsOf } from "./host-load.ts";
-import { type Condition, type PlacementRules, placementRules, wishes } from "./placement-rules.ts";
+import { type Condition, type PlacementRules, placementRules, affinity } from "./placement-rules.ts";
 import type { PlacementGuest, PlacementSnapshot } from "./snapshot.ts";
 
 /** The placement of one guest. It appears in API responses, so the field names are fixed. */
-export interface Place {
+export interface Placement {
   /** Null if no host can take the guest. */
   readonly host: HostId | null;
   /** The rule that decided, or why there is no host. */
@@ -17,28 +17,28 @@ export interface Place {
 }
 
 /** By guest, in the order in which they were placed. */
-export type Plan = ReadonlyMap<GuestId, Place>;
+export type Plan = ReadonlyMap<GuestId, Placement>;
 
 /** Places these guests of the snapshot as if they had no host. */
 export function plan(
-  books: PlacementSnapshot,
+  snapshot: PlacementSnapshot,
   guests: readonly PlacementGuest[],
   rules: PlacementRules = placementRules,
 ): Plan {
-  const byName = hostLoadsOf(books);
-  const rooms = [...byName.values()];
+  const byName = hostLoadsOf(snapshot);
+  const hostLoads = [...byName.values()];
   for (const guest of guests) byName.get(guest.host ?? "")?.remove(guest);
-  const places = new Map<GuestId, Place>();
-  for (const guest of guests.toSorted(rules.guestOrder)) places.set(guest.guest, place(rooms, guest, rules));
-  return places;
+  const placements = new Map<GuestId, Placement>();
+  for (const guest of guests.toSorted(rules.guestOrder)) placements.set(guest.guest, placeGuest(hostLoads, guest, rules));
+  return placements;
 }
 
 /** Plans the failover of the guests of these hosts, if all fail together. */
-export function planLoss(books: PlacementSnapshot, lost: readonly HostId[]): Plan {
-  const hosts = books.hosts.filter(({ host }) => !lost.includes(host));
+export function planLoss(snapshot: PlacementSnapshot, lost: readonly HostId[]): Plan {
+  const hosts = snapshot.hosts.filter(({ host }) => !lost.includes(host));
   return plan(
-    { ...books, hosts },
-    books.guests.filter(({ host }) => host !== null && lost.includes(host)),
+    { ...snapshot, hosts },
+    snapshot.guests.filter(({ host }) => host !== null && lost.includes(host)),
   );
 }
 
@@ -46,13 +46,13 @@ export function planLoss(books: PlacementSnapshot, lost: readonly HostId[]): Pla
  * Plans an orderly move of these guests off their host. No held host is chosen, and no other guest is stopped for them.
  */
 export function planLeaving(
-  books: PlacementSnapshot,
+  snapshot: PlacementSnapshot,
   names: readonly GuestId[],
   rules: PlacementRules = placementRules,
 ): Plan {
   const leaving = new Set(names);
-  const hosts = books.hosts.map((host) => (host.isHeld ? { ...host, closed: "is held" } : host));
-  const guests = books.guests.map((guest) =>
+  const hosts = snapshot.hosts.map((host) => (host.isHeld ? { ...host, closed: "is held" } : host));
+  const guests = snapshot.guests.map((guest) =>
     leaving.has(guest.guest) ? { ...guest, avoids: [guest.host ?? ""] } : guest,
   );
   return plan(
@@ -63,39 +63,39 @@ export function planLeaving(
 }
 
 /** Returns the affinity rules that a guest's current host violates, such as `apart=web`. */
-export function unmetWishes(books: PlacementSnapshot, name: GuestId): readonly string[] {
-  const guest = books.guests.find((each) => each.guest === name);
-  const rooms = hostLoadsOf(books);
-  const own = rooms.get(guest?.host ?? "");
+export function unmetAffinityRules(snapshot: PlacementSnapshot, name: GuestId): readonly string[] {
+  const guest = snapshot.guests.find((each) => each.guest === name);
+  const hostLoads = hostLoadsOf(snapshot);
+  const own = hostLoads.get(guest?.host ?? "");
   if (guest === undefined || own === undefined) return [];
   own.remove(guest);
-  return wishes.flatMap(({ cost, why }) => {
+  return affinity.flatMap(({ cost, why }) => {
     const costOf = cost(guest);
-    return costOf !== undefined && costOf(own) > Math.min(0, ...[...rooms.values()].map(costOf)) ? [why(guest)] : [];
+    return costOf !== undefined && costOf(own) > Math.min(0, ...[...hostLoads.values()].map(costOf)) ? [why(guest)] : [];
   });
 }
 
-function place(all: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules): Place {
-  let rooms = all;
+function placeGuest(all: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules): Placement {
+  let hostLoads = all;
   for (const condition of rules.conditions) {
-    const left = rooms.filter((room) => condition.holds(room, guest));
-    if (left.length === 0) return withoutHost(condition, rooms, guest, rules);
-    rooms = left;
+    const left = hostLoads.filter((hostLoad) => condition.holds(hostLoad, guest));
+    if (left.length === 0) return withoutHost(condition, hostLoads, guest, rules);
+    hostLoads = left;
   }
-  const { room, why } = best(rooms, guest, rules);
-  room?.add(guest);
-  return { host: room?.of.host ?? null, why };
+  const { room: hostLoad, why } = best(hostLoads, guest, rules);
+  hostLoad?.add(guest);
+  return { host: hostLoad?.of.host ?? null, why };
 }
 
-function best(able: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules) {
-  if (able.length === 1) return { room: able[0], why: "it is the only eligible host" };
-  let rooms = able;
+function best(candidates: readonly HostLoad[], guest: PlacementGuest, rules: PlacementRules) {
+  if (candidates.length === 1) return { room: candidates[0], why: "it is the only eligible host" };
+  let hostLoads = candidates;
   for (const { cost, why } of rules.preferences) {
     const costOf = cost(guest);
-    if (costOf !== undefined) rooms = cheapest(rooms, costOf);
-    if (rooms.length === 1) return { room: rooms[0], why: why(guest) };
+    if (costOf !== undefined) hostLoads = cheapest(hostLoads, costOf);
+    if (hostLoads.length === 1) return { room: hostLoads[0], why: why(guest) };
   }
-  return { room: rooms[0], why: "it is first by name" };
+  return { room: hostLoads[0], why: "it is first by name" };
 }
 
 function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly T[] {
@@ -112,28 +112,28 @@ function cheapest<T>(items: readonly T[], costOf: (item: T) => number): readonly
 /** If only memory is lacking, displaces guests of priority 0, on the host where the fewest must stop. */
 function withoutHost(
   failed: Condition,
-  rooms: readonly HostLoad[],
+  hostLoads: readonly HostLoad[],
   guest: PlacementGuest,
   rules: PlacementRules,
-): Place {
-  const why = failed.whyNot(rooms, guest);
+): Placement {
+  const why = failed.whyNot(hostLoads, guest);
   if (failed.name !== "memory") return { host: null, why };
-  const going = new Map(rooms.map((room) => [room, toStop(room, guest, rules)]));
-  const count = (room: HostLoad) => going.get(room)?.length ?? 0;
-  const { room } = best(cheapest(rooms.filter(count), count), guest, rules);
-  if (room === undefined) return { host: null, why, lacksMemory: true };
-  const gone = going.get(room) ?? [];
-  for (const other of gone) room.remove(other);
-  room.add(guest);
-  const stops = gone.map((other) => other.guest);
-  return { host: room.of.host, why: `in place of ${stops.join(", ")} (priority 0)`, stops };
+  const displacedByHost = new Map(hostLoads.map((hostLoad) => [hostLoad, toStop(hostLoad, guest, rules)]));
+  const count = (hostLoad: HostLoad) => displacedByHost.get(hostLoad)?.length ?? 0;
+  const { room: hostLoad } = best(cheapest(hostLoads.filter(count), count), guest, rules);
+  if (hostLoad === undefined) return { host: null, why, lacksMemory: true };
+  const displaced = displacedByHost.get(hostLoad) ?? [];
+  for (const other of displaced) hostLoad.remove(other);
+  hostLoad.add(guest);
+  const stops = displaced.map((other) => other.guest);
+  return { host: hostLoad.of.host, why: `in place of ${stops.join(", ")} (priority 0)`, stops };
 }
 
 /** Returns the guests to stop, largest first; none if stopping all of them would not be enough. */
-function toStop(room: HostLoad, guest: PlacementGuest, rules: PlacementRules): readonly PlacementGuest[] {
-  let lackKib = guest.memoryKib - room.leftKib;
+function toStop(hostLoad: HostLoad, guest: PlacementGuest, rules: PlacementRules): readonly PlacementGuest[] {
+  let lackKib = guest.memoryKib - hostLoad.leftKib;
   const stopped: PlacementGuest[] = [];
-  for (const other of [...room.guests].filter((each) => rules.givesWay(each, guest)).sort(rules.guestOrder)) {
+  for (const other of [...hostLoad.guests].filter((each) => rules.givesWay(each, guest)).sort(rules.guestOrder)) {
     stopped.push(other);
     lackKib -= other.memoryKib;
     if (lackKib <= 0) return stopped;

@@ -6,7 +6,7 @@ import type { StartObstacle } from "../events.ts";
 import type { AffinityRules, GuestId, HostId } from "../types.ts";
 
 /** The priority of a guest whose promise names none. */
-export const usualPriority = 50;
+export const defaultPriority = 50;
 
 export interface PlacementHost {
   readonly host: HostId;
@@ -50,7 +50,7 @@ export interface PlacementSnapshot {
 
 /** 0 to 99. */
 export function priorityOf(guest: { readonly wishes?: AffinityRules } | undefined): number {
-  return guest?.wishes?.priority ?? usualPriority;
+  return guest?.wishes?.priority ?? defaultPriority;
 }
 
 /** The guest as placement sees it for a live migration, which brings local disks along. */

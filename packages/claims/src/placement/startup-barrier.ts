@@ -23,28 +23,28 @@ export const settleMs = 4_000;
  * The additional time for which missing members keep their guests.
  * @default 5 s: similar hosts boot within a few seconds of each other, and no guest is delayed by more than this
  */
-export const turnUpMs = 5_000;
+export const comeUpMs = 5_000;
 
-export interface GatheringDependencies {
+export interface StartupBarrierDependencies {
   readonly late: OverdueHosts;
   readonly membership: Membership;
 }
 
 /** Records when each member was first seen in this agent run. All times are boot time. */
 export class StartupBarrier {
-  readonly #deps: GatheringDependencies;
+  readonly #deps: StartupBarrierDependencies;
   readonly #self: HostId;
   readonly #powerUpMs: number;
   readonly #startedMs: number;
   #listed: ReadonlySet<HostId> | undefined;
   #others: readonly FleetHost[] = [];
   #named = new Map<string, Set<HostId>>();
-  readonly #heardMs = new Map<HostId, number>();
-  readonly #turnedUpMs = new Map<HostId, number>();
+  readonly #firstSeenMs = new Map<HostId, number>();
+  readonly #cameUpMs = new Map<HostId, number>();
   #firstLeaseMs = Number.POSITIVE_INFINITY;
   #lastLeaseMs = 0;
 
-  constructor(deps: GatheringDependencies, init: { readonly self: HostId; readonly powerUpMs: number }, now: Now) {
+  constructor(deps: StartupBarrierDependencies, init: { readonly self: HostId; readonly powerUpMs: number }, now: Now) {
     this.#deps = deps;
     this.#self = init.self;
     this.#powerUpMs = init.powerUpMs;
@@ -62,13 +62,13 @@ export class StartupBarrier {
 
   /** Records a host's advert. A host has come up once it advertises a lease. */
   onHost(host: HostId, leased: boolean, now: Now): void {
-    if (!this.#heardMs.has(host)) this.#heardMs.set(host, now.bootMs);
-    if (leased && !this.#turnedUpMs.has(host)) this.#turnedUpMs.set(host, now.bootMs);
+    if (!this.#firstSeenMs.has(host)) this.#firstSeenMs.set(host, now.bootMs);
+    if (leased && !this.#cameUpMs.has(host)) this.#cameUpMs.set(host, now.bootMs);
   }
 
   /** Returns when the host's advert was first received in this agent run. */
-  firstHeardMs(host: HostId): number {
-    return this.#heardMs.get(host) ?? Number.POSITIVE_INFINITY;
+  firstSeenMs(host: HostId): number {
+    return this.#firstSeenMs.get(host) ?? Number.POSITIVE_INFINITY;
   }
 
   /** This host has gained or regained its lease. */
@@ -93,17 +93,17 @@ export class StartupBarrier {
 
   /** Until when missing members are waited for; infinity before the first lease of this agent run. */
   get endsMs(): number {
-    return Math.max(this.#startedMs + settleMs, this.#firstLeaseMs) + turnUpMs;
+    return Math.max(this.#startedMs + settleMs, this.#firstLeaseMs) + comeUpMs;
   }
 
   /**
    * Returns when the last of the other hosts was first seen. A host that is not seen counts as seen `timeoutMs` after
    * this host's start.
    */
-  allHeardMs(patienceMs: number): number {
-    const limitMs = this.#startedMs + patienceMs;
-    const heardMs = this.#others.map(({ host }) => Math.min(limitMs, this.#heardMs.get(host) ?? limitMs));
-    return Math.max(this.#startedMs, ...heardMs);
+  allSeenMs(timeoutMs: number): number {
+    const limitMs = this.#startedMs + timeoutMs;
+    const seenMs = this.#others.map(({ host }) => Math.min(limitMs, this.#firstSeenMs.get(host) ?? limitMs));
+    return Math.max(this.#startedMs, ...seenMs);
   }
 
   /**
@@ -119,13 +119,13 @@ export class StartupBarrier {
    * has come up.
    */
   readyMs(host: HostId): number | undefined {
-    const turnedUpMs = this.#turnedUpMs.get(host);
-    return turnedUpMs === undefined ? undefined : Math.max(turnedUpMs, (this.#heardMs.get(host) ?? 0) + settleMs);
+    const cameUpMs = this.#cameUpMs.get(host);
+    return cameUpMs === undefined ? undefined : Math.max(cameUpMs, (this.#firstSeenMs.get(host) ?? 0) + settleMs);
   }
 
   /** Whether the host has neither advertised a lease in this agent run nor is known to have been gone before it. */
   isMissing(host: HostId): boolean {
-    if (this.#turnedUpMs.has(host) || !this.#others.some((other) => other.host === host)) return false;
+    if (this.#cameUpMs.has(host) || !this.#others.some((other) => other.host === host)) return false;
     return !this.#deps.late.wasGone(this.#deps.membership.voterIds, host);
   }
 
@@ -134,8 +134,8 @@ export class StartupBarrier {
    * servers take minutes to boot, and not equally long. The voters' reports do not shorten that wait, because they list
    * every host that boots more slowly than they do as expired.
    */
-  leftToMs(owner: HostId): number {
-    if (this.#turnedUpMs.has(owner) || owner === this.#self || !this.isMember(owner)) return 0;
+  reservedUntilMs(owner: HostId): number {
+    if (this.#cameUpMs.has(owner) || owner === this.#self || !this.isMember(owner)) return 0;
     return Math.max(this.#powerUpMs, this.isMissing(owner) ? this.endsMs : 0);
   }
 

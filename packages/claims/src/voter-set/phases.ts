@@ -34,7 +34,7 @@ export interface Change {
   /** Resend periods since the phase began or a page arrived. */
   idlePeriods: number;
   /** The voters that have replied in this phase. */
-  answers: VoterId[];
+  responders: VoterId[];
   rejections: VoterId[];
   best: { readonly ballot: Ballot; readonly next: Configuration } | undefined;
   readonly wanted: Configuration;
@@ -59,7 +59,7 @@ export function newChange(
   copy: string,
 ): Change {
   return {
-    ...{ old, next, wanted: next, ballot, copy, phase, answers: [], rejections: [], best: undefined },
+    ...{ old, next, wanted: next, ballot, copy, phase, responders: [], rejections: [], best: undefined },
     ...{ idlePeriods: 0, activated: [], snapshots: new Map(), merged: new MergedState() },
     ...{ pages: [], deliveries: new Map() },
   };
@@ -68,7 +68,7 @@ export function newChange(
 function enter(change: Change, phase: Change["phase"]): void {
   change.phase = phase;
   change.idlePeriods = 0;
-  change.answers = [];
+  change.responders = [];
   change.rejections = [];
 }
 
@@ -81,7 +81,7 @@ export function onResendPeriod({ rules }: ChangeContext, change: Change): boolea
   if (phase === "precopying" && !isServed && change.idlePeriods > baselinePeriods) enter(change, "writing");
   // A majority suffices, but wait for the others while they make progress, so that the new set tolerates a failure from
   // the start.
-  if (phase === "preinstalling" && change.idlePeriods > 1 && rules.isQuorum(ids(next.voters), change.answers))
+  if (phase === "preinstalling" && change.idlePeriods > 1 && rules.isQuorum(ids(next.voters), change.responders))
     enter(change, "writing");
   return (phase !== "precopying" && phase !== "preinstalling") || change.idlePeriods <= abandonPeriods;
 }
@@ -93,39 +93,39 @@ function ids(voters: readonly Voter[]): readonly VoterId[] {
 /** Sends the current phase's request to every voter that has not replied. */
 export function sendPhase(deps: ChangeContext, change: Change): void {
   const { membership, holder, outbox } = deps;
-  const head = { fleet: membership.fleet, life: holder.identity.life, cfg: change.old.number };
+  const header = { fleet: membership.fleet, life: holder.identity.life, cfg: change.old.number };
   const to = (voters: readonly Voter[], message: (v: Voter) => Message | undefined) => {
     for (const voter of voters) {
-      const sent = change.answers.includes(voter.voter) ? undefined : message(voter);
+      const sent = change.responders.includes(voter.voter) ? undefined : message(voter);
       if (sent !== undefined) outbox.send(voter.host, sent);
     }
   };
   const { old, next, ballot, phase } = change;
   switch (phase) {
     case "choosing":
-      to(old.voters, () => ({ kind: "propose-config", ...head, phase: "prepare", ballot }));
+      to(old.voters, () => ({ kind: "propose-config", ...header, phase: "prepare", ballot }));
       return;
     case "writing":
-      to(old.voters, () => ({ kind: "propose-config", ...head, phase: "accept", ballot, next }));
+      to(old.voters, () => ({ kind: "propose-config", ...header, phase: "accept", ballot, next }));
       return;
     case "sealing":
-      to(old.voters, () => ({ kind: "seal", ...head, next }));
+      to(old.voters, () => ({ kind: "seal", ...header, next }));
       return;
     case "precopying":
-      for (const voter of old.voters) askSnapshot(deps, change, voter);
+      for (const voter of old.voters) requestSnapshot(deps, change, voter);
       for (const voter of next.voters) sendPages(deps, change, voter);
       return;
     case "copying":
       // Voters that missed the seal may be needed if a member of the sealed majority fails.
-      if (change.idlePeriods > 0) to(old.voters, () => ({ kind: "seal", ...head, next }));
-      for (const voter of old.voters) askSnapshot(deps, change, voter);
+      if (change.idlePeriods > 0) to(old.voters, () => ({ kind: "seal", ...header, next }));
+      for (const voter of old.voters) requestSnapshot(deps, change, voter);
       return;
     case "preinstalling":
     case "installing":
       for (const voter of next.voters) sendPages(deps, change, voter);
       return;
     case "activating":
-      for (const voter of next.voters) if (!change.answers.includes(voter.voter)) sendActivate(deps, change, voter);
+      for (const voter of next.voters) if (!change.responders.includes(voter.voter)) sendActivate(deps, change, voter);
       return;
     case "complete":
     case "rejected":
@@ -137,7 +137,7 @@ function cursorOf({ snapshots, phase }: Change, voter: VoterId): string {
   return snapshots.get(voter)?.cursor ?? (phase === "copying" ? "" : baselineCursor);
 }
 
-function askSnapshot({ membership, holder, outbox }: ChangeContext, change: Change, { voter, host }: Voter): void {
+function requestSnapshot({ membership, holder, outbox }: ChangeContext, change: Change, { voter, host }: Voter): void {
   const cursor = cursorOf(change, voter);
   if (change.snapshots.get(voter)?.whole === true || (change.phase !== "copying" && isPastBaseline(cursor))) return;
   const { life } = holder.identity;
@@ -153,18 +153,18 @@ export function deliveryTo({ deliveries }: Change, voter: VoterId): Delivery {
 /** Sends the next pages that a voter lacks. */
 export function sendPages({ membership, holder, outbox }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
-  const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
+  const header = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
   for (const pageNumber of deliveryTo(change, voter.voter).take(pages.length)) {
     const page = pages[pageNumber] as SnapshotPage;
-    outbox.send(voter.host, { kind: "install", ...head, next, copy, pageNumber, pageCount: pages.length, page });
+    outbox.send(voter.host, { kind: "install", ...header, next, copy, pageNumber, pageCount: pages.length, page });
   }
 }
 
 /** Asks one voter to serve the new configuration. */
 export function sendActivate({ membership, holder, outbox, holds }: ChangeContext, change: Change, voter: Voter): void {
   const { next, copy, pages, old } = change;
-  const head = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
-  outbox.send(voter.host, { kind: "activate", ...head, next, copy, pageCount: pages.length, ...holds.stops.field() });
+  const header = { fleet: membership.fleet, life: holder.identity.life, cfg: old.number };
+  outbox.send(voter.host, { kind: "activate", ...header, next, copy, pageCount: pages.length, ...holds.stops.field() });
 }
 
 /** Handles one reply, which may advance the change to its next phase. */
@@ -211,8 +211,8 @@ function advance(
   voter: VoterId,
   phase: Change["phase"],
 ): void {
-  change.answers.push(voter);
-  if (deps.rules.isQuorum(ids(set), change.answers)) enter(change, phase);
+  change.responders.push(voter);
+  if (deps.rules.isQuorum(ids(set), change.responders)) enter(change, phase);
 }
 
 /**
@@ -254,7 +254,7 @@ function onSnapshotPage(deps: ChangeContext, change: Change, reply: SnapshotRepl
   snapshot.whole = reply.nextCursor === undefined;
   merged.add(reply.page.registers);
   change.idlePeriods = 0;
-  askSnapshot(deps, change, { voter: reply.voter, host: from });
+  requestSnapshot(deps, change, { voter: reply.voter, host: from });
   if (phase === "preinstalling") return;
   if (phase === "precopying" && merged.fillsPage) {
     change.pages = [...change.pages, ...merged.takePages([])];
@@ -276,6 +276,6 @@ function onInstalled(deps: ChangeContext, change: Change, reply: InstallReply, f
   if (!delivery.has(change.pages.length)) sendPages(deps, change, voter);
   else if (change.phase === "activating") sendActivate(deps, change, voter);
   else if (change.phase === "installing") advance(deps, change, change.next.voters, reply.voter, "activating");
-  else if (change.phase === "preinstalling" && change.answers.push(reply.voter) === change.next.voters.length)
+  else if (change.phase === "preinstalling" && change.responders.push(reply.voter) === change.next.voters.length)
     enter(change, "writing");
 }

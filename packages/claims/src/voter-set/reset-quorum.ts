@@ -22,7 +22,7 @@ import { type Change, newChange } from "./phases.ts";
 const unseenIncarnations = 1_000_000;
 
 /** Prepares the copy for the new set. Logs the reason and returns undefined if this host cannot reset the quorum. */
-export function foundFromReset(
+export function changeFromReset(
   deps: ChangeContext,
   command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
   now: Now,
@@ -31,7 +31,7 @@ export function foundFromReset(
   const { config } = membership;
   const refusal = whyNotHere(deps, command) ?? whyNotNow(deps, command.deadHosts, now);
   if (refusal !== undefined) {
-    outbox.note({ level: "warning", code: "RESET_REFUSED", text: refusal });
+    outbox.log({ level: "warning", code: "RESET_REFUSED", text: refusal });
     return undefined;
   }
   const { deadHosts, operator, reason } = command;
@@ -50,20 +50,20 @@ export function foundFromReset(
     ballotAbove(0, self, life),
     `${self}/${life}/reset/${next.number}`,
   );
-  const founder = rememberingVoter(deps);
+  const source = activatedVoterState(deps);
   change.pages = allPages({
     hosts:
-      founder === undefined
+      source === undefined
         ? fenceBlank(next, [self, ...deps.members(), ...config.voters.map(({ host }) => host), ...deadHosts])
-        : fenceAll(deps.rules, founder.hosts, deadHosts),
-    registers: founder?.registers ?? new Map(),
+        : fenceAll(deps.rules, source.hosts, deadHosts),
+    registers: source?.registers ?? new Map(),
   });
-  outbox.note({ level: "alarm", code: "QUORUM_RESET", text: `${operator}: ${reason}; dead: ${deadHosts.join(", ")}` });
+  outbox.log({ level: "alarm", code: "QUORUM_RESET", text: `${operator}: ${reason}; dead: ${deadHosts.join(", ")}` });
   return change;
 }
 
 /** Returns the state of this host's voter, if it was ever active. */
-function rememberingVoter({ voter }: ChangeContext): VoterState | undefined {
+function activatedVoterState({ voter }: ChangeContext): VoterState | undefined {
   return voter?.state.activeCfg === undefined ? undefined : voter.state;
 }
 
@@ -89,7 +89,7 @@ function whyNotHere(
   { voters, deadHosts }: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>,
 ): string | undefined {
   if (!isVoterCountAllowed(voters.length)) return "a voter set has 1, 3, 5 or 7 voters";
-  if (rememberingVoter(deps) !== undefined) return undefined;
+  if (activatedVoterState(deps) !== undefined) return undefined;
   const left = deps.membership.config.voters.filter(({ host }) => host !== deps.self && !deadHosts.includes(host));
   if (left.length === 0) return undefined;
   const names = left.map(({ host }) => host).join(", ");

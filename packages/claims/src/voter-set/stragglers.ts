@@ -25,17 +25,17 @@ export class Stragglers {
   }
 
   /** Sends ACTIVATE to the remaining voters. Returns false if none is left, or a newer configuration is in force. */
-  ask(): boolean {
+  retry(): boolean {
     const { membership } = this.#deps;
-    const left = this.#left();
-    if (left.length === 0 || membership.config.number !== this.#change.next.number) return false;
-    for (const voter of left) sendActivate(this.#deps, this.#change, voter);
+    const remaining = this.#remaining();
+    if (remaining.length === 0 || membership.config.number !== this.#change.next.number) return false;
+    for (const voter of remaining) sendActivate(this.#deps, this.#change, voter);
     return true;
   }
 
   /** Handles a reply: the voter is active, lacks the copy, or has stored another page. */
   onReply(from: HostId, reply: VoterReply): void {
-    const voter = this.#left().find((v) => v.voter === reply.voter && v.host === from);
+    const voter = this.#remaining().find((v) => v.voter === reply.voter && v.host === from);
     if (voter === undefined || !("copy" in reply) || reply.copy !== this.#change.copy) return;
     const delivery = deliveryTo(this.#change, voter.voter);
     const pageCount = this.#change.pages.length;
@@ -49,7 +49,7 @@ export class Stragglers {
     else sendPages(this.#deps, this.#change, voter);
   }
 
-  #left(): readonly Voter[] {
+  #remaining(): readonly Voter[] {
     return this.#change.next.voters.filter(({ voter }) => !this.#active.has(voter));
   }
 }

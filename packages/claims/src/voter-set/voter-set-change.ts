@@ -16,7 +16,7 @@ import type { Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 import type { ChangeContext } from "./parts.ts";
 import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
-import { foundFromReset } from "./reset-quorum.ts";
+import { changeFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";
 
 /** Resend interval for unanswered requests. */
@@ -46,11 +46,11 @@ export class VoterSetChange {
     const { voters = config.voters, profile = config.profile } = wanted;
     if (this.#change !== undefined) {
       // Refuse a second request: dropping a change after its seal would leave no voter serving.
-      outbox.note({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a voter change is already in progress" });
+      outbox.log({ level: "warning", code: "CHANGE_UNDER_WAY", text: "a voter change is already in progress" });
       return;
     }
     if (!isVoterCountAllowed(voters.length) || new Set(voters.map((v) => v.voter)).size !== voters.length) {
-      outbox.note({
+      outbox.log({
         level: "warning",
         code: "VOTER_COUNT",
         text: "a voter set has 1, 3, 5 or 7 different voters",
@@ -69,9 +69,9 @@ export class VoterSetChange {
 
   /** Creates a new set from this host's own voter. Returns false if the reset is refused. */
   reset(command: Extract<OperatorCommand, { readonly kind: "reset-quorum" }>, now: Now): boolean {
-    const founded = foundFromReset(this.#deps, command, now);
-    if (founded === undefined) return false;
-    this.#change = founded;
+    const change = changeFromReset(this.#deps, command, now);
+    if (change === undefined) return false;
+    this.#change = change;
     this.#send(now);
     return true;
   }
@@ -115,7 +115,7 @@ export class VoterSetChange {
     onChangeReply(this.#deps, change, from, reply);
     if (change.phase === "rejected") {
       this.#change = undefined;
-      this.#deps.outbox.note({
+      this.#deps.outbox.log({
         level: "warning",
         code: "CHANGE_REFUSED",
         text: "another voter change came first",
@@ -135,37 +135,37 @@ export class VoterSetChange {
     this.#change = undefined;
     this.#stragglers = new Stragglers(this.#deps, change, change.activated);
     this.nextWakeMs = now.bootMs + stragglersMs;
-    const taken = membership.adopt(change.next);
+    const isAdopted = membership.adopt(change.next);
     outbox.send("*", membership.notice(change.next, false));
-    return taken ? "completed" : "handled";
+    return isAdopted ? "completed" : "handled";
   }
 
   tick(now: Now): void {
     this.#deps.voter?.tick(now);
     if (now.bootMs < this.nextWakeMs) return;
     this.nextWakeMs = Number.POSITIVE_INFINITY;
-    const { begun, config } = this.#deps.membership;
+    const { pendingChange, config } = this.#deps.membership;
     if (this.#change !== undefined && !onResendPeriod(this.#deps, this.#change)) this.#abandon();
     // A set that has not received its registers cannot choose a successor, so the change that created it must be
     // completed first.
-    const isInVain = this.#change?.phase === "choosing" && config.previous !== undefined && this.#isStuck(now);
-    if (this.#change !== undefined && !isInVain && !this.#isOver(this.#change, now)) {
+    const isBlocked = this.#change?.phase === "choosing" && config.previous !== undefined && this.#isStuck(now);
+    if (this.#change !== undefined && !isBlocked && !this.#isOver(this.#change, now)) {
       this.#send(now);
       return;
     }
     this.#change = undefined;
-    if (begun !== undefined && begun.number === config.number + 1) this.#run(config, begun, "sealing", now);
+    if (pendingChange !== undefined && pendingChange.number === config.number + 1) this.#run(config, pendingChange, "sealing", now);
     else if (config.previous !== undefined && this.#isStuck(now)) this.#run(config.previous, config, "sealing", now);
     else if (config.previous !== undefined) this.watch(now);
     if (this.#change !== undefined) return;
-    if (this.#stragglers?.ask() === true) this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + stragglersMs);
+    if (this.#stragglers?.retry() === true) this.nextWakeMs = Math.min(this.nextWakeMs, now.bootMs + stragglersMs);
     else this.#stragglers = undefined;
   }
 
   #abandon(): void {
     this.#change = undefined;
     const text = "too few voters answered while the registers were copied; the configuration is unchanged";
-    this.#deps.outbox.note({ level: "warning", code: "CHANGE_REFUSED", text });
+    this.#deps.outbox.log({ level: "warning", code: "CHANGE_REFUSED", text });
   }
 
   /**
@@ -175,7 +175,7 @@ export class VoterSetChange {
    */
   #isOver(change: Change, now: Now): boolean {
     const { rules, membership, holder } = this.#deps;
-    return !rules.needsCompleting(change.next.number <= membership.config.number, holder.isGrantedByPresent(now));
+    return !rules.needsCompleting(change.next.number <= membership.config.number, holder.isGrantedByCurrent(now));
   }
 
   /**
@@ -185,8 +185,8 @@ export class VoterSetChange {
     const { membership, holder, hypervisor } = this.#deps;
     if (!hypervisor) return false;
     // Do not wait for the old set's lease to expire, which would pause the guests.
-    if (holder.isLeased(now)) return !holder.isGrantedByPresent(now);
-    return holder.votersHeard(now) < majority(membership.config.voters.length);
+    if (holder.isLeased(now)) return !holder.isGrantedByCurrent(now);
+    return holder.reachableVoters(now) < majority(membership.config.voters.length);
   }
 }
 

@@ -12,35 +12,35 @@ import type { Configuration, HostId } from "../types.ts";
 import type { VoterState } from "./state.ts";
 
 /** Records a renewal from `from`, and begins the hold-down if it ends a loss of contact with most hosts. */
-export function noteHeard(
+export function noteRenewal(
   state: VoterState,
-  components: { readonly rules: Rules; readonly outbox: Outbox },
+  deps: { readonly rules: Rules; readonly outbox: Outbox },
   config: Configuration,
   from: HostId,
   now: Now,
 ): void {
-  const last = state.heard.get(from);
-  const silent = (heard: Now) => holderElapsedMs(heard, now) >= config.profile.fenceMs;
-  if (from !== state.self && last !== undefined && silent(last) && wasDeaf(state, silent)) {
-    state.holdDownUntil = after(now, components.rules.holdDownMs());
-    components.outbox.note({
+  const last = state.lastRenewalAt.get(from);
+  const silent = (renewedAt: Now) => holderElapsedMs(renewedAt, now) >= config.profile.fenceMs;
+  if (from !== state.self && last !== undefined && silent(last) && lostMostHosts(state, silent)) {
+    state.holdDownUntil = after(now, deps.rules.holdDownMs());
+    deps.outbox.log({
       level: "warning",
       code: "VOTER_HELD_DOWN",
       text: "most hosts were unreachable; no host is declared dead for 5 s",
     });
   }
-  state.heard.set(from, now);
+  state.lastRenewalAt.set(from, now);
 }
 
 /** Whether more than half of the other unfenced hosts were silent. */
-function wasDeaf(state: VoterState, silent: (heard: Now) => boolean): boolean {
+function lostMostHosts(state: VoterState, silent: (renewedAt: Now) => boolean): boolean {
   let others = 0;
   let quiet = 0;
-  for (const [host, heard] of state.heard) {
+  for (const [host, renewedAt] of state.lastRenewalAt) {
     const known = state.hosts.get(host);
     if (host === state.self || known === undefined || known.fenced >= known.inc) continue;
     others += 1;
-    if (silent(heard)) quiet += 1;
+    if (silent(renewedAt)) quiet += 1;
   }
   return quiet * 2 > others;
 }

@@ -15,7 +15,7 @@ import type { VoterState } from "./state.ts";
  * Limit on the reported remaining time of a hold. A hold may end early, and waiting hosts retry only after the reported
  * time.
  */
-const heldToldMs = 10_000;
+const holdReportedMaxMs = 10_000;
 /**
  * A host with more remaining grant time is not listed yet. To an overloaded voter all hosts seem late, and each entry
  * is work for every host.
@@ -44,7 +44,7 @@ export function leaseView(state: VoterState, rules: Rules, host: HostId, now: No
  * minority of the former voters whose majority still granted the host a lease, and that lease ends within the
  * quarantine (protocol, step 11).
  */
-export function fenceStands(state: VoterState, rules: Rules, host: HostId, inc: number, now: Now): boolean {
+export function isFenceEffective(state: VoterState, rules: Rules, host: HostId, inc: number, now: Now): boolean {
   const known = state.hosts.get(host);
   return known !== undefined && rules.isFenced(known, inc) && rules.fenceStands(leaseView(state, rules, host, now));
 }
@@ -55,7 +55,7 @@ export function fenceableInMs(state: VoterState, rules: Rules, host: HostId, now
   const until = [state.quarantineUntil, state.holdDownUntil, state.leases.get(host)?.expires];
   const waits = until.filter((d): d is Deadline => d !== undefined).map((d) => voterRemainingMs(d, now));
   const heldMs = Math.max(state.long.remainingMs(host, now), state.holds.hostUntilMs(host) - now.bootMs);
-  return Math.max(1, ...waits, Math.min(heldMs, heldToldMs));
+  return Math.max(1, ...waits, Math.min(heldMs, holdReportedMaxMs));
 }
 
 /**
@@ -67,23 +67,23 @@ export class LateHosts {
   readonly #state: VoterState;
   readonly #rules: Rules;
   #names: HostId[] = [];
-  #lookedAt: number | undefined;
+  #scannedAtMs: number | undefined;
 
-  constructor(components: { readonly state: VoterState; readonly rules: Rules }) {
-    this.#state = components.state;
-    this.#rules = components.rules;
+  constructor(deps: { readonly state: VoterState; readonly rules: Rules }) {
+    this.#state = deps.state;
+    this.#rules = deps.rules;
   }
 
   /**
    * Returns the current list. All hosts are scanned at most every 50 ms, but the remaining times are always current.
    */
   list(config: Configuration, now: Now): readonly LateHost[] {
-    if (this.#lookedAt === undefined || Math.abs(now.bootMs - this.#lookedAt) >= 50) this.#scan(config, now);
+    if (this.#scannedAtMs === undefined || Math.abs(now.bootMs - this.#scannedAtMs) >= 50) this.#scan(config, now);
     const late: LateHost[] = [];
     for (const host of this.#names) {
       const known = this.#state.hosts.get(host);
       if (known === undefined || !this.#isLate(host, config, now)) continue;
-      const fenced = fenceStands(this.#state, this.#rules, host, known.inc, now);
+      const fenced = isFenceEffective(this.#state, this.#rules, host, known.inc, now);
       const remainingMs = fenced ? 0 : fenceableInMs(this.#state, this.#rules, host, now);
       late.push({ host, inc: known.inc, remainingMs });
     }
@@ -91,14 +91,14 @@ export class LateHosts {
   }
 
   #scan(config: Configuration, now: Now): void {
-    this.#lookedAt = now.bootMs;
+    this.#scannedAtMs = now.bootMs;
     const late = [...this.#state.hosts.keys()].filter((host) => this.#isLate(host, config, now));
     if (late.length > guestsPerMessage)
-      late.sort((a, b) => this.#isPast(a) - this.#isPast(b) || this.#expiresMs(b) - this.#expiresMs(a));
+      late.sort((a, b) => this.#fencedRank(a) - this.#fencedRank(b) || this.#expiresMs(b) - this.#expiresMs(a));
     this.#names = late.slice(0, guestsPerMessage);
   }
 
-  #isPast(host: HostId): number {
+  #fencedRank(host: HostId): number {
     const known = this.#state.hosts.get(host);
     return known !== undefined && known.fenced >= known.inc ? 1 : 0;
   }

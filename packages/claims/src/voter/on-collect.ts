@@ -1,27 +1,27 @@
 /** A voter's part in deleting registers (protocol, step 18). */
 import { compareBallots } from "../ballot.ts";
-import { markHolder } from "../claimant/resource-claims.ts";
+import { resourceHolder } from "../claimant/resource-claims.ts";
 import { unfencedOf } from "../claimant/unfenced.ts";
 import { type Collect, type CollectEntry, tombstone } from "../collection/collect-messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, ClaimValue, GuestId, Register } from "../types.ts";
-import { fenceStands } from "./lease-view.ts";
+import { isFenceEffective } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 import { floorRegister, promisedFor } from "./state.ts";
 
-type Parts = Pick<VoterDependencies, "state" | "rules" | "outbox">;
+type Dependencies = Pick<VoterDependencies, "state" | "rules" | "outbox">;
 
 /** Whether this voter knows that the value no longer grants anything. */
-export function isObsolete({ state, rules }: Parts, value: ClaimValue | undefined, now: Now): boolean {
+export function isObsolete({ state, rules }: Dependencies, value: ClaimValue | undefined, now: Now): boolean {
   if (value === undefined) return true;
-  const holder = markHolder(value);
+  const holder = resourceHolder(value);
   if (holder !== undefined) return rules.isMarkObsolete(state.registers.has(holder.guest));
   if (unfencedOf(value.runId).length > 0) return false;
-  return value.owner === null || rules.isClaimObsolete(fenceStands(state, rules, value.owner, value.inc, now));
+  return value.owner === null || rules.isClaimObsolete(isFenceEffective(state, rules, value.owner, value.inc, now));
 }
 
 /** @returns the entries for which the step succeeded */
-export function onCollect(deps: Parts, { step, ballot, registers }: Collect, now: Now): readonly CollectEntry[] {
+export function onCollect(deps: Dependencies, { step, ballot, registers }: Collect, now: Now): readonly CollectEntry[] {
   const entries = registers.filter(({ guest }) => guest !== floorRegister);
   if (step === "check" || step === "confirm") return entries.filter(({ value }) => isObsolete(deps, value, now));
   if (step === "promise") return entries.flatMap(({ guest }) => promise(deps, guest, ballot) ?? []);
@@ -40,7 +40,7 @@ export function onCollect(deps: Parts, { step, ballot, registers }: Collect, now
   return held;
 }
 
-function promise(deps: Parts, guest: GuestId, ballot: Ballot): CollectEntry | undefined {
+function promise(deps: Dependencies, guest: GuestId, ballot: Ballot): CollectEntry | undefined {
   const { state, rules } = deps;
   const register = state.registers.get(guest);
   const promised = promisedFor(state, rules, guest);
@@ -52,13 +52,13 @@ function promise(deps: Parts, guest: GuestId, ballot: Ballot): CollectEntry | un
   return acceptedBallot === undefined || value === undefined ? { guest } : { guest, acceptedBallot, value };
 }
 
-function raiseFloor(deps: Parts, ballot: Ballot): void {
+function raiseFloor(deps: Dependencies, ballot: Ballot): void {
   const floor = deps.state.registers.get(floorRegister)?.promised;
   if (deps.rules.keepsFloor() && (floor === undefined || compareBallots(ballot, floor) > 0))
     write(deps, floorRegister, { promised: ballot });
 }
 
-function write({ state, outbox }: Parts, guest: GuestId, value: Register | null): void {
+function write({ state, outbox }: Dependencies, guest: GuestId, value: Register | null): void {
   if (value === null) state.registers.delete(guest);
   else state.registers.set(guest, value);
   outbox.persist({ kind: "voter-register", guest, value });

@@ -1,7 +1,7 @@
 import type { Fence, FenceReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { HostId, KnownHost } from "../types.ts";
-import { fenceableInMs, fenceStands, leaseView } from "./lease-view.ts";
+import { fenceableInMs, isFenceEffective, leaseView } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 
 /**
@@ -16,7 +16,7 @@ export function onFence(deps: VoterDependencies, from: HostId, fence: Fence, now
   const { state, rules, outbox } = deps;
   const known = state.hosts.get(fence.host);
   if (fence.confirmedBy !== undefined) state.long.end(fence.host, fence.inc, now);
-  if (fenceStands(state, rules, fence.host, fence.inc, now)) return { kind: "ack" };
+  if (isFenceEffective(state, rules, fence.host, fence.inc, now)) return { kind: "ack" };
   if (fence.confirmedBy === undefined && !rules.mayFence(leaseView(state, rules, fence.host, now)))
     return { kind: "live", remainingMs: fenceableInMs(state, rules, fence.host, now) };
   if (known !== undefined && rules.isFenced(known, fence.inc)) return { kind: "ack" };
@@ -27,7 +27,7 @@ export function onFence(deps: VoterDependencies, from: HostId, fence: Fence, now
   };
   state.hosts.set(fence.host, value);
   outbox.persist({ kind: "voter-host", host: fence.host, value });
-  outbox.note({
+  outbox.log({
     level: fence.confirmedBy === undefined ? "info" : "alarm",
     code: fence.confirmedBy === undefined ? "HOST_FENCED" : "HOST_CONFIRMED_DEAD",
     host: fence.host,

@@ -15,22 +15,22 @@ export function onHold(
   hold: Hold,
   now: Now,
 ): boolean {
-  const { holds, long, hosts, told } = state;
+  const { holds, long, hosts, syncedOrders } = state;
   holds.merge(hold.orders, now);
   if (ordersText(hold.orders) === ordersText(holds.list(now)) && holds.stops.isKnownFrom(hold.stops))
-    told.set(from, `${hold.life}/${holds.version}`);
+    syncedOrders.set(from, `${hold.life}/${holds.version}`);
   const known = hosts.get(from);
-  const isPresent =
+  const isCurrent =
     known?.inc === hold.inc && !rules.refusesRenewal(known, hold.inc) && !rules.isClone(known, hold.inc, hold.nonce);
-  if (!isPresent || hold.leaseMs > holdMaxMs) return hold.leaseMs === 0;
-  const hadOne = long.remainingMs(from, now) > 0;
+  if (!isCurrent || hold.leaseMs > holdMaxMs) return hold.leaseMs === 0;
+  const hadLongLease = long.remainingMs(from, now) > 0;
   if (!long.set(from, hold, profile, now)) return false;
   // A host that shortens its long lease keeps T_fence of it, so the voter must keep D_A.
-  if (hadOne) extendLease(state, from, hold.inc, after(now, rules.grantMs(profile)));
+  if (hadLongLease) extendLease(state, from, hold.inc, after(now, rules.grantMs(profile)));
   return true;
 }
 
 /** Whether a renewing host may lack the current orders, because it was away or they were issued elsewhere. */
-export function lacksOrders({ state: { holds, told } }: VoterDependencies, from: HostId, { life }: Renew): boolean {
-  return !holds.isEmpty && told.get(from) !== `${life}/${holds.version}`;
+export function lacksOrders({ state: { holds, syncedOrders } }: VoterDependencies, from: HostId, { life }: Renew): boolean {
+  return !holds.isEmpty && syncedOrders.get(from) !== `${life}/${holds.version}`;
 }

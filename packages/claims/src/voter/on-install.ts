@@ -23,7 +23,7 @@ export function onInstall(deps: VoterDependencies, request: Install): InstallRep
     const registers = page.registers.filter(({ guest, register }) => addsTo(state.registers.get(guest), register));
     const mergesNow = rules.mergesBeforeActivation(state.disk, next);
     if (mergesNow) applyPage(deps, { hosts: [], registers });
-    const value = takesCopyAlone(deps, next) ? page : { ...page, registers: mergesNow ? [] : registers };
+    const value = isReplacedByCopy(deps, next) ? page : { ...page, registers: mergesNow ? [] : registers };
     state.pages.set(pageKey(copy, pageNumber), value);
     outbox.persist({ kind: "voter-page", copy, pageNumber, value });
   }
@@ -35,33 +35,33 @@ export function onActivate(deps: VoterDependencies, request: Activate, now: Now)
   const { state, outbox, membership, rules } = deps;
   if (!isForMe(deps, request.next)) return undefined;
   const { fleet, cfg, life, copy, pageCount, next } = request;
-  const head = { kind: "activate-reply", fleet, cfg, life, voter: state.disk, copy } as const;
-  if (isActiveFor(state, next)) return { ...head, active: true };
+  const header = { kind: "activate-reply", fleet, cfg, life, voter: state.disk, copy } as const;
+  if (isActiveFor(state, next)) return { ...header, active: true };
   const pages = collectPages(state, copy, pageCount);
-  if (pages === undefined) return { ...head, active: false };
-  if (takesCopyAlone(deps, next)) dropUncopied(deps, pages);
+  if (pages === undefined) return { ...header, active: false };
+  if (isReplacedByCopy(deps, next)) dropUncopied(deps, pages);
   for (const page of pages) applyPage(deps, page);
   state.activeCfg = next.number;
   outbox.persist({ kind: "voter-active", value: { cfg: next.number } });
   forgetChange(deps);
   state.leases.clear();
   for (const host of next.reset?.deadHosts ?? []) state.long.end(host, Number.MAX_SAFE_INTEGER, now);
-  state.heard.clear();
+  state.lastRenewalAt.clear();
   state.quarantineUntil = after(now, rules.quarantineMs(next));
   membership.adopt(next);
-  outbox.note({
+  outbox.log({
     level: "info",
     code: "VOTER_ACTIVATED",
     text: `voting in configuration ${next.number} after quarantine`,
   });
-  return { ...head, active: true };
+  return { ...header, active: true };
 }
 
 /**
  * Whether the copy replaces this voter's registers, in which case it stages complete pages. After a `reset-quorum` the
  * copy may lack chosen values, so every voter keeps its own.
  */
-function takesCopyAlone({ state, rules }: VoterDependencies, next: Configuration): boolean {
+function isReplacedByCopy({ state, rules }: VoterDependencies, next: Configuration): boolean {
   return next.reset === undefined && rules.replacesOwnRegisters(state.activeCfg === next.number - 1);
 }
 

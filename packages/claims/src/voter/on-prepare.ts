@@ -1,7 +1,7 @@
 import type { LateHost, Prepare, PrepareReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { fenceableInMs, fenceStands } from "./lease-view.ts";
+import { fenceableInMs, isFenceEffective } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 import { promisedFor } from "./state.ts";
 
@@ -20,7 +20,7 @@ export function onPrepare(
     const result = promise(deps, prepare, guest);
     const owner = result.value?.owner ?? null;
     if (owner !== null && result.value !== undefined) {
-      const fenced = fenceStands(deps.state, deps.rules, owner, result.value.inc, now);
+      const fenced = isFenceEffective(deps.state, deps.rules, owner, result.value.inc, now);
       const remainingMs = fenced ? 0 : fenceableInMs(deps.state, deps.rules, owner, now);
       owners.set(`${owner}/${result.value.inc}`, { host: owner, inc: result.value.inc, remainingMs });
     }

@@ -10,16 +10,16 @@ export function onProposeConfig(deps: VoterDependencies, request: ProposeConfig)
   const { state, rules, outbox } = deps;
   if (state.activeCfg !== request.cfg) return undefined;
   const { fleet, cfg, life, phase, ballot } = request;
-  const head = { kind: "propose-config-reply", fleet, cfg, life, voter: state.disk, phase, ballot } as const;
+  const header = { kind: "propose-config-reply", fleet, cfg, life, voter: state.disk, phase, ballot } as const;
   const allowed = phase === "prepare" ? rules.mayPromise : rules.mayAccept;
-  if (!allowed(state.next.promised, ballot)) return { ...head, rejectedBy: state.next.promised };
+  if (!allowed(state.next.promised, ballot)) return { ...header, rejectedBy: state.next.promised };
   if (phase === "accept" && request.next !== undefined)
     state.next = { promised: ballot, acceptedBallot: ballot, next: request.next };
   else state.next = { ...state.next, promised: ballot };
   outbox.persist({ kind: "voter-next", value: state.next });
   const { acceptedBallot, next } = state.next;
   return {
-    ...head,
+    ...header,
     ...(acceptedBallot === undefined ? {} : { acceptedBallot }),
     ...(next === undefined ? {} : { next }),
   };

@@ -1,7 +1,7 @@
 import type { Renew, RenewReply } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
-import { noteHeard } from "./hold-down.ts";
+import { noteRenewal } from "./hold-down.ts";
 import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
 import type { VoterDependencies } from "./parts.ts";
 
@@ -18,12 +18,12 @@ export function onRenew(
   now: Now,
 ): RenewReply["verdict"] {
   const { state, rules, outbox } = deps;
-  noteHeard(state, deps, config, from, now);
+  noteRenewal(state, deps, config, from, now);
   const known = state.hosts.get(from);
   if (known !== undefined && rules.refusesRenewal(known, renew.inc))
     return { kind: "fenced", fenced: Math.max(known.fenced, known.inc - 1) };
   if (known !== undefined && rules.isClone(known, renew.inc, renew.nonce)) {
-    outbox.note({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines identify as ${from}` });
+    outbox.log({ level: "alarm", code: "HOST_CLONED", host: from, text: `two machines identify as ${from}` });
     return { kind: "clone" };
   }
   if (known === undefined || renew.inc > known.inc) {
@@ -33,7 +33,7 @@ export function onRenew(
   const { inc, nonce } = renew;
   const grantMs = rules.grantMs(config.profile);
   const expires = extendLease(state, from, inc, after(now, grantMs));
-  outbox.order({ kind: "grant", grant: { host: from, cfg: config.number, inc, nonce, expires, grantMs } });
+  outbox.commandExtender({ kind: "grant", grant: { host: from, cfg: config.number, inc, nonce, expires, grantMs } });
   return { kind: "ack" };
 }
 

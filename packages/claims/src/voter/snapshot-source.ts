@@ -39,7 +39,7 @@ interface Baseline {
 
 export class SnapshotSource {
   readonly #deps: VoterDependencies;
-  readonly #life: number;
+  readonly #runNumber: number;
   #baselines = 0;
   #baseline: Baseline | undefined;
   #sealedKeys: readonly string[] | undefined;
@@ -48,10 +48,10 @@ export class SnapshotSource {
   /** @param life the number of the agent run, which makes baseline ids unique across restarts */
   constructor(deps: VoterDependencies, life: number) {
     this.#deps = deps;
-    this.#life = life;
+    this.#runNumber = life;
   }
 
-  answer({ fleet, cfg, life, cursor }: Snapshot, now: Now): SnapshotReply | undefined {
+  handle({ fleet, cfg, life, cursor }: Snapshot, now: Now): SnapshotReply | undefined {
     const { state } = this.#deps;
     if (state.activeCfg !== cfg) return undefined;
     this.#usedMs = now.bootMs;
@@ -83,7 +83,7 @@ export class SnapshotSource {
   #takeBaseline(): Baseline {
     if (this.#baseline === undefined) {
       const registers = new Map(this.#deps.state.registers);
-      const id = `${this.#life}.${++this.#baselines}`;
+      const id = `${this.#runNumber}.${++this.#baselines}`;
       this.#baseline = { id, registers, pages: allPages({ hosts: new Map(), registers }) };
     }
     return this.#baseline;

@@ -37,9 +37,9 @@ export interface VoterState {
    * For each host, the agent run and the version of the hold orders that it is known to have. This and the following
    * fields are kept only in memory.
    */
-  readonly told: Map<HostId, string>;
+  readonly syncedOrders: Map<HostId, string>;
   readonly leases: Map<HostId, { readonly inc: number; readonly expires: Deadline }>;
-  readonly heard: Map<HostId, Now>;
+  readonly lastRenewalAt: Map<HostId, Now>;
   quarantineUntil: Deadline;
   holdDownUntil: Deadline | undefined;
 }
@@ -71,7 +71,7 @@ export function loadVoter(
 ): VoterState {
   const state: VoterState = {
     ...init,
-    told: new Map(),
+    syncedOrders: new Map(),
     activeCfg: undefined,
     hosts: new Map(),
     registers: new Map(),
@@ -79,7 +79,7 @@ export function loadVoter(
     sealed: undefined,
     next: { promised: noBallot },
     leases: new Map(),
-    heard: new Map(),
+    lastRenewalAt: new Map(),
     quarantineUntil,
     holdDownUntil: undefined,
   };

@@ -104,13 +104,13 @@ export class Voter {
     if (request.cfg < config.number && !rules.answersWhenSealed()) return membership.notice(config, false);
     if (!this.active || (request.cfg !== config.number && !rules.answersWhenSealed())) return undefined;
     const { fleet, cfg, life } = request;
-    const head = { fleet, cfg, life, voter: state.disk };
+    const header = { fleet, cfg, life, voter: state.disk };
     switch (request.kind) {
       case "renew": {
         const verdict = onRenew(this.#deps, config, from, request, now);
         if (lacksOrders(this.#deps, from, request))
           this.#deps.outbox.send(from, {
-            ...head,
+            ...header,
             kind: "hold-reply",
             attempt: 0,
             granted: false,
@@ -118,22 +118,22 @@ export class Voter {
             ...state.holds.stops.field(now),
           });
         const late = this.#late.list(config, now);
-        return { ...head, kind: "renew-reply", inc: request.inc, attempt: request.attempt, verdict, late };
+        return { ...header, kind: "renew-reply", inc: request.inc, attempt: request.attempt, verdict, late };
       }
       case "hold": {
         const granted = onHold(this.#deps, config, from, request, now);
         const orders = { orders: state.holds.list(now), ...state.holds.stops.field(now) };
-        return { ...head, kind: "hold-reply", attempt: request.attempt, granted, ...orders };
+        return { ...header, kind: "hold-reply", attempt: request.attempt, granted, ...orders };
       }
       case "prepare":
         if (request.ballot.host !== from) return undefined;
-        return { ...head, kind: "prepare-reply", ballot: request.ballot, ...onPrepare(this.#deps, request, now) };
+        return { ...header, kind: "prepare-reply", ballot: request.ballot, ...onPrepare(this.#deps, request, now) };
       case "accept":
         if (request.ballot.host !== from) return undefined;
-        return { ...head, kind: "accept-reply", ballot: request.ballot, results: onAccept(this.#deps, request) };
+        return { ...header, kind: "accept-reply", ballot: request.ballot, results: onAccept(this.#deps, request) };
       case "fence": {
         const verdict = onFence(this.#deps, from, request, now);
-        return { ...head, kind: "fence-reply", host: request.host, inc: request.inc, verdict };
+        return { ...header, kind: "fence-reply", host: request.host, inc: request.inc, verdict };
       }
     }
   }
@@ -153,7 +153,7 @@ export class Voter {
         return reply?.kind === "seal-reply" ? { ...reply, ...this.state.holds.stops.field(now) } : reply;
       }
       case "snapshot":
-        return this.#snapshots.answer(request, now);
+        return this.#snapshots.handle(request, now);
       case "install":
         return onInstall(this.#deps, request);
       case "activate": {

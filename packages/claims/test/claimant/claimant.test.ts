@@ -11,7 +11,7 @@ import type { Now } from "../../src/time.ts";
 import { configuration } from "../support/small-machine.ts";
 
 const at = (ms: number): Now => ({ bootMs: ms, monoMs: ms });
-const head = { fleet: "f", cfg: 1, life: 3 };
+const header = { fleet: "f", cfg: 1, life: 3 };
 
 /** Creates a claimant on h1, with voters on v1 to v3. */
 function newClaimant() {
@@ -19,7 +19,7 @@ function newClaimant() {
   const membership = new Membership({ outbox }, { fleet: "f", config: configuration(["v1", "v2", "v3"]) });
   const identity = { inc: 1, nonce: "n", bootId: "b", life: 3 };
   const holder = new Holder({ rules, outbox, membership }, { host: "h1", identity, validUntil: undefined });
-  const gathering = new StartupBarrier({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
+  const startupBarrier = new StartupBarrier({ late: holder.late, membership }, { self: "h1", powerUpMs: 0 }, at(0));
   const random = new Random(1);
   const claimant = new Claimant({
     rules,
@@ -27,9 +27,9 @@ function newClaimant() {
     membership,
     holder,
     random,
-    gathering,
+    startupBarrier,
     self: "h1",
-    marksOf: () => [],
+    resourcesOf: () => [],
     fencesDisks: () => false,
   });
   return { claimant, sent: () => outbox.take(undefined).send };
@@ -51,15 +51,15 @@ test("resends a slightly early FENCE only to the voter that refused it, as soon 
   const { ballot } = sent().map(({ message }) => message as Prepare)[0] ?? { ballot: { n: 0, host: "", life: 0 } };
   const value = { owner: "h9", inc: 4, epoch: 2, runId: "r" };
   const promise: Omit<PrepareReply, "voter"> = {
-    ...{ kind: "prepare-reply", ...head, ballot, owners: [{ host: "h9", inc: 4, remainingMs: 0 }] },
+    ...{ kind: "prepare-reply", ...header, ballot, owners: [{ host: "h9", inc: 4, remainingMs: 0 }] },
     results: [{ guest: "g", acceptedBallot: { n: 0, host: "h9", life: 1 }, value }],
   };
   for (const voter of ["disk-v1", "disk-v2"]) claimant.onPrepareReply({ ...promise, voter }, at(5));
   expect(sent().map(({ to, message }) => `${message.kind} ${to}`)).toEqual(["fence v1", "fence v2", "fence v3"]);
-  const answer = (voter: string, verdict: FenceReply["verdict"]) =>
-    claimant.onFenceReply({ kind: "fence-reply", ...head, host: "h9", inc: 4, voter, verdict }, at(10));
-  answer("disk-v1", { kind: "ack" });
-  answer("disk-v2", { kind: "live", remainingMs: 1 });
+  const reply = (voter: string, verdict: FenceReply["verdict"]) =>
+    claimant.onFenceReply({ kind: "fence-reply", ...header, host: "h9", inc: 4, voter, verdict }, at(10));
+  reply("disk-v1", { kind: "ack" });
+  reply("disk-v2", { kind: "live", remainingMs: 1 });
   expect(claimant.nextResendMs).toBe(15);
   claimant.tick(at(14));
   expect(sent()).toEqual([]);

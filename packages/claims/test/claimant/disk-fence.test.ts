@@ -9,8 +9,8 @@ const hosts = ["h1", "h2", "h3", "h4", "h5"];
 /** Returns a fleet in which one guest has run for a while, and the guest's owner. */
 function steady(diskFence: NonNullable<PromisedGuest["diskFence"]>) {
   const fleet = new SmallFleet({ hosts, voters: hosts, guests: [{ ...promised("g"), diskFence }] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(6_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
@@ -21,21 +21,21 @@ const ownerOf = (fleet: SmallFleet) =>
     return (view?.leaseRemainingMs ?? 0) > 0 && view?.guests.some(({ guest, owned }) => guest === "g" && owned);
   });
 
-const fences = (fleet: SmallFleet, host: string) => fleet.machine(host).acts.filter((act) => act.startsWith("fence"));
+const fences = (fleet: SmallFleet, host: string) => fleet.machine(host).actions.filter((action) => action.startsWith("fence"));
 const notes = (fleet: SmallFleet, code: string) =>
   [...fleet.machines.values()].flatMap((machine) => machine.notes.filter((note) => note.code === code));
 
 test("fences the former owner from the disks before the start, and only the latest owner at the next failover", () => {
   const { fleet, owner } = steady("command");
   fleet.powerOff(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   const next = fleet.running("g")[0] ?? "";
-  const { acts } = fleet.machine(next);
+  const { actions } = fleet.machine(next);
   expect(fences(fleet, next)).toEqual([`fence-disk g from ${owner}`]);
-  expect(acts.indexOf(`fence-disk g from ${owner}`)).toBeLessThan(acts.indexOf("start-paused g"));
-  fleet.pass(3_000);
+  expect(actions.indexOf(`fence-disk g from ${owner}`)).toBeLessThan(actions.indexOf("start-paused g"));
+  fleet.advance(3_000);
   fleet.powerOff(next);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   expect(fences(fleet, fleet.running("g")[0] ?? "")).toEqual([`fence-disk g from ${next}`]);
 });
 
@@ -43,16 +43,16 @@ test("a second failover before the first start fences both former owners from th
   const { fleet, owner } = steady("command");
   for (const host of hosts) fleet.machine(host).hanging.add("fence-disk");
   fleet.powerOff(owner);
-  fleet.passUntil(() => ownerOf(fleet) !== undefined, 15_000);
+  fleet.advanceUntil(() => ownerOf(fleet) !== undefined, 15_000);
   const second = ownerOf(fleet) ?? "";
   fleet.powerOff(second);
-  fleet.passUntil(() => ![undefined, owner, second].includes(ownerOf(fleet)), 15_000);
+  fleet.advanceUntil(() => ![undefined, owner, second].includes(ownerOf(fleet)), 15_000);
   const third = ownerOf(fleet) ?? "";
   fleet.stopAgent(third);
   for (const host of hosts) fleet.machine(host).hanging.delete("fence-disk");
-  fleet.machine(third).acts = [];
+  fleet.machine(third).actions = [];
   fleet.startAgent(third);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   expect(fences(fleet, third)).toEqual([`fence-disk g from ${owner}`, `fence-disk g from ${second}`]);
 });
 
@@ -60,7 +60,7 @@ test("a host whose disk fence fails keeps the guest off, reports why, and hands 
   const { fleet, owner } = steady("command");
   for (const host of hosts) fleet.machine(host).failing.add("fence-disk");
   fleet.powerOff(owner);
-  fleet.passUntil(() => notes(fleet, "DISK_FENCE_FAILED").length > 0, 15_000);
+  fleet.advanceUntil(() => notes(fleet, "DISK_FENCE_FAILED").length > 0, 15_000);
   expect(notes(fleet, "DISK_FENCE_FAILED")[0]).toMatchObject({
     level: "alarm",
     text: `g stays off: ${owner} could not be fenced from its disks: no such image`,
@@ -69,30 +69,30 @@ test("a host whose disk fence fails keeps the guest off, reports why, and hands 
   expect(fleet.machine(first).agent?.guest("g")?.reason).toContain("no such image");
   const able = hosts.find((host) => host !== owner && host !== first) ?? "";
   fleet.machine(able).failing.delete("fence-disk");
-  fleet.passUntil(() => fleet.running("g").join() === able, 120_000);
+  fleet.advanceUntil(() => fleet.running("g").join() === able, 120_000);
   expect(fences(fleet, able)).toContain(`fence-disk g from ${owner}`);
 });
 
 test("a guest that waits for confirm-dead starts once the operator runs it on any host", () => {
   const { fleet, owner } = steady("confirmed");
   fleet.powerOff(owner);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   const next = ownerOf(fleet) ?? "";
   expect(fleet.running("g")).toEqual([]);
   expect(fleet.machine(next).agent?.guest("g")?.reason).toContain(`berth confirm-dead ${owner}`);
   expect(notes(fleet, "DISK_FENCE_WAITS")).toHaveLength(1);
   const other = hosts.find((host) => host !== owner && host !== next) ?? "";
-  fleet.give(other, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ada" } });
-  fleet.passUntil(() => fleet.running("g").join() === next, 3_000);
+  fleet.deliver(other, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ada" } });
+  fleet.advanceUntil(() => fleet.running("g").join() === next, 3_000);
 });
 
 test("a former owner that has rebooted needs no disk fence", () => {
   const { fleet, owner } = steady("confirmed");
   fleet.powerOff(owner);
-  fleet.pass(15_000);
+  fleet.advance(15_000);
   expect(fleet.running("g")).toEqual([]);
   fleet.powerOn(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
 });
 
 test("a guest that replaces another on its disk starts after the former host is fenced, or immediately after a clean stop", () => {
@@ -100,14 +100,14 @@ test("a guest that replaces another on its disk starts after the former host is 
   const renamed = { ...promised("renamed", { uuid: "uuid-g" }), diskFence: "command" as const };
   fleet.powerOff(owner);
   fleet.setPolicy([renamed]);
-  fleet.passUntil(() => fleet.running("renamed").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("renamed").length === 1, 30_000);
   const next = fleet.running("renamed")[0] ?? "";
   expect(fences(fleet, next)).toEqual([`fence-disk renamed from ${owner}`]);
   fleet.setPolicy([{ ...renamed, wanted: "down" }]);
-  fleet.passUntil(() => fleet.running("renamed").length === 0, 30_000);
-  fleet.pass(2_000);
-  for (const host of hosts) fleet.machine(host).acts = [];
+  fleet.advanceUntil(() => fleet.running("renamed").length === 0, 30_000);
+  fleet.advance(2_000);
+  for (const host of hosts) fleet.machine(host).actions = [];
   fleet.setPolicy([{ ...promised("again", { uuid: "uuid-g" }), diskFence: "command" }]);
-  fleet.passUntil(() => fleet.running("again").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("again").length === 1, 30_000);
   expect(hosts.flatMap((host) => fences(fleet, host))).toEqual([]);
 });

@@ -30,11 +30,11 @@ describe("two guests that share a UUID or disk", () => {
       ["g1", "h1", first],
       ["g2", "h2", second],
     ]);
-    let most = 0;
-    fleet.pass(20_000, () => {
-      most = Math.max(most, all(fleet, "g1", "g2").length);
+    let maxCopies = 0;
+    fleet.advance(20_000, () => {
+      maxCopies = Math.max(maxCopies, all(fleet, "g1", "g2").length);
     });
-    expect(most).toBe(1);
+    expect(maxCopies).toBe(1);
     const waits = fleet.running("g1").length === 0 ? "h1" : "h2";
     expect(fleet.machine(waits).notes.filter(({ code }) => code === "IDENTITY_TAKEN")).toHaveLength(1);
   });
@@ -45,44 +45,44 @@ describe("two guests that share a UUID or disk", () => {
       ["g2", "h2", { uuid: "u" }],
     ] as const;
     const fleet = fleetOf([g1]);
-    fleet.pass(5_000);
+    fleet.advance(5_000);
     for (const host of hosts) fleet.setPolicy(seen(host, [g1, g2]), host);
-    fleet.pass(10_000);
+    fleet.advance(10_000);
     expect(all(fleet, "g1", "g2")).toEqual(["h1"]);
     for (const host of hosts) fleet.setPolicy(seen(host, [["g1", "h1", { uuid: "u", wanted: "down" }], g2]), host);
-    fleet.passUntil(() => fleet.running("g2").length === 1, 20_000);
+    fleet.advanceUntil(() => fleet.running("g2").length === 1, 20_000);
     expect(fleet.running("g1")).toEqual([]);
   });
 });
 
 test("a renamed guest keeps running under its old name, and starts under the new name once it has stopped", () => {
   const fleet = fleetOf([["old", "h1", { uuid: "u" }]]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   for (const host of hosts) fleet.setPolicy(seen(host, [["new", "h2", { uuid: "u" }]]), host);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect([fleet.running("old"), fleet.running("new")]).toEqual([["h1"], []]);
   fleet.machine("h1").domains.delete("old");
-  fleet.look("h1");
-  fleet.passUntil(() => fleet.running("new").length === 1, 20_000);
+  fleet.observe("h1");
+  fleet.advanceUntil(() => fleet.running("new").length === 1, 20_000);
 });
 
 test("a renamed guest takes over the UUID and the disks together once the old name is released", () => {
   const identity = { uuid: "u", disks: ["d", "e"] };
   const fleet = fleetOf([["old", "h1", identity]]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   for (const host of hosts) fleet.setPolicy(seen(host, [["old", "h1", { ...identity, wanted: "down" }]]), host);
-  fleet.passUntil(() => fleet.running("old").length === 0, 20_000);
+  fleet.advanceUntil(() => fleet.running("old").length === 0, 20_000);
   for (const host of hosts) fleet.setPolicy(seen(host, [["new", "h2", identity]]), host);
-  fleet.passUntil(() => fleet.running("new").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("new").length === 1, 20_000);
 });
 
 test("a renamed guest starts on another host when the host of its old name has failed", () => {
   const fleet = fleetOf([["old", "h1", { uuid: "u" }]]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   for (const host of hosts) fleet.setPolicy(seen(host, [["new", "h2", { uuid: "u" }]]), host);
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   fleet.powerOff("h1");
-  fleet.passUntil(() => fleet.running("new").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("new").length === 1, 30_000);
 });
 
 test("an owner keeps its guest if another guest already holds its disk, and logs the conflict", () => {
@@ -90,21 +90,21 @@ test("an owner keeps its guest if another guest already holds its disk, and logs
     ["g1", "h1", { disks: ["a"] }],
     ["g2", "h2", { disks: ["b"] }],
   ]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   const later = [
     ["g1", "h1", { disks: ["a"] }],
     ["g2", "h2", { disks: ["a"] }],
   ] as const;
   for (const host of hosts) fleet.setPolicy(seen(host, later), host);
-  fleet.pass(70_000);
+  fleet.advance(70_000);
   expect(all(fleet, "g1", "g2")).toEqual(["h1", "h2"]);
   expect(fleet.machine("h2").notes.some(({ code }) => code === "IDENTITY_TAKEN")).toBe(true);
 });
 
 describe("two guests that share a UUID or disk run at the same time under a weakened rule", () => {
-  const isUuid = (mark: string) => mark.startsWith("uuid/");
+  const isUuid = (resource: string) => resource.startsWith("uuid/");
   test.each<[string, Partial<Rules>, object, object]>([
-    ["if a claim does not take the UUID", { takesMark: (mark) => !isUuid(mark) }, { uuid: "u" }, { uuid: "u" }],
+    ["if a claim does not take the UUID", { takesMark: (resource) => !isUuid(resource) }, { uuid: "u" }, { uuid: "u" }],
     ["if a claim does not take the disks", { takesMark: isUuid }, { disks: ["d"] }, { disks: ["d"] }],
     ["if the resources of a running guest count as free", { isMarkFree: () => true }, { uuid: "u" }, { uuid: "u" }],
   ])("%s", (_, rules, first, second) => {
@@ -115,6 +115,6 @@ describe("two guests that share a UUID or disk run at the same time under a weak
       ],
       rules,
     );
-    fleet.passUntil(() => all(fleet, "g1", "g2").length === 2, 20_000);
+    fleet.advanceUntil(() => all(fleet, "g1", "g2").length === 2, 20_000);
   });
 });

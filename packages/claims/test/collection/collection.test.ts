@@ -21,15 +21,15 @@ function retired(init: Partial<SmallFleetInit> = {}): SmallFleet {
   const fleet = new SmallFleet({ hosts, guests: [stays], retentionMs: 1_000, ...init });
   fleet.setPolicy([stays, { ...g, eligible: false, classMatch: false }]);
   fleet.setPolicy([stays, g], "h4");
-  fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
   fleet.setPolicy([stays, { ...g, wanted: "down" }]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   fleet.setPolicy([stays]);
   return fleet;
 }
 
 function reportRemains(fleet: SmallFleet, on: readonly string[] = hosts, guests: readonly string[] = []): void {
-  for (const host of on) fleet.give(host, { kind: "remains", guests });
+  for (const host of on) fleet.deliver(host, { kind: "remains", guests });
 }
 
 function registers(fleet: SmallFleet, host: string): readonly string[] {
@@ -38,13 +38,13 @@ function registers(fleet: SmallFleet, host: string): readonly string[] {
 }
 
 function expectRegisters(fleet: SmallFleet, names: readonly string[]): void {
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   for (const host of voters) expect(registers(fleet, host), host).toEqual(names);
 }
 
 function epochOnReturn(fleet: SmallFleet): number | undefined {
   fleet.setPolicy([stays, g]);
-  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
   return fleet.machine(fleet.running("g")[0] ?? "").agent?.guest("g")?.claim?.epoch;
 }
 
@@ -84,13 +84,13 @@ test.each<[string, (fleet: SmallFleet) => void]>([
   ],
   [
     "cannot reach its hypervisor",
-    (fleet) => fleet.give("h4", { kind: "capacity", weight: 1, memoryFreeKib: 1, hypervisorUp: false }),
+    (fleet) => fleet.deliver("h4", { kind: "capacity", weight: 1, memoryFreeKib: 1, hypervisorUp: false }),
   ],
   [
     "knows a member that the voters do not",
     (fleet) => {
       const listed = [...hosts, "h5"].map((host) => ({ host, hypervisor: true, classes: [] }));
-      fleet.give("h4", { kind: "members", hosts: listed });
+      fleet.deliver("h4", { kind: "members", hosts: listed });
     },
   ],
   [
@@ -123,10 +123,10 @@ test.each(["erase", "clear", "delete"] as const)("a guest that is claimed before
   reportRemains(fleet);
   const late: { from: string; to: string; message: Message }[] = [];
   fleet.drop = (from, to, message) => isStep(message, step) && late.push({ from, to, message }) > 0;
-  fleet.passUntil(() => late.length > 0, ampleMs);
+  fleet.advanceUntil(() => late.length > 0, ampleMs);
   const epoch = epochOnReturn(fleet);
   const [owner] = fleet.running("g");
-  for (const { from, to, message } of late) fleet.give(to, { kind: "message", from, message });
+  for (const { from, to, message } of late) fleet.deliver(to, { kind: "message", from, message });
   for (const host of voters)
     expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner, epoch } } });
 });
@@ -138,19 +138,19 @@ test("a delayed ACCEPT does not restore a deleted claim, even after the voters h
   );
   expect(accepts.length).toBeGreaterThan(0);
   reportRemains(fleet);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   for (const host of voters) fleet.startAgent(host);
-  for (const { from, to, message } of accepts) fleet.give(to, { kind: "message", from, message });
+  for (const { from, to, message } of accepts) fleet.deliver(to, { kind: "message", from, message });
   for (const host of voters) expect(registers(fleet, host)).toEqual(collected);
 });
 
 test("a voter that missed the release also deletes its old claim", () => {
   const fleet = new SmallFleet({ hosts, guests: [stays, g], retentionMs: 1_000 });
-  fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 20_000);
   const laggard = voters.find((host) => host !== fleet.running("g")[0]) ?? "";
   fleet.drop = (_from, to, { kind }) => to === laggard && kind === "accept";
   fleet.setPolicy([stays, { ...g, wanted: "down" }]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.machine(laggard).store.get("voter-register/g")).toMatchObject({ value: { value: { epoch: 1 } } });
   fleet.setPolicy([stays]);
   reportRemains(fleet);
@@ -160,7 +160,7 @@ test("a voter that missed the release also deletes its old claim", () => {
 test("a claim that was never released is deleted once its incarnation has ended, and not before", () => {
   const fleet = new SmallFleet({ hosts, guests: [], retentionMs: 1_000 });
   fleet.setPolicy([g], "h4");
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   fleet.setPolicy([]);
   // Simulate an agent that crashed after the claim was chosen but before it was persisted locally.
   fleet.machine("h4").domains.delete("g");
@@ -178,10 +178,10 @@ test("a claim that was never released is deleted once its incarnation has ended,
 test("no register is deleted during a voter change, and the new set resumes deletion", () => {
   const fleet = retired();
   fleet.drop = (_from, _to, message) => message.kind === "propose-config" && message.phase === "accept";
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
-  fleet.pass(1_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
+  fleet.advance(1_000);
   reportRemains(fleet);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   expect(fleet.messages.filter(({ message }) => isStep(message, "promise"))).toEqual([]);
   fleet.drop = () => false;
   expectRegisters(fleet, collected);
@@ -189,7 +189,7 @@ test("no register is deleted during a voter change, and the new set resumes dele
 });
 
 function changeVoters(fleet: SmallFleet, to: readonly string[]): void {
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: configuration(to).voters } });
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: configuration(to).voters } });
 }
 
 test("a change that was abandoned after copying suspends deletion for ten minutes, and its proposal is then refused", () => {
@@ -200,26 +200,26 @@ test("a change that was abandoned after copying suspends deletion for ten minute
     if (message.kind === "install") fleet.at(0, () => fleet.view("h4") && fleet.stopAgent("h4"));
     return false;
   };
-  fleet.give("h4", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
-  fleet.passUntil(() => fleet.view("h4") === undefined, 1_000);
+  fleet.deliver("h4", { kind: "operator", command: { kind: "change-voters", voters: fleet.config.voters } });
+  fleet.advanceUntil(() => fleet.view("h4") === undefined, 1_000);
   fleet.startAgent("h4");
   reportRemains(fleet);
   expectRegisters(fleet, all);
-  fleet.pass(600_000);
+  fleet.advance(600_000);
   expectRegisters(fleet, collected);
   const [proposal] = proposals;
   if (proposal?.kind !== "propose-config") throw new Error("nothing was proposed");
   const next = { ...fleet.config, number: 2 };
-  fleet.give("h1", { kind: "message", from: "h4", message: { ...proposal, phase: "accept", next } });
+  fleet.deliver("h1", { kind: "message", from: "h4", message: { ...proposal, phase: "accept", next } });
   expect(fleet.messages.at(-1)?.message).toMatchObject({ kind: "propose-config-reply", rejectedBy: { host: "h4" } });
 });
 
 test("a voter that leaves the set and returns does not restore registers that were deleted meanwhile", () => {
   const fleet = retired();
   changeVoters(fleet, ["h1"]);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   reportRemains(fleet);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   expect([registers(fleet, "h1"), registers(fleet, "h2")]).toEqual([collected, all]);
   reportRemains(fleet, hosts, ["g"]);
   changeVoters(fleet, voters);
@@ -230,25 +230,25 @@ test("a voter that leaves the set and returns does not restore registers that we
 test("registers restored by a quorum reset on a former voter are deleted again", () => {
   const fleet = new SmallFleet({ hosts, guests: [], retentionMs: 1_000 });
   fleet.setPolicy([g], "h4");
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   changeVoters(fleet, ["h1"]);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   fleet.setPolicy([{ ...g, wanted: "down" }], "h4");
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   fleet.setPolicy([]);
   reportRemains(fleet);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   expect(registers(fleet, "h1")).toEqual(["floor/"]);
   expect(fleet.machine("h2").store.get("voter-register/g")).toMatchObject({ value: { value: { owner: "h4" } } });
   fleet.powerOff("h1");
   const reset = { voters: configuration(["h2"]).voters, deadHosts: ["h1"], operator: "ops", reason: "fire" };
-  fleet.give("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
-  fleet.pass(ampleMs);
+  fleet.deliver("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
+  fleet.advance(ampleMs);
   expect(fleet.view("h2")).toMatchObject({ config: { number: 3 }, voter: { active: true } });
   expect(registers(fleet, "h2")).toContain("g");
   fleet.powerOn("h1");
   reportRemains(fleet);
-  fleet.pass(ampleMs);
+  fleet.advance(ampleMs);
   expect(registers(fleet, "h2")).toEqual(["floor/"]);
   expect(fleet.running("g")).toEqual([]);
 });

@@ -21,14 +21,14 @@ export const feed = (deadlineMs: number, guests: readonly FeedGuest[], bootId = 
 });
 
 /** Runs a dead-man against a table of fake guest states. Calls return immediately unless they are set to hang. */
-export class World {
+export class DeadManFixture {
   readonly loop: DeadManLoop;
   file: DeadManFeed | undefined;
   states = new Map<string, DeadManObservation["state"]>();
   /** Calls of these kinds do nothing and do not return, until {@link release}. */
   hanging = new Set<"suspend" | "let-go">();
   /** The hypervisor cannot release disk locks. */
-  locksFast = false;
+  cannotReleaseLocks = false;
   kernelStorage = false;
   /** The state that a process shows after the freeze signal; undefined if the driver refuses to freeze. */
   frozen: FrozenState | undefined = { kind: "frozen", storage: "waits", holdsLocks: true };
@@ -61,7 +61,7 @@ export class World {
   }
 
   /** Polls every 50 ms. @returns whether the watchdog was fed throughout */
-  pass(fromMs: number, toMs: number): boolean {
+  advance(fromMs: number, toMs: number): boolean {
     let fed = true;
     for (let at = fromMs; at <= toMs; at += 50) fed = this.poll(at) && fed;
     return fed;
@@ -74,9 +74,9 @@ export class World {
   }
 
   #ports(): DeadManPorts {
-    const say = (what: string) => this.log.push(`${this.#now.bootMs} ${what}`);
+    const record = (what: string) => this.log.push(`${this.#now.bootMs} ${what}`);
     const call = (kind: "suspend" | "let-go", name: string, work: () => void) => {
-      say(`${kind} ${name}`);
+      record(`${kind} ${name}`);
       if (this.hanging.has(kind)) this.#held.push(work);
       else work();
     };
@@ -84,7 +84,7 @@ export class World {
       now: () => this.#now,
       wakeAt: () => {},
       readFeed: () => this.file,
-      look: (done) => {
+      observe: (done) => {
         const { kernelStorage } = this;
         const living = [...this.states].filter(([, state]) => state !== "off");
         done(living.map(([name, state]) => ({ guest: name, state, process, kernelStorage })));
@@ -94,21 +94,21 @@ export class World {
           if (this.states.get(name) === "running") this.states.set(name, "paused");
           done("done");
         }),
-      letGo: (name, done) => call("let-go", name, () => done(this.locksFast ? "failed" : "done")),
-      sever: (name) => say(`sever ${name}`),
-      kill: ({ guest: name }) => say(`kill ${name}`),
+      releaseDisks: (name, done) => call("let-go", name, () => done(this.cannotReleaseLocks ? "failed" : "done")),
+      sever: (name) => record(`sever ${name}`),
+      kill: ({ guest: name }) => record(`kill ${name}`),
       freezer: {
         freeze: (name) => {
-          say(`freeze ${name}`);
+          record(`freeze ${name}`);
           return this.frozen && process;
         },
         inspect: () => this.frozen ?? { kind: "gone" },
-        thaw: (name) => say(`thaw ${name}`),
+        thaw: (name) => record(`thaw ${name}`),
       },
       watchdog: (feeds) => {
         this.#fed = feeds;
       },
-      note: ({ code, text }) => this.notes.push(`${code} ${text}`),
+      log: ({ code, text }) => this.notes.push(`${code} ${text}`),
     };
   }
 }

@@ -5,23 +5,23 @@ import { GossipStore, liveMax } from "../../src/gossip/store.ts";
 import type { GossipEntry } from "../../src/messages.ts";
 import { guestAdvert as advert, hostAdvert, Peer, start } from "./gossip-peers.ts";
 
-const word = (n: number, life = 1): GossipEntry => ({
+const floodEntry = (n: number, life = 1): GossipEntry => ({
   ...{ origin: "mad", life, seq: n + 1, key: `guest/g${n}`, body: advert(`g${n}`, 1) },
 });
-const words = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => word(from + index));
+const floodEntries = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => floodEntry(from + index));
 
-function hear(peer: Peer, entries: readonly GossipEntry[], from = "mad"): void {
+function receive(peer: Peer, entries: readonly GossipEntry[], from = "mad"): void {
   peer.gossip.onMessage(from, { kind: "gossip-push", fleet: "f", cfg: 1, entries }, start);
 }
 
 test("limits the guest adverts of a flooding member, and logs that once", () => {
   const peer = new Peer("h1");
-  hear(peer, [{ origin: "mad", life: 1, seq: 99_999, key: "host", body: hostAdvert }, ...words(0, 60_000)]);
-  expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
-  const again = words(0, liveMax + 1).map((entry) => ({ ...entry, life: 2 }));
-  hear(peer, again);
-  hear(peer, [{ origin: "h2", life: 1, seq: 1, key: "guest/z", body: advert("z", 1) }], "h2");
-  expect(peer.gossip.heard(start)).toHaveLength(liveMax + 1);
+  receive(peer, [{ origin: "mad", life: 1, seq: 99_999, key: "host", body: hostAdvert }, ...floodEntries(0, 60_000)]);
+  expect(peer.gossip.entries(start)).toHaveLength(liveMax + 1);
+  const again = floodEntries(0, liveMax + 1).map((entry) => ({ ...entry, life: 2 }));
+  receive(peer, again);
+  receive(peer, [{ origin: "h2", life: 1, seq: 1, key: "guest/z", body: advert("z", 1) }], "h2");
+  expect(peer.gossip.entries(start)).toHaveLength(liveMax + 1);
   expect(peer.gossip.store.guest("z").size).toBe(1);
   expect(peer.outbox.take(undefined).notes).toEqual([
     { level: "warning", code: "GOSSIP_FLOODED", host: "mad", text: expect.stringContaining("mad reports more than") },
@@ -29,12 +29,12 @@ test("limits the guest adverts of a flooding member, and logs that once", () => 
 });
 
 test("a withdrawn advert frees capacity for another", () => {
-  const store = new GossipStore({ most: 2 });
-  for (const entry of words(0, 3)) store.apply(entry);
+  const store = new GossipStore({ guestsMax: 2 });
+  for (const entry of floodEntries(0, 3)) store.apply(entry);
   expect(store.guest("g2").size).toBe(0);
-  store.apply({ ...word(0), seq: 10, body: null });
-  expect(store.apply({ ...word(2), seq: 11 })).toBe(true);
-  expect(store.apply({ ...word(1), seq: 12 })).toBe(true);
+  store.apply({ ...floodEntry(0), seq: 10, body: null });
+  expect(store.apply({ ...floodEntry(2), seq: 11 })).toBe(true);
+  expect(store.apply({ ...floodEntry(1), seq: 12 })).toBe(true);
   expect([...store.guest("g1").keys(), ...store.guest("g2").keys()]).toEqual(["mad", "mad"]);
 });
 
@@ -42,23 +42,23 @@ test("refuses an advert under a key that does not match it", () => {
   const store = new GossipStore();
   expect(store.apply({ origin: "mad", life: 1, seq: 1, key: "host", body: hostAdvert })).toBe(true);
   expect(store.apply({ origin: "mad", life: 1, seq: 2, key: "guest/a", body: hostAdvert })).toBe(false);
-  expect(store.apply({ ...word(3), key: "guest/a" })).toBe(false);
+  expect(store.apply({ ...floodEntry(3), key: "guest/a" })).toBe(false);
   expect(store.all()).toHaveLength(1);
 });
 
 const change = fc
   .record({ key: fc.nat(7), seq: fc.integer({ min: 1, max: 20 }), isGone: fc.boolean() })
-  .map(({ key, seq, isGone }): GossipEntry => ({ ...word(key), seq, body: isGone ? null : advert(`g${key}`, seq) }));
+  .map(({ key, seq, isGone }): GossipEntry => ({ ...floodEntry(key), seq, body: isGone ? null : advert(`g${key}`, seq) }));
 
 test("stores that received different parts of a flood, in any order, converge after exchanging their entries", () => {
-  const heard = fc.uniqueArray(change, { selector: ({ seq }) => seq, maxLength: 20 });
+  const received = fc.uniqueArray(change, { selector: ({ seq }) => seq, maxLength: 20 });
   fc.assert(
-    fc.property(heard, heard, (first, second) => {
-      const [a, b] = [new GossipStore({ most: 3 }), new GossipStore({ most: 3 })];
+    fc.property(received, received, (first, second) => {
+      const [a, b] = [new GossipStore({ guestsMax: 3 }), new GossipStore({ guestsMax: 3 })];
       // An origin uses each sequence number once.
-      const said = new Map([...first, ...second].map((entry) => [entry.seq, entry]));
-      for (const { seq } of first) a.apply(said.get(seq) ?? word(0));
-      for (const { seq } of second) b.apply(said.get(seq) ?? word(0));
+      const bySeq = new Map([...first, ...second].map((entry) => [entry.seq, entry]));
+      for (const { seq } of first) a.apply(bySeq.get(seq) ?? floodEntry(0));
+      for (const { seq } of second) b.apply(bySeq.get(seq) ?? floodEntry(0));
       for (let round = 0; round < 3; round += 1) {
         for (const entry of a.all()) b.apply(entry);
         for (const entry of b.all()) a.apply(entry);
@@ -71,8 +71,8 @@ test("stores that received different parts of a flood, in any order, converge af
 
 test("two hosts that received different parts of a flood converge after one exchange", () => {
   const [a, b] = [new Peer("h1"), new Peer("h2")];
-  hear(a, words(0, 30_000));
-  hear(b, words(20_000, 50_000));
+  receive(a, floodEntries(0, 30_000));
+  receive(b, floodEntries(20_000, 50_000));
   const exchange = () => {
     a.gossip.onConnected("h2", start);
     let messages = 0;
@@ -91,10 +91,10 @@ test("two hosts that received different parts of a flood converge after one exch
 
 test("does not request entries that the store would refuse", () => {
   const peer = new Peer("h1");
-  hear(peer, words(0, 60_000));
+  receive(peer, floodEntries(0, 60_000));
   peer.take();
-  const kept = new Set(peer.gossip.heard(start).map(({ entry }) => entry.key));
-  const refused = words(0, 60_000).filter(({ key }) => !kept.has(key));
+  const kept = new Set(peer.gossip.entries(start).map(({ entry }) => entry.key));
+  const refused = floodEntries(0, 60_000).filter(({ key }) => !kept.has(key));
   const offer = (have: readonly GossipEntry[]) => {
     const versions = have.map(({ origin, key, life, seq }) => ({ origin, key, life, seq }));
     peer.gossip.onMessage("mad", { kind: "gossip-summary", fleet: "f", cfg: 1, buckets: [0], have: versions }, start);
@@ -102,16 +102,16 @@ test("does not request entries that the store would refuse", () => {
   };
   expect(refused).toHaveLength(40_000);
   expect(offer(refused)).toEqual([]);
-  expect(offer([{ ...word(0), seq: 99_999 }])).toEqual([{ origin: "mad", key: "guest/g0" }]);
+  expect(offer([{ ...floodEntry(0), seq: 99_999 }])).toEqual([{ origin: "mad", key: "guest/g0" }]);
 });
 
 test("compares a large store once a minute while updates keep arriving, and soon after they stop", () => {
   const peer = new Peer("h1");
-  hear(peer, words(0, 200));
+  receive(peer, floodEntries(0, 200));
   const digestsAt: number[] = [];
   for (let second = 2; second <= 76; second += 2) {
     const now = { bootMs: second * 1_000, monoMs: second * 1_000 };
-    const entries = second <= 70 ? [word(200 + second)] : [];
+    const entries = second <= 70 ? [floodEntry(200 + second)] : [];
     peer.gossip.onMessage("mad", { kind: "gossip-push", fleet: "f", cfg: 1, entries }, now);
     peer.gossip.tick(now);
     if (peer.take().some(({ kind }) => kind === "gossip-digest")) digestsAt.push(second);

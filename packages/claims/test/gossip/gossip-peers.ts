@@ -30,8 +30,8 @@ export class Peer {
 
   constructor(name: string, life = 1) {
     const membership = new Membership({ outbox: this.outbox }, { fleet: "f", config: configuration(["h1"]) });
-    const parts = { outbox: this.outbox, membership, random: new Random(1) };
-    this.gossip = new Gossip(parts, { self: name, life }, start);
+    const deps = { outbox: this.outbox, membership, random: new Random(1) };
+    this.gossip = new Gossip(deps, { self: name, life }, start);
   }
 
   take(): readonly GossipMessage[] {

@@ -15,17 +15,17 @@ const entry: fc.Arbitrary<GossipEntry> = fc
 
 test("digests do not depend on the order in which entries arrive", () => {
   fc.assert(
-    fc.property(fc.array(entry, { maxLength: 30 }), fc.nat(), (entries, turn) => {
+    fc.property(fc.array(entry, { maxLength: 30 }), fc.nat(), (entries, offset) => {
       const first = new GossipStore();
       const second = new GossipStore();
       // An origin uses each (life, seq) once.
-      const said = [...new Map(entries.map((e) => [`${e.origin} ${e.life} ${e.seq}`, e])).values()];
-      for (const e of said) first.apply(e);
-      for (let i = 0; i < said.length; i += 1) {
-        const e = said[(i * 7 + turn) % said.length] ?? said[0];
-        if (e !== undefined && said.length % 7 !== 0) second.apply(e);
+      const published = [...new Map(entries.map((e) => [`${e.origin} ${e.life} ${e.seq}`, e])).values()];
+      for (const e of published) first.apply(e);
+      for (let i = 0; i < published.length; i += 1) {
+        const e = published[(i * 7 + offset) % published.length] ?? published[0];
+        if (e !== undefined && published.length % 7 !== 0) second.apply(e);
       }
-      for (const e of said) second.apply(e);
+      for (const e of published) second.apply(e);
       expect(second.digests).toEqual(first.digests);
       expect(second.differing(first.digests)).toEqual([]);
     }),
@@ -34,9 +34,9 @@ test("digests do not depend on the order in which entries arrive", () => {
 
 test("an older entry never replaces a newer one", () => {
   const store = new GossipStore();
-  const said = (seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key: "guest/a", body: advert("a", seq) });
-  expect(store.apply(said(2))).toBe(true);
-  expect(store.apply(said(1))).toBe(false);
+  const published = (seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key: "guest/a", body: advert("a", seq) });
+  expect(store.apply(published(2))).toBe(true);
+  expect(store.apply(published(1))).toBe(false);
   expect(store.guest("a").get("h1")?.epoch).toBe(2);
 });
 
@@ -99,7 +99,7 @@ test("a host whose run number is lower after a disk wipe raises it, so that its 
 const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 
 /** Returns a peer that has published its host advert, and received another host's over a direct link. */
-function acquainted() {
+function connectedPeer() {
   const peer = new Peer("h1");
   peer.gossip.advertise("host", hostAdvert, start);
   peer.gossip.flush();
@@ -121,34 +121,34 @@ function repeats(peer: Peer, fromMs: number, forMs: number, each: (ms: number) =
 }
 
 test("a host republishes its advert twice a minute while fully connected, and every two seconds while a link is down", () => {
-  const linked = acquainted();
-  const stands = (ms: number) => linked.gossip.onHeard([{ host: "h2", ageMs: 0 }], at(ms));
-  expect(repeats(linked, 0, 10_000, stands)).toBe(1);
-  expect(repeats(linked, 10_000, 60_000, stands)).toBe(2);
-  expect(repeats(linked, 70_000, 20_000, (ms) => linked.gossip.onHeard([], at(ms)))).toBeGreaterThanOrEqual(9);
+  const linked = connectedPeer();
+  const reportLink = (ms: number) => linked.gossip.onReachablePeers([{ host: "h2", ageMs: 0 }], at(ms));
+  expect(repeats(linked, 0, 10_000, reportLink)).toBe(1);
+  expect(repeats(linked, 10_000, 60_000, reportLink)).toBe(2);
+  expect(repeats(linked, 70_000, 20_000, (ms) => linked.gossip.onReachablePeers([], at(ms)))).toBeGreaterThanOrEqual(9);
 });
 
 test("frequent republishing stops once the unreachable peer has been gone for a minute", () => {
-  const left = acquainted();
+  const left = connectedPeer();
   expect(repeats(left, 0, 60_000)).toBeGreaterThan(25);
   expect(repeats(left, 70_000, 60_000)).toBe(2);
 });
 
 test("traffic on a link proves that a peer is alive only after its advert has arrived over that link", () => {
-  const { gossip } = acquainted();
-  gossip.onHeard([{ host: "h2", ageMs: 400 }], at(9_000));
-  expect(gossip.heardMs("h2")).toBe(8_600);
+  const { gossip } = connectedPeer();
+  gossip.onReachablePeers([{ host: "h2", ageMs: 400 }], at(9_000));
+  expect(gossip.lastSeenMs("h2")).toBe(8_600);
   gossip.onConnected("h2", at(10_000));
-  gossip.onHeard([{ host: "h2", ageMs: 0 }], at(12_000));
-  expect(gossip.heardMs("h2")).toBe(8_600);
-  const hearsay = { origin: "h2", life: 1, seq: 2, key: "host", body: hostAdvert };
-  gossip.onMessage("h3", { kind: "gossip-push", fleet: "f", cfg: 1, entries: [hearsay] }, at(13_000));
-  gossip.onHeard([{ host: "h2", ageMs: 0 }], at(15_000));
-  expect(gossip.heardMs("h2")).toBe(13_000);
-  const itself = { ...hearsay, life: 2, seq: 1 };
-  gossip.onMessage("h2", { kind: "gossip-push", fleet: "f", cfg: 1, entries: [itself] }, at(16_000));
-  gossip.onHeard([{ host: "h2", ageMs: 0 }], at(17_000));
-  expect(gossip.heardMs("h2")).toBe(17_000);
+  gossip.onReachablePeers([{ host: "h2", ageMs: 0 }], at(12_000));
+  expect(gossip.lastSeenMs("h2")).toBe(8_600);
+  const relayed = { origin: "h2", life: 1, seq: 2, key: "host", body: hostAdvert };
+  gossip.onMessage("h3", { kind: "gossip-push", fleet: "f", cfg: 1, entries: [relayed] }, at(13_000));
+  gossip.onReachablePeers([{ host: "h2", ageMs: 0 }], at(15_000));
+  expect(gossip.lastSeenMs("h2")).toBe(13_000);
+  const direct = { ...relayed, life: 2, seq: 1 };
+  gossip.onMessage("h2", { kind: "gossip-push", fleet: "f", cfg: 1, entries: [direct] }, at(16_000));
+  gossip.onReachablePeers([{ host: "h2", ageMs: 0 }], at(17_000));
+  expect(gossip.lastSeenMs("h2")).toBe(17_000);
 });
 
 test("sends digests every two seconds while adverts change, and every ten seconds when idle", () => {
@@ -157,7 +157,7 @@ test("sends digests every two seconds while adverts change, and every ten second
     for (let ms = fromMs; ms < fromMs + forMs; ms += 500) peer.gossip.tick(at(ms));
     return peer.take().filter(({ kind }) => kind === "gossip-digest").length;
   };
-  const peer = acquainted();
+  const peer = connectedPeer();
   expect(digests(peer, 0, 20_000)).toBeGreaterThanOrEqual(9);
   digests(peer, 20_000, 10_000);
   expect(digests(peer, 30_000, 60_000)).toBe(6);

@@ -10,37 +10,37 @@ const hosts = ["h1", "h2", "h3"];
 
 function running(mode: "quorum" | "gossip" = "quorum") {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", { mode })] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(2_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(2_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
 /** Stops the agent for longer than its lease, so that the dead-man pauses the protected guests. */
-function agentAway(fleet: SmallFleet, host: string, ms = 12_000): void {
+function stopAgentFor(fleet: SmallFleet, host: string, ms = 12_000): void {
   fleet.stopAgent(host);
-  fleet.pass(ms);
+  fleet.advance(ms);
   fleet.startAgent(host);
 }
 
 test("an owner partitioned right after a change from gossip to quorum mode pauses its copy before another host starts the guest", () => {
   const { fleet, owner } = running("gossip");
   // For two seconds, the other hosts get no update on which peers are reachable.
-  fleet.tellsPeers = false;
+  fleet.reportsPeers = false;
   fleet.drop = (from, _to, { kind }) => from === owner && kind.startsWith("gossip") && kind !== "gossip-push";
   fleet.setPolicy([promised("g")]);
-  fleet.pass(2_500);
-  fleet.tellsPeers = true;
+  fleet.advance(2_500);
+  fleet.reportsPeers = true;
   expect(fleet.view(owner)?.guests[0]).toMatchObject({ phase: "adopting", owned: false });
-  fleet.machine(owner).cut = true;
+  fleet.machine(owner).isPartitioned = true;
   let copies = 1;
   const watch = () => {
     copies = Math.max(copies, fleet.running("g").length);
   };
-  fleet.pass(30_000, watch);
+  fleet.advance(30_000, watch);
   expect(fleet.running("g")).toHaveLength(1);
   expect(fleet.running("g")).not.toEqual([owner]);
-  fleet.machine(owner).cut = false;
-  fleet.pass(20_000, watch);
+  fleet.machine(owner).isPartitioned = false;
+  fleet.advance(20_000, watch);
   expect(copies).toBe(1);
   expect(fleet.state(owner, "g")).toBe("off");
 });
@@ -48,23 +48,23 @@ test("an owner partitioned right after a change from gossip to quorum mode pause
 test("a guest keeps its memory through a short outage right after a change from gossip to quorum mode", () => {
   const { fleet, owner } = running("gossip");
   fleet.setPolicy([promised("g")]);
-  fleet.pass(500);
-  for (const m of fleet.machines.values()) m.cut = true;
-  fleet.passUntil(() => fleet.running("g").length === 0, 6_000);
-  for (const m of fleet.machines.values()) m.cut = false;
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advance(500);
+  for (const m of fleet.machines.values()) m.isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").length === 0, 6_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = false;
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   expect(fleet.running("g")).toEqual([owner]);
-  expect(fleet.machine(owner).acts).not.toContain("destroy g");
+  expect(fleet.machine(owner).actions).not.toContain("destroy g");
 });
 
 test("a guest removed from policy resumes after its agent was down for longer than the lease", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([]);
-  fleet.pass(5_000);
-  agentAway(fleet, owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(5_000);
+  stopAgentFor(fleet, owner);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   expect(fleet.running("g")).toEqual([owner]);
-  expect(fleet.machine(owner).acts).not.toContain("destroy g");
+  expect(fleet.machine(owner).actions).not.toContain("destroy g");
 });
 
 test("a guest that stopped while its agent was down, and is promised only on other hosts, starts on one of them", () => {
@@ -72,17 +72,17 @@ test("a guest that stopped while its agent was down, and is promised only on oth
   fleet.setPolicy([], owner);
   fleet.stopAgent(owner);
   fleet.machine(owner).domains.delete("g");
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   fleet.startAgent(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   expect(fleet.running("g")).not.toEqual([owner]);
 });
 
 /** Advances time by `ms` while every agent reports that all hosts have the same policy. */
 function agree(fleet: SmallFleet, ms: number): void {
   for (let passedMs = 0; passedMs < ms; passedMs += 10_000) {
-    for (const host of hosts) fleet.give(host, { kind: "same-policy", everywhere: true });
-    fleet.pass(10_000);
+    for (const host of hosts) fleet.deliver(host, { kind: "same-policy", everywhere: true });
+    fleet.advance(10_000);
   }
 }
 
@@ -95,22 +95,22 @@ test("a running guest becomes unmanaged ten minutes after its removal from polic
   agree(fleet, 20_000);
   expect(fleet.machine(owner).feed?.guests).toEqual([]);
   expect(fleet.machine(owner).store.has("owned/g")).toBe(false);
-  for (const m of fleet.machines.values()) m.cut = true;
-  fleet.pass(20_000);
-  for (const m of fleet.machines.values()) m.cut = false;
-  fleet.pass(20_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = true;
+  fleet.advance(20_000);
+  for (const m of fleet.machines.values()) m.isPartitioned = false;
+  fleet.advance(20_000);
   expect(fleet.running("g")).toEqual([owner]);
   fleet.setPolicy([promised("g")]);
-  fleet.pass(20_000, () => expect(fleet.running("g")).toEqual([owner]));
+  fleet.advance(20_000, () => expect(fleet.running("g")).toEqual([owner]));
   expect(fleet.view(owner)?.guests[0]?.owned).toBe(true);
-  expect(fleet.machine(owner).acts.filter((act) => /suspend|destroy|shutdown/.test(act))).toEqual([]);
+  expect(fleet.machine(owner).actions.filter((action) => /suspend|destroy|shutdown/.test(action))).toEqual([]);
 });
 
 test("the owner keeps a running guest that another host's policy still promises", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([], owner);
-  fleet.give(owner, { kind: "same-policy", everywhere: false });
-  fleet.pass(900_000);
+  fleet.deliver(owner, { kind: "same-policy", everywhere: false });
+  fleet.advance(900_000);
   expect(fleet.machine(owner).feed?.guests).toHaveLength(1);
   expect(fleet.running("g")).toEqual([owner]);
 });
@@ -126,35 +126,35 @@ test("the owner keeps a running guest whose UUID is promised under another name,
 test("a guest stopped after a change to gossip mode frees its UUID for the guest that replaces it in policy", () => {
   const { fleet } = running();
   fleet.setPolicy([promised("g", { mode: "gossip" })]);
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   fleet.setPolicy([promised("g", { mode: "gossip", wanted: "down" })]);
-  fleet.passUntil(() => fleet.running("g").length === 0, 30_000);
-  fleet.pass(3_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 0, 30_000);
+  fleet.advance(3_000);
   fleet.setPolicy([promised("renamed", { uuid: "uuid-g" })]);
-  fleet.passUntil(() => fleet.running("renamed").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("renamed").length === 1, 30_000);
 });
 
 test("a guest removed from policy keeps running on its owner, and a manually started second copy is stopped", () => {
   const { fleet, owner } = running();
   fleet.setPolicy([]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   const other = hosts.find((host) => host !== owner) ?? "";
   fleet.place(other, "g", "running");
-  fleet.passUntil(() => fleet.running("g").length === 1, 1_000);
-  fleet.passUntil(() => fleet.state(other, "g") === "off", 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 1_000);
+  fleet.advanceUntil(() => fleet.state(other, "g") === "off", 15_000);
   expect(fleet.running("g")).toEqual([owner]);
-  expect(fleet.machine(owner).acts.filter((act) => /suspend|destroy/.test(act))).toEqual([]);
+  expect(fleet.machine(owner).actions.filter((action) => /suspend|destroy/.test(action))).toEqual([]);
 });
 
 test("a guest that the same policy promises on all hosts but its owner stays claimed, and does not run twice in a partition", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   const owner = fleet.running("g")[0] ?? "";
   fleet.setPolicy([], owner);
-  fleet.give(owner, { kind: "same-policy", everywhere: true });
-  fleet.pass(620_000);
+  fleet.deliver(owner, { kind: "same-policy", everywhere: true });
+  fleet.advance(620_000);
   expect(fleet.running("g")).toEqual([owner]);
-  fleet.machine(owner).cut = true;
-  fleet.pass(30_000);
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advance(30_000);
   expect(fleet.running("g")).toHaveLength(1);
 });

@@ -7,11 +7,11 @@ const hosts = ["h1", "h2", "h3"];
 
 function allOff(change: Parameters<typeof promised>[1] = {}) {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", change)] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(2_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(2_000);
   const owner = fleet.running("g")[0] ?? "";
   for (const host of hosts) fleet.powerOff(host);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   return { fleet, owner, others: hosts.filter((host) => host !== owner) };
 }
 
@@ -25,9 +25,9 @@ test("a guest starts on another host if its owner boots first without a valid po
   const startedMs = fleet.nowMs;
   for (const host of others) {
     fleet.powerOn(host);
-    fleet.pass(3_000);
+    fleet.advance(3_000);
   }
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   expect(others).toContain(fleet.running("g")[0]);
 });
 
@@ -35,7 +35,7 @@ test("a guest in gossip mode starts on another host if its owner boots first wit
   const { fleet, owner, others } = allOff({ mode: "gossip" });
   fleet.machine(owner).policy = undefined;
   for (const host of [owner, ...others]) fleet.powerOn(host);
-  fleet.passUntil(() => fleet.running("g").length === 1, 60_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 60_000);
   expect(others).toContain(fleet.running("g")[0]);
 });
 
@@ -44,8 +44,8 @@ test.each(["first", "last"])("a guest runs again if its owner boots %s with an e
   fleet.machine(owner).store.clear();
   for (const host of when === "first" ? [owner, ...others] : [...others, owner]) {
     fleet.powerOn(host);
-    fleet.pass(2_000);
+    fleet.advance(2_000);
   }
-  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
-  fleet.pass(10_000, () => expect(fleet.running("g")).toHaveLength(1));
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.advance(10_000, () => expect(fleet.running("g")).toHaveLength(1));
 });

@@ -7,21 +7,21 @@ import { promised } from "../support/small-machine.ts";
 function settled(change: Partial<PromisedGuest> = {}) {
   const hosts = ["h1", "h2"];
   const fleet = new SmallFleet({ hosts, witnesses: ["w"], voters: [...hosts, "w"], guests: [promised("g", change)] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advance(6_000);
   const [owner = ""] = fleet.running("g");
   return {
     ...{ fleet, owner, other: owner === "h1" ? "h2" : "h1" },
     command(host: string, command: OperatorCommand) {
-      fleet.give(host, { kind: "operator", command });
-      fleet.pass(2_000);
+      fleet.deliver(host, { kind: "operator", command });
+      fleet.advance(2_000);
     },
     reboot(host: string) {
       fleet.powerOff(host);
       fleet.powerOn(host);
     },
     after(ms: number, guest = "g") {
-      fleet.pass(ms);
+      fleet.advance(ms);
       return fleet.running(guest);
     },
   };
@@ -30,14 +30,14 @@ function settled(change: Partial<PromisedGuest> = {}) {
 test("a cordoned host keeps its guest and restarts it after a crash and a reboot, but gets no new one", () => {
   const { fleet, owner, other, command, reboot, after } = settled();
   command(owner, { kind: "cordon" });
-  expect([after(10_000), fleet.machine(owner).acts.filter((act) => act.startsWith("shutdown"))]).toEqual([[owner], []]);
+  expect([after(10_000), fleet.machine(owner).actions.filter((action) => action.startsWith("shutdown"))]).toEqual([[owner], []]);
   fleet.machine(owner).domains.delete("g");
   expect(after(15_000)).toEqual([owner]);
   reboot(owner);
   expect(after(30_000)).toEqual([owner]);
   const names = ["a", "b", "c", "d"];
   fleet.setPolicy(["g", ...names].map((name) => promised(name)));
-  fleet.pass(15_000);
+  fleet.advance(15_000);
   expect(names.flatMap((name) => fleet.running(name))).toEqual(names.map(() => other));
 });
 
@@ -45,7 +45,7 @@ test.each(["quorum", "gossip"] as const)("no guest fails over to a cordoned host
   const { fleet, owner, other, command, reboot, after } = settled({ mode });
   command(other, { kind: "cordon" });
   reboot(other);
-  fleet.pass(15_000);
+  fleet.advance(15_000);
   fleet.powerOff(owner);
   expect(after(40_000)).toEqual([]);
   command(other, { kind: "uncordon" });

@@ -12,12 +12,12 @@ const anyway: DrainTerms = { live: [], down: "all" };
 function settled(change: Partial<PromisedGuest> = {}) {
   const hosts = ["h1", "h2"];
   const fleet = new SmallFleet({ hosts, witnesses: ["w"], voters: [...hosts, "w"], guests: [promised("g", change)] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(6_000);
   const [owner = ""] = fleet.running("g");
   const machine = fleet.machine(owner);
   machine.hanging.add("move").add("cancel-move");
-  const command = (command: OperatorCommand) => fleet.give(owner, { kind: "operator", command });
+  const command = (command: OperatorCommand) => fleet.deliver(owner, { kind: "operator", command });
   return {
     ...{ fleet, owner, machine, command },
     other: owner === "h1" ? "h2" : "h1",
@@ -26,11 +26,11 @@ function settled(change: Partial<PromisedGuest> = {}) {
       command({ kind: "drain" });
     },
     failMove(boots: boolean) {
-      const act = fleet.lastAct(owner);
-      if (act?.kind !== "move") throw new Error("no migration is in progress");
-      fleet.give(owner, {
+      const action = fleet.lastAction(owner);
+      if (action?.kind !== "move") throw new Error("no migration is in progress");
+      fleet.deliver(owner, {
         kind: "act-done",
-        act,
+        act: action,
         outcome: "failed",
         reason: "the CPUs differ",
         ...(boots && { boots }),
@@ -40,7 +40,7 @@ function settled(change: Partial<PromisedGuest> = {}) {
       fleet.stopAgent(owner);
       fleet.startAgent(owner);
     },
-    stops: () => machine.acts.filter((act) => /^(shutdown|destroy)/.test(act)),
+    stops: () => machine.actions.filter((action) => /^(shutdown|destroy)/.test(action)),
     waits: () => fleet.view(owner)?.guests[0]?.drainWaits,
   };
 }
@@ -48,9 +48,9 @@ function settled(change: Partial<PromisedGuest> = {}) {
 test.each([live, boot])("a drain leaves a guest running and reports why when its destination is gone (%j)", (terms) => {
   const { fleet, owner, other, drain, stops, waits } = settled({ movable: true });
   fleet.powerOff(other);
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   drain(terms);
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "no other host can take it"]);
 });
 
@@ -60,7 +60,7 @@ test("a guest that may stay down is shut down when its destination is gone, even
   fleet.powerOff(other);
   failMove(false);
   restartAgent();
-  fleet.pass(15_000);
+  fleet.advance(15_000);
   expect([fleet.running("g"), stops()]).toEqual([[], ["shutdown g"]]);
 });
 
@@ -68,20 +68,20 @@ test("a live-only guest is not restarted when it cannot migrate, even after an a
   const { fleet, owner, drain, failMove, restartAgent, stops, waits } = settled({ movable: true });
   drain(live);
   restartAgent();
-  fleet.pass(3_000);
-  expect(fleet.lastAct(owner)).toMatchObject({ kind: "move", liveOnly: true });
+  fleet.advance(3_000);
+  expect(fleet.lastAction(owner)).toMatchObject({ kind: "move", liveOnly: true });
   failMove(true);
-  fleet.pass(1_500);
+  fleet.advance(1_500);
   expect([fleet.running("g"), stops(), waits()]).toEqual([[owner], [], "its last migration failed: the CPUs differ"]);
 });
 
 test("a live-only guest that cannot migrate stays until a new drain allows a restart", () => {
   const { fleet, other, drain, stops, waits } = settled();
   drain(live);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect([stops(), waits()]).toEqual([[], "it cannot migrate live, and the drain may not restart it"]);
   drain(boot);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.running("g")).toEqual([other]);
 });
 
@@ -89,12 +89,12 @@ test("when the time for a migration is up, the guest is shut down only once a ho
   const { fleet, owner, other, command, drain, stops } = settled();
   drain(live);
   fleet.powerOff(other);
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   command({ kind: "release", guest: "g", to: other, byDrain: true });
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
   fleet.powerOn(other);
-  fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
+  fleet.advanceUntil(() => fleet.running("g")[0] === other, 30_000);
 });
 
 test("a guest restarts on its source if the destination dies during its shutdown", () => {
@@ -102,27 +102,27 @@ test("a guest restarts on its source if the destination dies during its shutdown
   machine.hanging.add("shutdown");
   command({ kind: "move", guest: "g", to: other, boots: true });
   drain(boot);
-  const act = fleet.lastAct(owner);
-  if (act !== undefined) fleet.give(owner, { kind: "act-done", act, outcome: "done" });
+  const action = fleet.lastAction(owner);
+  if (action !== undefined) fleet.deliver(owner, { kind: "act-done", act: action, outcome: "done" });
   expect(stops()).toEqual(["shutdown g"]);
   fleet.powerOff(other);
-  fleet.pass(4_000);
+  fleet.advance(4_000);
   machine.domains.delete("g");
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   expect(fleet.running("g")).toEqual([owner]);
 });
 
 test("a guest that an outage paused is resumed and shut down, not destroyed", () => {
   const { fleet, owner, other, machine, drain, stops } = settled();
-  machine.cut = true;
-  fleet.machine(other).cut = true;
-  fleet.passUntil(() => fleet.state(owner, "g") === "paused", 10_000);
+  machine.isPartitioned = true;
+  fleet.machine(other).isPartitioned = true;
+  fleet.advanceUntil(() => fleet.state(owner, "g") === "paused", 10_000);
   drain(boot);
-  fleet.pass(3_000);
-  machine.cut = false;
-  fleet.pass(3_000);
-  fleet.machine(other).cut = false;
-  fleet.passUntil(() => fleet.running("g")[0] === other, 30_000);
+  fleet.advance(3_000);
+  machine.isPartitioned = false;
+  fleet.advance(3_000);
+  fleet.machine(other).isPartitioned = false;
+  fleet.advanceUntil(() => fleet.running("g")[0] === other, 30_000);
   expect(stops()).toEqual(["shutdown g"]);
 });
 
@@ -131,7 +131,7 @@ test("a paused guest is resumed before its shutdown while the destination is rea
   machine.stoppedMs = fleet.nowMs;
   fleet.pauseByDeadMan(owner, "g");
   drain(boot);
-  fleet.passUntil(() => fleet.running("g")[0] === other, 10_000);
+  fleet.advanceUntil(() => fleet.running("g")[0] === other, 10_000);
   expect(stops()).toEqual(["shutdown g"]);
 });
 
@@ -140,23 +140,23 @@ test("a drain stored by an older release leaves no guest down", () => {
   fleet.powerOff(other);
   machine.store.set("draining", { kind: "draining", value: true });
   restartAgent();
-  fleet.pass(15_000);
+  fleet.advance(15_000);
   expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
 });
 
 test("drain terms that no drain followed do not apply to a later drain", () => {
   const { fleet, machine, command } = settled({ movable: true });
   command({ kind: "drain-terms", terms: anyway });
-  fleet.pass(61_000);
+  fleet.advance(61_000);
   command({ kind: "drain" });
   expect(machine.store.get("draining")).toEqual({ kind: "draining", value: true, terms: boot });
 });
 
 function handedOver(terms: DrainTerms, change: Partial<PromisedGuest> = {}) {
-  const scene = settled(change);
-  scene.drain(terms);
-  scene.fleet.passUntil(() => scene.fleet.running("g")[0] === scene.other, 10_000);
-  return scene;
+  const fixture = settled(change);
+  fixture.drain(terms);
+  fixture.fleet.advanceUntil(() => fixture.fleet.running("g")[0] === fixture.other, 10_000);
+  return fixture;
 }
 
 test.each(["quorum", "gossip"] as const)(
@@ -164,12 +164,12 @@ test.each(["quorum", "gossip"] as const)(
   (mode) => {
     const { fleet, owner, other, restartAgent } = handedOver(boot, { mode });
     restartAgent();
-    fleet.pass(3_000);
+    fleet.advance(3_000);
     fleet.powerOff(other);
-    fleet.passUntil(() => fleet.running("g")[0] === owner, 20_000);
-    fleet.pass(10_000);
+    fleet.advanceUntil(() => fleet.running("g")[0] === owner, 20_000);
+    fleet.advance(10_000);
     fleet.powerOn(other);
-    fleet.passUntil(() => fleet.running("g").join() === other, 30_000);
+    fleet.advanceUntil(() => fleet.running("g").join() === other, 30_000);
   },
 );
 
@@ -177,9 +177,9 @@ test("a guest returns to the drained host if its destination dies before claimin
   const { fleet, owner, other, drain } = settled();
   fleet.drop = (from, _, { kind }) => from === other && kind === "prepare";
   drain(boot);
-  fleet.passUntil(() => fleet.view(owner)?.guests[0]?.owned === false, 10_000);
+  fleet.advanceUntil(() => fleet.view(owner)?.guests[0]?.owned === false, 10_000);
   fleet.powerOff(other);
-  fleet.passUntil(() => fleet.running("g")[0] === owner, 30_000);
+  fleet.advanceUntil(() => fleet.running("g")[0] === owner, 30_000);
 });
 
 test.each([
@@ -187,23 +187,23 @@ test.each([
   ["left minutes ago", boot, 130_000],
 ])("a drained host does not take back a guest that %s", (_, terms, laterMs) => {
   const { fleet, other } = handedOver(terms);
-  fleet.pass(laterMs);
+  fleet.advance(laterMs);
   fleet.powerOff(other);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect(fleet.running("g")).toEqual([]);
 });
 
 test("a drained host takes nothing back that a third host can run", () => {
   const hosts = ["h1", "h2", "h3"];
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
-  fleet.pass(12_000);
+  fleet.advance(12_000);
   const [drained = ""] = fleet.running("g");
-  fleet.give(drained, { kind: "operator", command: { kind: "drain" } });
-  fleet.passUntil(() => fleet.running("g").some((host) => host !== drained), 10_000);
-  const [heir = ""] = fleet.running("g");
-  fleet.powerOff(heir);
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  expect(fleet.running("g")).toEqual(hosts.filter((host) => host !== drained && host !== heir));
+  fleet.deliver(drained, { kind: "operator", command: { kind: "drain" } });
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== drained), 10_000);
+  const [destination = ""] = fleet.running("g");
+  fleet.powerOff(destination);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  expect(fleet.running("g")).toEqual(hosts.filter((host) => host !== drained && host !== destination));
 });
 
 test("a drain's deadline survives an agent restart, but not a reboot", () => {
@@ -223,7 +223,7 @@ test.each([
 ])("a guest that libvirt shows as paused for a job %s", (_, afterMs, isResumed) => {
   const { fleet, owner, other, machine, command, failMove } = settled({ movable: true });
   command({ kind: "move", guest: "g", to: other, boots: false });
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   const pause = () => {
     machine.domains.set("g", {
       guest: "g",
@@ -232,15 +232,15 @@ test.each([
       state: "paused",
       cause: "job",
     });
-    fleet.look(owner);
+    fleet.observe(owner);
   };
   if (afterMs === undefined) pause();
   failMove(false);
   if (afterMs !== undefined) {
-    fleet.pass(afterMs);
-    fleet.look(owner);
+    fleet.advance(afterMs);
+    fleet.observe(owner);
     pause();
   }
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   expect(fleet.running("g")).toEqual(isResumed ? [owner] : []);
 });

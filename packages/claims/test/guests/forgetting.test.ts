@@ -1,97 +1,97 @@
 import { expect, test } from "vitest";
-import { marksMax } from "../../src/gossip/store.ts";
+import { tombstonesMax } from "../../src/gossip/store.ts";
 import { promisedNamesMax, rememberNames } from "../../src/guests/forgetting.ts";
 import { guestAdvert, hostAdvert, Peer, start } from "../gossip/gossip-peers.ts";
 import { SmallFleet } from "../support/small-fleet.ts";
 import { promised } from "../support/small-machine.ts";
 
 const three = ["h1", "h2", "h3"];
-const aWhileMs = 15 * 60_000;
+const longEnoughMs = 15 * 60_000;
 
 /** Returns three hosts on which a guest ran, was removed from policy, and shut down. */
-function cameAndWent() {
+function fleetWithRemovedGuest() {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g"), promised("stays")] });
-  fleet.passUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1 && fleet.running("stays").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
   fleet.setPolicy([promised("stays")]);
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   fleet.machine(owner).domains.delete("g");
-  fleet.look(owner);
-  fleet.pass(5_000);
+  fleet.observe(owner);
+  fleet.advance(5_000);
   return { fleet, owner };
 }
 
-const saidOf = (fleet: SmallFleet, host: string, guest: string) =>
+const advertsOf = (fleet: SmallFleet, host: string, guest: string) =>
   (fleet.machine(host).agent?.gossipEntries(fleet.now()) ?? []).filter(({ entry }) => {
     return entry.body?.kind === "guest" && entry.body.guest === guest;
   });
 
 test("every host eventually forgets a removed guest, and keeps a promised one", () => {
-  const { fleet } = cameAndWent();
-  expect(saidOf(fleet, "h1", "g").length).toBeGreaterThan(0);
-  fleet.pass(aWhileMs);
+  const { fleet } = fleetWithRemovedGuest();
+  expect(advertsOf(fleet, "h1", "g").length).toBeGreaterThan(0);
+  fleet.advance(longEnoughMs);
   for (const host of three) {
     expect(fleet.machine(host).agent?.guest("g")).toBeUndefined();
-    expect(saidOf(fleet, host, "g")).toEqual([]);
+    expect(advertsOf(fleet, host, "g")).toEqual([]);
     expect(fleet.machine(host).agent?.guest("stays")).toBeDefined();
   }
 });
 
 test("a forgotten guest that is promised again continues with the next epoch while the voters keep its register", () => {
-  const { fleet } = cameAndWent();
-  fleet.pass(aWhileMs);
+  const { fleet } = fleetWithRemovedGuest();
+  fleet.advance(longEnoughMs);
   for (const host of three)
     expect(fleet.machine(host).store.get("voter-register/g")).toMatchObject({ value: { value: { owner: null } } });
   fleet.setPolicy([promised("g"), promised("stays")]);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   const owner = fleet.running("g")[0] ?? "";
   expect(fleet.machine(owner).agent?.guest("g")?.claim?.epoch).toBe(3);
 });
 
 test("a host that forgot a guest leaves it to its owner when it is promised again", () => {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g")] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
   const other = three.find((host) => host !== owner) ?? "";
   fleet.setPolicy([], other);
-  fleet.pass(aWhileMs);
+  fleet.advance(longEnoughMs);
   expect(fleet.machine(other).agent?.guest("g")).toBeUndefined();
   fleet.setPolicy([promised("g")], other);
-  fleet.pass(30_000, () => expect(fleet.running("g")).toEqual([owner]));
-  expect(fleet.machine(other).acts).not.toContain("start-paused g");
+  fleet.advance(30_000, () => expect(fleet.running("g")).toEqual([owner]));
+  expect(fleet.machine(other).actions).not.toContain("start-paused g");
 });
 
 test("an owned guest is not forgotten, even if it is no longer promised or running", () => {
   const fleet = new SmallFleet({ hosts: three, guests: [promised("g")] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
   fleet.setPolicy([]);
-  fleet.pass(aWhileMs);
+  fleet.advance(longEnoughMs);
   expect(fleet.machine(owner).agent?.guest("g")?.owned).toBe(true);
   for (const host of three) if (host !== owner) fleet.powerOff(host);
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   fleet.machine(owner).domains.clear();
-  fleet.look(owner);
-  fleet.pass(aWhileMs);
+  fleet.observe(owner);
+  fleet.advance(longEnoughMs);
   expect(fleet.machine(owner).agent?.guest("g")?.owned).toBe(true);
 });
 
 test("the gossip store does not grow without bound as guests come and go", () => {
   const { gossip } = new Peer("h1");
   gossip.advertise("host", hostAdvert, start);
-  for (let i = 0; i < marksMax + 5_000; i += 1) {
+  for (let i = 0; i < tombstonesMax + 5_000; i += 1) {
     gossip.advertise(`guest/vm${i}`, guestAdvert(`vm${i}`, 1), start);
     gossip.advertise(`guest/vm${i}`, null, start);
   }
-  expect(gossip.heard(start)).toHaveLength(marksMax + 1);
+  expect(gossip.entries(start)).toHaveLength(tombstonesMax + 1);
   expect(gossip.store.uuid("u-vm1")).toEqual([]);
 });
 
 test("tombstones do not affect the digests", () => {
   const [a, b] = [new Peer("h1"), new Peer("h2")];
-  const said = { origin: "h3", life: 1, key: "guest/a" };
-  a.gossip.store.apply({ ...said, seq: 1, body: guestAdvert("a", 1) });
-  a.gossip.store.apply({ ...said, seq: 2, body: null });
+  const entry = { origin: "h3", life: 1, key: "guest/a" };
+  a.gossip.store.apply({ ...entry, seq: 1, body: guestAdvert("a", 1) });
+  a.gossip.store.apply({ ...entry, seq: 2, body: null });
   expect(a.gossip.store.differing(b.gossip.store.digests)).toEqual([]);
 });
 

@@ -16,14 +16,14 @@ function steady(change: Partial<PromisedGuest> = {}) {
     voters: hosts,
     guests: [{ ...promised("g"), acquiresDisks: true, ...change }],
   });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(6_000);
   const [owner = ""] = fleet.running("g");
   const nextStart = (...lost: string[]) => {
     const machines = hosts.map((host) => fleet.machine(host));
-    for (const machine of machines) machine.acts = [];
-    const starting = () => machines.find(({ name, acts }) => !lost.includes(name) && acts.includes("start-paused g"));
-    fleet.passUntil(() => starting() !== undefined, 20_000);
+    for (const machine of machines) machine.actions = [];
+    const starting = () => machines.find(({ name, actions }) => !lost.includes(name) && actions.includes("start-paused g"));
+    fleet.advanceUntil(() => starting() !== undefined, 20_000);
     return { host: starting()?.name ?? "", formerOwners: starting()?.agent?.guest("g")?.formerOwners };
   };
   return { fleet, owner, nextStart };
@@ -36,7 +36,7 @@ test.each([{}, { diskFence: "command" }] as const)(
     fleet.powerOff(owner);
     const second = nextStart();
     expect(second.formerOwners).toEqual([owner]);
-    fleet.pass(6_000);
+    fleet.advance(6_000);
     expect(fleet.running("g")).toEqual([second.host]);
     expect(fleet.machine(second.host).agent?.guest("g")?.formerOwners).toBeUndefined();
     fleet.powerOff(second.host);
@@ -63,15 +63,15 @@ test("a host that cannot start the guest passes its former owners on, and is not
 test("a host that has rejoined is no longer listed, because it may run other guests on that storage", () => {
   const { fleet, owner, nextStart } = steady();
   for (const host of hosts) fleet.machine(host).awaits = "disk";
-  fleet.machine(owner).cut = true;
+  fleet.machine(owner).isPartitioned = true;
   expect(nextStart(owner).formerOwners).toEqual([owner]);
-  fleet.machine(owner).cut = false;
-  fleet.pass(20_000);
+  fleet.machine(owner).isPartitioned = false;
+  fleet.advance(20_000);
   expect(nextStart().formerOwners).toBeUndefined();
 });
 
 test("an orderly handover lists no former owner", () => {
   const { fleet, owner, nextStart } = steady();
-  fleet.give(owner, { kind: "operator", command: { kind: "release", guest: "g" } });
+  fleet.deliver(owner, { kind: "operator", command: { kind: "release", guest: "g" } });
   expect(nextStart(owner).formerOwners).toBeUndefined();
 });

@@ -14,37 +14,37 @@ function fleetOf(seen: (host: string) => typeof here): SmallFleet {
 
 test("a copy started on a host where the guest's class guard is false is suspended immediately, then destroyed", () => {
   const fleet = fleetOf((host) => (host === "h3" ? elsewhere : here));
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   const [owner] = fleet.running("g");
   fleet.place("h3", "g", "running");
-  fleet.look("h3");
-  fleet.passUntil(() => fleet.state("h3", "g") === "off", 5_000);
-  expect(fleet.machine("h3").acts).toEqual(["suspend g", "destroy g"]);
+  fleet.observe("h3");
+  fleet.advanceUntil(() => fleet.state("h3", "g") === "off", 5_000);
+  expect(fleet.machine("h3").actions).toEqual(["suspend g", "destroy g"]);
   expect(fleet.running("g")).toEqual([owner]);
 });
 
 test("an owner whose class guard becomes false keeps the guest, pauses it without a lease, and resumes it afterwards", () => {
   const fleet = fleetOf(() => here);
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
   fleet.setPolicy([elsewhere]);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect(fleet.running("g")).toEqual([owner]);
-  for (const host of ["h1", "h2", "h3"]) fleet.machine(host).cut = true;
-  fleet.passUntil(() => fleet.running("g").length === 0, 10_000);
-  for (const host of ["h1", "h2", "h3"]) fleet.machine(host).cut = false;
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  for (const host of ["h1", "h2", "h3"]) fleet.machine(host).isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").length === 0, 10_000);
+  for (const host of ["h1", "h2", "h3"]) fleet.machine(host).isPartitioned = false;
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   expect(fleet.running("g")).toEqual([owner]);
 });
 
 test("a guest that stops on an owner whose class guard became false starts on a host that promises it", () => {
   const fleet = fleetOf(() => here);
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   const owner = fleet.running("g")[0] ?? "";
   fleet.setPolicy([elsewhere], owner);
-  fleet.pass(2_000);
+  fleet.advance(2_000);
   fleet.machine(owner).domains.delete("g");
-  fleet.look(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.observe(owner);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   expect(fleet.running("g")).not.toEqual([owner]);
 });

@@ -6,23 +6,23 @@ const hosts = ["h1", "h2", "h3", "h4"];
 
 function settled(rules = {}): { fleet: SmallFleet; owner: string } {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")], rules });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(2_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(2_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
 test("a fenced host begins its next incarnation only after its guest is confirmed off", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
-  m.cut = true;
-  fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 10_000);
+  m.isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 10_000);
   m.hanging.add("destroy");
-  m.cut = false;
-  fleet.pass(4_000);
+  m.isPartitioned = false;
+  fleet.advance(4_000);
   expect(fleet.view(owner)?.inc).toBe(1);
   expect(fleet.state(owner, "g")).toBe("paused");
   m.hanging.clear();
-  fleet.passUntil(() => fleet.view(owner)?.inc === 2, 5_000);
+  fleet.advanceUntil(() => fleet.view(owner)?.inc === 2, 5_000);
   expect(fleet.state(owner, "g")).toBe("off");
 });
 
@@ -36,11 +36,11 @@ test("replies to an earlier agent run are dropped", () => {
     return true;
   };
   fleet.startAgent(owner);
-  fleet.pass(1_500);
+  fleet.advance(1_500);
   fleet.stopAgent(owner);
-  fleet.pass(6_000);
+  fleet.advance(6_000);
   fleet.startAgent(owner);
-  for (const { from, message } of held) fleet.give(owner, { kind: "message", from, message });
+  for (const { from, message } of held) fleet.deliver(owner, { kind: "message", from, message });
   expect(fleet.view(owner)?.leaseRemainingMs).toBe(0);
   expect(fleet.view(owner)?.votersHeard).toBeLessThan(2);
 });
@@ -58,12 +58,12 @@ test("every agent start persists a new run number before it sends anything", () 
 test("a restarted agent keeps its guests running and continues its lease", () => {
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
-  m.acts = [];
+  m.actions = [];
   fleet.stopAgent(owner);
-  fleet.pass(1_500);
+  fleet.advance(1_500);
   fleet.startAgent(owner);
-  fleet.pass(5_000);
-  expect(m.acts).toEqual([]);
+  fleet.advance(5_000);
+  expect(m.actions).toEqual([]);
   expect(fleet.running("g")).toEqual([owner]);
   expect(fleet.view(owner)?.inc).toBe(1);
 });
@@ -71,17 +71,17 @@ test("a restarted agent keeps its guests running and continues its lease", () =>
 test("if the agent stays down, the dead-man suspends the guest before another host starts it", () => {
   const { fleet, owner } = settled();
   fleet.stopAgent(owner);
-  fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
+  fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 12_000);
   expect(fleet.running("g")).toHaveLength(1);
-  expect(fleet.machine(owner).acts).toContain("dead-man suspend g");
+  expect(fleet.machine(owner).actions).toContain("dead-man suspend g");
 });
 
 test("a host that rebooted becomes a new incarnation and takes its guest back when the old lease is over", () => {
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"], guests: [promised("g")] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   fleet.powerOff("h1");
   fleet.powerOn("h1");
-  const tookMs = fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   expect(fleet.view("h1")?.inc).toBe(2);
   expect(tookMs).toBeGreaterThan(5_000);
 });
@@ -89,16 +89,16 @@ test("a host that rebooted becomes a new incarnation and takes its guest back wh
 test("a rebooted host destroys a guest that its hypervisor already started before it requests a lease", () => {
   const { fleet, owner } = settled();
   fleet.powerOff(owner);
-  fleet.pass(1_000);
+  fleet.advance(1_000);
   fleet.machine(owner).policy = [];
   fleet.messages = [];
   const m = fleet.machine(owner);
   m.hanging.add("destroy");
   fleet.place(owner, "g", "running");
   fleet.powerOn(owner);
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   expect(fleet.messages.some((x) => x.from === owner && x.message.kind === "renew")).toBe(false);
-  expect(m.acts).toContain("destroy g");
+  expect(m.actions).toContain("destroy g");
 });
 
 test("a cloned host does not displace the original while the original is alive", () => {
@@ -112,12 +112,12 @@ test("a cloned host does not displace the original while the original is alive",
   const relay = () => {
     for (const { from, to, message } of clone.messages.splice(0)) {
       if (from !== owner || message.kind !== "renew") continue;
-      fleet.give(to, { kind: "message", from, message });
+      fleet.deliver(to, { kind: "message", from, message });
     }
   };
   for (let i = 0; i < 100; i += 1) {
-    clone.pass(100);
-    fleet.pass(100);
+    clone.advance(100);
+    fleet.advance(100);
     relay();
   }
   expect(clone.view(owner)?.inc).toBeGreaterThan(1);
@@ -132,15 +132,15 @@ test("after its disk is wiped, a host destroys its running guests instead of ado
   const disk = m.store.get("voter-disk");
   m.store.clear();
   expect(disk === undefined || disk.kind === "voter-disk").toBe(true);
-  m.acts = [];
+  m.actions = [];
   fleet.startAgent(owner);
-  fleet.pass(200);
+  fleet.advance(200);
   expect(m.feed?.guests.map((g) => g.guest)).toEqual(["g"]);
-  fleet.passUntil(() => m.acts.includes("destroy g"), 2_000);
+  fleet.advanceUntil(() => m.actions.includes("destroy g"), 2_000);
   m.trace = [];
-  fleet.passUntil(() => fleet.state(owner, "g") === "off", 2_000);
+  fleet.advanceUntil(() => fleet.state(owner, "g") === "off", 2_000);
   expect(m.trace.filter((entry) => entry.startsWith("send prepare"))).toEqual([]);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
 test("after its disk is wiped, a host destroys its running guests even if the agent restarts immediately", () => {
@@ -151,12 +151,12 @@ test("after its disk is wiped, a host destroys its running guests even if the ag
   fleet.startAgent(owner);
   expect(m.store.has("identity")).toBe(true);
   fleet.stopAgent(owner);
-  m.acts = [];
+  m.actions = [];
   fleet.startAgent(owner);
-  fleet.passUntil(() => m.acts.length > 0, 2_000);
-  expect(m.acts).toEqual(["destroy g"]);
-  fleet.passUntil(() => fleet.view(owner)?.inc === 2, 2_000);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => m.actions.length > 0, 2_000);
+  expect(m.actions).toEqual(["destroy g"]);
+  fleet.advanceUntil(() => fleet.view(owner)?.inc === 2, 2_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
 test("two empty stores get different first run numbers, so that a wiped host reuses no ballot", () => {
@@ -172,11 +172,11 @@ test("two empty stores get different first run numbers, so that a wiped host reu
 test("two machines started from copies of one disk get different run numbers, so that neither accepts the other's replies", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"] });
   const disk = new Map(fleet.machine("h1").store);
-  const lives = [1, 2].map(() => {
+  const runNumbers = [1, 2].map(() => {
     fleet.stopAgent("h1");
     fleet.machine("h1").store = new Map(disk);
     fleet.startAgent("h1");
     return fleet.view("h1")?.life;
   });
-  expect(lives[0]).not.toBe(lives[1]);
+  expect(runNumbers[0]).not.toBe(runNumbers[1]);
 });

@@ -8,17 +8,17 @@ const why = "there is no network device br0";
 
 function settled(change: Partial<PromisedGuest> = {}, rules = {}) {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", change)], rules });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(2_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(2_000);
   const [owner = ""] = fleet.running("g");
   const [a = "", b = ""] = hosts.filter((host) => host !== owner);
-  const command = (command: OperatorCommand) => fleet.give(owner, { kind: "operator", command });
-  return { fleet, owner, a, b, command, stops: () => fleet.machine(owner).acts.filter((act) => act === "shutdown g") };
+  const command = (command: OperatorCommand) => fleet.deliver(owner, { kind: "operator", command });
+  return { fleet, owner, a, b, command, stops: () => fleet.machine(owner).actions.filter((action) => action === "shutdown g") };
 }
 
 function report(fleet: SmallFleet, host: string, obstacle?: Partial<StartObstacle>): void {
   const obstacles = obstacle === undefined ? [] : [{ guest: "g", why, ...obstacle }];
-  for (const to of hosts) fleet.give(to, { kind: "readiness", host, obstacles });
+  for (const to of hosts) fleet.deliver(to, { kind: "readiness", host, obstacles });
 }
 
 test("a drain hands the guest to the one host that is ready", () => {
@@ -27,7 +27,7 @@ test("a drain hands the guest to the one host that is ready", () => {
     const [unfit = "", ready] = index === 0 ? [a, b] : [b, a];
     report(fleet, unfit, {});
     command({ kind: "drain" });
-    fleet.pass(4_000);
+    fleet.advance(4_000);
     expect(fleet.running("g")).toEqual([ready]);
   }
 });
@@ -36,10 +36,10 @@ test.each(["quorum", "gossip"] as const)("a drain in %s mode stops the guest onl
   const { fleet, owner, a, b, command, stops } = settled({ mode });
   for (const host of [a, b]) report(fleet, host, {});
   command({ kind: "drain" });
-  fleet.pass(8_000);
+  fleet.advance(8_000);
   expect([fleet.running("g"), stops()]).toEqual([[owner], []]);
   report(fleet, b);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.running("g")).toEqual([b]);
 });
 
@@ -47,7 +47,7 @@ test("a drain leaves the guest off if the rule stopsDespite is weakened", () => 
   const { fleet, a, b, command } = settled({}, { stopsDespite: () => true });
   for (const host of [a, b]) report(fleet, host, {});
   command({ kind: "drain" });
-  fleet.pass(8_000);
+  fleet.advance(8_000);
   expect(fleet.running("g")).toEqual([]);
 });
 
@@ -57,10 +57,10 @@ test.each<StartObstacle["kind"]>([undefined, "local-data", "unknown", "unchecked
     const { fleet, owner, a, command, stops } = settled({ movable: true });
     report(fleet, a, kind ? { kind } : {});
     command({ kind: "release", guest: "g", to: a });
-    fleet.pass(1_000);
+    fleet.advance(1_000);
     expect(fleet.machine(owner).notes.at(-1)?.text).toBe(`g stays here: ${a} cannot start it: ${why}`);
     report(fleet, a);
-    fleet.pass(3_000);
+    fleet.advance(3_000);
     expect(stops()).toEqual([]);
   },
 );
@@ -69,7 +69,7 @@ test("a guest whose class stops holding stays while no other host is ready", () 
   const { fleet, owner, a, b, stops } = settled();
   for (const host of [a, b]) report(fleet, host, {});
   fleet.setPolicy([promised("g", { classMatch: false, eligible: false })], owner);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(stops()).toEqual([]);
 });
 
@@ -79,9 +79,9 @@ test("a host that lacks only local data is a destination for a live migration, a
     report(fleet, a, {});
     report(fleet, b, { kind: "local-data" });
     command({ kind: "drain" });
-    fleet.pass(1_000);
+    fleet.advance(1_000);
     expect(stops()).toEqual([]);
-    expect(fleet.lastAct(owner)).toMatchObject(movable ? { kind: "move", to: b } : { kind: "resume" });
+    expect(fleet.lastAction(owner)).toMatchObject(movable ? { kind: "move", to: b } : { kind: "resume" });
   }
 });
 
@@ -90,10 +90,10 @@ test("at a host's shutdown, a guest with local data is stopped cleanly, and late
   for (const host of [a, b]) report(fleet, host, { kind: "local-data" });
   command({ kind: "release", guest: "g", to: a, mayStrand: true });
   command({ kind: "drain" });
-  fleet.pass(8_000);
+  fleet.advance(8_000);
   expect([fleet.running("g"), stops()]).toEqual([[], ["shutdown g"]]);
   command({ kind: "undrain" });
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.running("g")).toEqual([owner]);
 });
 
@@ -101,9 +101,9 @@ test("no host claims a guest, or fences its owner, before its first readiness ch
   const { fleet, owner, a, b } = settled();
   for (const host of [a, b]) report(fleet, host, { kind: "unchecked" });
   fleet.powerOff(owner);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect(fleet.running("g")).toEqual([]);
   expect(fleet.messages.filter(({ message }) => message.kind === "fence")).toEqual([]);
   for (const host of [a, b]) report(fleet, host);
-  expect(fleet.passUntil(() => fleet.running("g").length === 1, 5_000)).toBeLessThan(1_500);
+  expect(fleet.advanceUntil(() => fleet.running("g").length === 1, 5_000)).toBeLessThan(1_500);
 });

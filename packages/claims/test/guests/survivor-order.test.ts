@@ -41,7 +41,7 @@ test("the survivor order compares claim, then class, then age, then score", () =
   const older = { ...b, host: "h4", startedAtMs: 7 };
   expect(survivor("g", "longest_running", [b, older])).toBe(older);
   expect(survivor("g", "newest_epoch", [{ ...b, epoch: 6 }, older])).toMatchObject({ host: "h2" });
-  const twin = { ...b, host: "h5" };
-  const better = rendezvousScore("h2", "g", 1) > rendezvousScore("h5", "g", 1) ? b : twin;
-  expect(survivor("g", "longest_running", [b, twin])).toBe(better);
+  const tied = { ...b, host: "h5" };
+  const better = rendezvousScore("h2", "g", 1) > rendezvousScore("h5", "g", 1) ? b : tied;
+  expect(survivor("g", "longest_running", [b, tied])).toBe(better);
 });

@@ -12,14 +12,14 @@ function settled(change: Partial<ConstructorParameters<typeof SmallFleet>[0]> = 
   owner: string;
 } {
   const fleet = new SmallFleet({ hosts: five, guests: [promised("g")], ...change });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(2_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(2_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
 test("every promised guest runs on exactly one host soon after the fleet starts, and the load is spread", () => {
   const fleet = new SmallFleet({ hosts: five, guests: names(20).map((g) => promised(g)) });
-  fleet.passUntil(() => names(20).every((g) => fleet.running(g).length === 1), 6_000);
+  fleet.advanceUntil(() => names(20).every((g) => fleet.running(g).length === 1), 6_000);
   const loads = five.map((h) => fleet.machine(h).domains.size);
   expect(Math.max(...loads)).toBeLessThanOrEqual(5);
 });
@@ -30,61 +30,61 @@ test.each([
 ] as const)("after a power cut a guest runs on another host within the failover bound (%s)", (_name, profile, limitMs) => {
   const { fleet, owner } = settled({ profile, voters: ["h1", "h2", "h3"] });
   fleet.powerOff(owner);
-  const tookMs = fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   expect(tookMs).toBeLessThan(limitMs);
   expect(tookMs).toBeGreaterThan(grantMs(profile) - profile.renewMs - 100);
 });
 
 test("the guests of an owner that dies soon after its first claim fail over, even if one voter never saw that owner", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(6).map((g) => promised(g)), off: ["h3"] });
-  fleet.passUntil(() => names(6).some((g) => fleet.running(g).includes("h2")), 10_000);
+  fleet.advanceUntil(() => names(6).some((g) => fleet.running(g).includes("h2")), 10_000);
   fleet.powerOff("h2");
   fleet.powerOn("h3");
-  fleet.passUntil(() => names(6).every((g) => fleet.running(g).length === 1), 45_000);
+  fleet.advanceUntil(() => names(6).every((g) => fleet.running(g).length === 1), 45_000);
 });
 
 test("a partitioned host suspends its guest before another host starts it, and destroys its copy once the partition heals", () => {
   const { fleet, owner } = settled();
-  fleet.machine(owner).cut = true;
-  fleet.passUntil(() => fleet.running("g").some((h) => h !== owner), 10_000);
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advanceUntil(() => fleet.running("g").some((h) => h !== owner), 10_000);
   expect(fleet.running("g")).toHaveLength(1);
   expect(fleet.state(owner, "g")).toBe("paused");
-  fleet.machine(owner).cut = false;
-  fleet.passUntil(() => fleet.state(owner, "g") === "off", 10_000);
+  fleet.machine(owner).isPartitioned = false;
+  fleet.advanceUntil(() => fleet.state(owner, "g") === "off", 10_000);
   expect(fleet.view(owner)?.inc).toBe(2);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.running("g")).toHaveLength(1);
 });
 
 test("a short outage pauses nothing, a longer one pauses, and the host that still owns the guest resumes it", () => {
   const { fleet, owner } = settled();
   const cutAll = (cut: boolean) => {
-    for (const m of fleet.machines.values()) m.cut = cut;
+    for (const m of fleet.machines.values()) m.isPartitioned = cut;
   };
   cutAll(true);
-  fleet.pass(2_000);
+  fleet.advance(2_000);
   cutAll(false);
-  fleet.pass(3_000);
-  expect(fleet.machine(owner).acts.filter((a) => a.startsWith("suspend g"))).toEqual([]);
+  fleet.advance(3_000);
+  expect(fleet.machine(owner).actions.filter((a) => a.startsWith("suspend g"))).toEqual([]);
   cutAll(true);
-  fleet.pass(30_000);
+  fleet.advance(30_000);
   expect(fleet.state(owner, "g")).toBe("paused");
   cutAll(false);
-  fleet.passUntil(() => fleet.running("g").length === 1, 5_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 5_000);
   expect(fleet.running("g")).toEqual([owner]);
   expect(fleet.view(owner)?.inc).toBe(1);
 });
 
 test("the FENCE of a dead owner is sent with the PREPARE, and one FENCE covers all its guests", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: names(6).map((g) => promised(g)) });
-  fleet.pass(6_000);
+  fleet.advance(6_000);
   const victim = fleet.running("g0")[0] ?? "";
   const survivors = fleet.config.voters.map((v) => v.host).filter((h) => h !== victim);
   const mine = names(6).filter((g) => fleet.running(g)[0] === victim);
   expect(mine.length).toBeGreaterThan(0);
   fleet.powerOff(victim);
   fleet.messages = [];
-  fleet.passUntil(() => mine.every((g) => fleet.running(g).length === 1), 10_000);
+  fleet.advanceUntil(() => mine.every((g) => fleet.running(g).length === 1), 10_000);
   for (const host of survivors) {
     const sent = fleet.messages.filter((m) => m.from === host && m.to !== victim);
     const fences = sent.filter((m) => m.message.kind === "fence");
@@ -99,15 +99,15 @@ test("a live owner is never fenced, however often others want its guest", () => 
   const { fleet, owner } = settled();
   fleet.messages = [];
   for (const host of five)
-    if (host !== owner) fleet.give(host, { kind: "operator", command: { kind: "claim", guest: "g" } });
-  fleet.pass(5_000);
+    if (host !== owner) fleet.deliver(host, { kind: "operator", command: { kind: "claim", guest: "g" } });
+  fleet.advance(5_000);
   expect(fleet.messages.filter((m) => m.message.kind === "fence")).toEqual([]);
   expect(fleet.running("g")).toEqual([owner]);
 });
 
 test("a claimed guest is started paused, and resumed by a separate action", () => {
   const { fleet, owner } = settled();
-  expect(fleet.machine(owner).acts.filter((a) => !a.startsWith("dead-man"))).toEqual(["start-paused g", "resume g"]);
+  expect(fleet.machine(owner).actions.filter((a) => !a.startsWith("dead-man"))).toEqual(["start-paused g", "resume g"]);
 });
 
 test("the claim is durable and the dead-man's list names the guest before it is started", () => {
@@ -123,10 +123,10 @@ test("the dead-man's file names the process and the pending resume before the re
   const { fleet, owner } = settled();
   const m = fleet.machine(owner);
   m.hanging.add("resume");
-  m.acts = [];
+  m.actions = [];
   fleet.machine(owner).domains.clear();
-  fleet.look(owner);
-  fleet.passUntil(() => m.acts.includes("resume g"), 5_000);
+  fleet.observe(owner);
+  fleet.advanceUntil(() => m.actions.includes("resume g"), 5_000);
   expect(m.feed?.guests[0]).toMatchObject({ guest: "g", resumeInFlight: true, process: { pid: expect.any(Number) } });
 });
 
@@ -136,16 +136,16 @@ test("a guest stays paused if its host loses the lease during a slow start", () 
   let twice = 0;
   const next = five.filter((h) => h !== owner);
   for (const h of next) fleet.machine(h).hanging.add("start-paused");
-  fleet.passUntil(() => next.some((h) => fleet.machine(h).acts.includes("start-paused g")), 10_000);
-  const slow = next.find((h) => fleet.machine(h).acts.includes("start-paused g")) ?? "";
-  fleet.machine(slow).cut = true;
+  fleet.advanceUntil(() => next.some((h) => fleet.machine(h).actions.includes("start-paused g")), 10_000);
+  const slow = next.find((h) => fleet.machine(h).actions.includes("start-paused g")) ?? "";
+  fleet.machine(slow).isPartitioned = true;
   for (const h of next) if (h !== slow) fleet.machine(h).hanging.clear();
-  fleet.pass(9_000, () => {
+  fleet.advance(9_000, () => {
     if (fleet.running("g").length > 1) twice += 1;
   });
   fleet.place(slow, "g", "paused");
-  fleet.look(slow);
-  fleet.pass(3_000);
+  fleet.observe(slow);
+  fleet.advance(3_000);
   expect(fleet.state(slow, "g")).toBe("paused");
   expect(twice).toBe(0);
 });
@@ -153,12 +153,12 @@ test("a guest stays paused if its host loses the lease during a slow start", () 
 test("nothing is started or resumed without the dead-man's heartbeat", () => {
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"] });
   fleet.machine("h1").deadMan = undefined;
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   fleet.setPolicy([promised("g")]);
-  fleet.pass(10_000);
-  expect(fleet.machine("h1").acts.filter((a) => a.startsWith("start"))).toEqual([]);
+  fleet.advance(10_000);
+  expect(fleet.machine("h1").actions.filter((a) => a.startsWith("start"))).toEqual([]);
   fleet.startDeadMan("h1");
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
 });
 
 test("a host that cannot start a guest hands it to another host", () => {
@@ -170,17 +170,17 @@ test("a host that cannot start a guest hands it to another host", () => {
     m.hanging.add("start-paused");
   };
   order.forEach(refuse);
-  fleet.passUntil(() => order.some((h) => fleet.machine(h).acts.includes("start-paused g")), 10_000);
-  const first = order.find((h) => fleet.machine(h).acts.includes("start-paused g")) ?? "";
+  fleet.advanceUntil(() => order.some((h) => fleet.machine(h).actions.includes("start-paused g")), 10_000);
+  const first = order.find((h) => fleet.machine(h).actions.includes("start-paused g")) ?? "";
   for (const h of order) if (h !== first) fleet.machine(h).hanging.clear();
   for (let failures = 1; failures <= 3; failures += 1) {
-    fleet.passUntil(() => fleet.machine(first).acts.filter((a) => a === "start-paused g").length >= failures, 20_000);
-    const act = { id: -1, guest: "g", why: "", kind: "start-paused" } as const;
-    const ordered = fleet.lastAct(first) ?? act;
-    fleet.give(first, { kind: "act-done", act: ordered, outcome: "failed", reason: "no disk" });
-    fleet.look(first);
+    fleet.advanceUntil(() => fleet.machine(first).actions.filter((a) => a === "start-paused g").length >= failures, 20_000);
+    const action = { id: -1, guest: "g", why: "", kind: "start-paused" } as const;
+    const ordered = fleet.lastAction(first) ?? action;
+    fleet.deliver(first, { kind: "act-done", act: ordered, outcome: "failed", reason: "no disk" });
+    fleet.observe(first);
   }
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   expect(fleet.running("g")[0]).not.toBe(first);
 });
 
@@ -196,7 +196,7 @@ test("owners refresh their claims within 60 s, which brings a lagging voter up t
   laggard.delete("voter-register/g");
   fleet.stopAgent("h3");
   fleet.startAgent("h3");
-  fleet.pass(70_000);
+  fleet.advance(70_000);
   expect(before).toBeDefined();
   expect(laggard.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
 });
@@ -205,25 +205,25 @@ test("a claim is refreshed every minute until all voters have acknowledged it, a
   const { fleet, owner } = settled();
   const away = five.filter((h) => h !== owner && fleet.config.voters.some(({ host }) => host === h))[0] ?? "";
   fleet.stopAgent(away);
-  fleet.pass(300_000);
+  fleet.advance(300_000);
   const repeated = claimTraffic(fleet, fleet.nowMs - 240_000);
   // Each refresh goes once to the two live voters, and twice to the stopped one.
   expect(repeated).toBeGreaterThanOrEqual(12);
   fleet.startAgent(away);
-  fleet.pass(70_000);
+  fleet.advance(70_000);
   expect(fleet.machine(away).store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
   const sinceMs = fleet.nowMs;
-  fleet.pass(1_200_000);
+  fleet.advance(1_200_000);
   expect(claimTraffic(fleet, sinceMs)).toBe(2 * 3);
 });
 
 test("a host refreshes all its claims together, in one request to each voter", () => {
   const guests = names(60);
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: guests.map((g) => promised(g)) });
-  fleet.passUntil(() => guests.every((g) => fleet.running(g).length === 1), 20_000);
-  fleet.pass(120_000);
+  fleet.advanceUntil(() => guests.every((g) => fleet.running(g).length === 1), 20_000);
+  fleet.advance(120_000);
   const sinceMs = fleet.nowMs;
-  fleet.pass(600_000);
+  fleet.advance(600_000);
   expect(claimTraffic(fleet, sinceMs)).toBe(3 * 3);
 });
 
@@ -234,22 +234,22 @@ test("a host that crashed between winning a claim and persisting it claims the g
   m.domains.clear();
   fleet.stopAgent(owner);
   fleet.startAgent(owner);
-  const tookMs = fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   expect(fleet.running("g")).toEqual([owner]);
   expect(tookMs).toBeLessThan(4_000);
 });
 
 test("an unresponsive guest is resumed with backoff, and raises one GUEST_STUCK alarm", () => {
   const { fleet, owner } = settled();
-  const { acts, notes, failing } = fleet.machine(owner);
+  const { actions, notes, failing } = fleet.machine(owner);
   failing.add("resume");
   fleet.pauseByDeadMan(owner, "g");
-  const before = acts.length;
-  fleet.pass(60_000);
-  const resumes = acts.slice(before).filter((act) => act === "resume g").length;
+  const before = actions.length;
+  fleet.advance(60_000);
+  const resumes = actions.slice(before).filter((action) => action === "resume g").length;
   expect(resumes).toBeGreaterThan(12);
   expect(resumes).toBeLessThan(20);
-  expect(acts.slice(before)).not.toContain("destroy g");
+  expect(actions.slice(before)).not.toContain("destroy g");
   expect(notes.filter(({ code }) => code === "GUEST_STUCK")).toHaveLength(1);
 });
 
@@ -259,14 +259,14 @@ test("resumes that never began raise no alarm and clear the resume-in-flight fla
   hanging.add("resume");
   fleet.pauseByDeadMan(owner, "g");
   for (let times = 0; times < 8; times += 1) {
-    const act = fleet.lastAct(owner);
-    expect(act?.kind).toBe("resume");
-    if (act === undefined) return;
+    const action = fleet.lastAction(owner);
+    expect(action?.kind).toBe("resume");
+    if (action === undefined) return;
     expect(fleet.machine(owner).feed?.guests).toMatchObject([{ guest: "g", resumeInFlight: true }]);
-    fleet.give(owner, { kind: "act-done", act, outcome: "too-late", reason: "its lease was over" });
+    fleet.deliver(owner, { kind: "act-done", act: action, outcome: "too-late", reason: "its lease was over" });
     expect(fleet.machine(owner).feed?.guests).toMatchObject([{ guest: "g", resumeInFlight: false }]);
-    fleet.look(owner);
-    fleet.passUntil(() => fleet.lastAct(owner) !== act, 2_000);
+    fleet.observe(owner);
+    fleet.advanceUntil(() => fleet.lastAction(owner) !== action, 2_000);
   }
   expect(notes.filter(({ code }) => code === "GUEST_STUCK")).toEqual([]);
 });
@@ -276,11 +276,11 @@ test("a resume that never began does not clear the in-flight flag of an earlier 
   const { hanging } = fleet.machine(owner);
   hanging.add("resume");
   fleet.pauseByDeadMan(owner, "g");
-  const first = fleet.lastAct(owner);
-  fleet.passUntil(() => fleet.lastAct(owner) !== first, 70_000);
-  for (const act of [fleet.lastAct(owner), first]) {
-    expect(act?.kind).toBe("resume");
-    if (act !== undefined) fleet.give(owner, { kind: "act-done", act, outcome: "too-late" });
+  const first = fleet.lastAction(owner);
+  fleet.advanceUntil(() => fleet.lastAction(owner) !== first, 70_000);
+  for (const action of [fleet.lastAction(owner), first]) {
+    expect(action?.kind).toBe("resume");
+    if (action !== undefined) fleet.deliver(owner, { kind: "act-done", act: action, outcome: "too-late" });
     expect(fleet.machine(owner).feed?.guests).toMatchObject([{ guest: "g", resumeInFlight: true }]);
   }
 });
@@ -288,38 +288,38 @@ test("a resume that never began does not clear the in-flight flag of an earlier 
 test("the last advert of a host that lost power raises no duplicate alarm once its guest runs elsewhere", () => {
   const { fleet, owner } = settled();
   fleet.powerOff(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(3_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(3_000);
   const alarms = [...fleet.machines.values()].flatMap(({ notes }) => notes.filter((n) => n.code === "DUPLICATE_GUEST"));
   expect(alarms).toEqual([]);
 });
 
 test("a host advertises its load as soon as it has claimed its guests", () => {
   const fleet = new SmallFleet({ hosts: five, guests: names(10).map((g) => promised(g)) });
-  fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 6_000);
-  fleet.pass(500);
-  const told = new Map<string, number>();
+  fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 6_000);
+  fleet.advance(500);
+  const advertised = new Map<string, number>();
   for (const { message } of fleet.messages)
     if (message.kind === "gossip-push")
-      for (const { origin, body } of message.entries) if (body?.kind === "host") told.set(origin, body.load);
-  for (const host of five) expect(told.get(host)).toBe(fleet.machine(host).domains.size);
+      for (const { origin, body } of message.entries) if (body?.kind === "host") advertised.set(origin, body.load);
+  for (const host of five) expect(advertised.get(host)).toBe(fleet.machine(host).domains.size);
 });
 
 test("a dead host's guest fails over even if one of the two remaining voters missed that host's new incarnation", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   const [owner = ""] = fleet.running("g");
   const [next = "", missing = ""] = fleet.config.voters.map(({ host }) => host).filter((host) => host !== owner);
   fleet.powerOff(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   // A majority learns of the owner's second incarnation, but this voter does not.
   fleet.drop = (from, to, { kind }) => from === owner && to === missing && kind === "renew";
   fleet.powerOn(owner);
-  fleet.passUntil(() => fleet.view(owner)?.inc === 2 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0, 20_000);
+  fleet.advanceUntil(() => fleet.view(owner)?.inc === 2 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 0, 20_000);
   for (const host of [next, missing])
-    fleet.give(host, { kind: "operator", command: { kind: "release", guest: "g", to: owner } });
-  fleet.passUntil(() => fleet.running("g").includes(owner), 20_000);
-  fleet.pass(3_000);
+    fleet.deliver(host, { kind: "operator", command: { kind: "release", guest: "g", to: owner } });
+  fleet.advanceUntil(() => fleet.running("g").includes(owner), 20_000);
+  fleet.advance(3_000);
   fleet.powerOff(owner);
-  fleet.passUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
 });

@@ -8,21 +8,21 @@ const hosts = ["h1", "h2", "h3"];
 
 function unknownGuest(mode: "quorum" | "gossip" = "quorum") {
   const fleet = new SmallFleet({ hosts, guests: [promised("g", { mode })] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
-  fleet.pass(5_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advance(5_000);
   const owner = fleet.running("g")[0] ?? "";
   const machine = fleet.machine(owner);
   const known = machine.domains.get("g") ?? expect.fail("it does not run");
   machine.domains.set("g", { ...known, unknownReason: "no answer" });
-  fleet.look(owner);
-  for (const host of hosts) fleet.machine(host).acts = [];
-  const acts = () => hosts.flatMap((host) => fleet.machine(host).acts);
-  return { fleet, owner, machine, known, acts };
+  fleet.observe(owner);
+  for (const host of hosts) fleet.machine(host).actions = [];
+  const actions = () => hosts.flatMap((host) => fleet.machine(host).actions);
+  return { fleet, owner, machine, known, acts: actions };
 }
 
 test.each(["quorum", "gossip"] as const)("in %s mode a guest of unknown state keeps its claim, and no host acts on it", (mode) => {
-  const { fleet, owner, machine, known, acts } = unknownGuest(mode);
-  fleet.pass(30_000);
+  const { fleet, owner, machine, known, acts: actions } = unknownGuest(mode);
+  fleet.advance(30_000);
   expect(machine.agent?.guest("g")).toMatchObject({
     owned: true,
     phase: "unknown",
@@ -33,28 +33,28 @@ test.each(["quorum", "gossip"] as const)("in %s mode a guest of unknown state ke
   );
   expect(adverts.findLast(({ key }) => key === "guest/g")?.body).toMatchObject({ owner, state: "paused" });
   machine.domains.set("g", known);
-  fleet.pass(2_000);
+  fleet.advance(2_000);
   expect(machine.agent?.guest("g")?.phase).toBe("running");
-  expect(acts()).toEqual([]);
+  expect(actions()).toEqual([]);
   expect(machine.notes.map(({ code }) => code)).not.toContain("GUEST_ENDED");
 });
 
 test("a guest of unknown state is stopped and released for a changed policy only once its state is known", () => {
-  const { fleet, machine, known, acts } = unknownGuest();
+  const { fleet, machine, known, acts: actions } = unknownGuest();
   fleet.setPolicy([promised("g", { wanted: "down" })]);
-  fleet.pass(70_000);
-  expect(acts()).toEqual([]);
+  fleet.advance(70_000);
+  expect(actions()).toEqual([]);
   expect(machine.agent?.guest("g")?.owned).toBe(true);
   machine.domains.set("g", known);
-  fleet.passUntil(() => machine.agent?.guest("g")?.owned === false, 10_000);
-  expect(acts()).toContain("shutdown g");
+  fleet.advanceUntil(() => machine.agent?.guest("g")?.owned === false, 10_000);
+  expect(actions()).toContain("shutdown g");
 });
 
 test("a guest of unknown state is suspended when the lease ends", () => {
   const { fleet, machine } = unknownGuest();
-  machine.cut = true;
-  fleet.pass(5_000);
-  expect(machine.acts).toEqual(expect.arrayContaining(["suspend g", "dead-man suspend g"]));
+  machine.isPartitioned = true;
+  fleet.advance(5_000);
+  expect(machine.actions).toEqual(expect.arrayContaining(["suspend g", "dead-man suspend g"]));
 });
 
 test("the dead-man does not treat a guest as off if it was listed after the observation began", () => {

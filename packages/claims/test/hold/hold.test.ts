@@ -8,19 +8,19 @@ const hosts = ["h1", "h2", "h3"];
 
 function held(forMs = 3_600_000) {
   const fleet = new SmallFleet({ hosts, guests: [promised("g")] });
-  const tell = (host: string, command: OperatorCommand) => fleet.give(host, { kind: "operator", command });
-  fleet.pass(10_000);
-  tell("h1", { kind: "hold", subject: "fleet", forMs, stamp: 1 });
-  fleet.passUntil(() => hosts.every((host) => fleet.view(host)?.holds?.isSettled === true), 1_500);
+  const runCommand = (host: string, command: OperatorCommand) => fleet.deliver(host, { kind: "operator", command });
+  fleet.advance(10_000);
+  runCommand("h1", { kind: "hold", subject: "fleet", forMs, stamp: 1 });
+  fleet.advanceUntil(() => hosts.every((host) => fleet.view(host)?.holds?.isSettled === true), 1_500);
   const owner = fleet.running("g")[0] ?? "";
-  return { fleet, tell, owner, other: hosts.find((host) => host !== owner) ?? "" };
+  return { fleet, tell: runCommand, owner, other: hosts.find((host) => host !== owner) ?? "" };
 }
 
 test("a hold that all hosts know of causes no further messages", () => {
   const { fleet, owner } = held();
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   fleet.messages = [];
-  fleet.pass(130_000);
+  fleet.advance(130_000);
   expect(fleet.messages.filter(({ message }) => message.kind.startsWith("hold"))).toEqual([]);
   expect(fleet.view(owner)?.leaseRemainingMs).toBeGreaterThan(3_400_000);
 });
@@ -28,49 +28,49 @@ test("a hold that all hosts know of causes no further messages", () => {
 test("a host that was off when a hold expired does not bring it back", () => {
   const { fleet, other } = held(120_000);
   fleet.powerOff(other);
-  fleet.pass(130_000);
+  fleet.advance(130_000);
   fleet.powerOn(other);
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   expect(hosts.flatMap((host) => fleet.view(host)?.holds?.orders ?? [])).toEqual([]);
 });
 
 test("a held host gets a lease after a crash once its old incarnation is confirmed dead, even from that host", () => {
-  const { fleet, tell, owner } = held();
+  const { fleet, tell: runCommand, owner } = held();
   fleet.powerOff(owner);
   fleet.powerOn(owner);
-  fleet.pass(30_000);
+  fleet.advance(30_000);
   expect(fleet.running("g")).toEqual([]);
-  tell(owner, { kind: "confirm-dead", host: owner, operator: "ops" });
-  fleet.passUntil(() => fleet.running("g").length === 1 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 60_000, 10_000);
+  runCommand(owner, { kind: "confirm-dead", host: owner, operator: "ops" });
+  fleet.advanceUntil(() => fleet.running("g").length === 1 && (fleet.view(owner)?.leaseRemainingMs ?? 0) > 60_000, 10_000);
 });
 
 test("a drain waits for the end of the hold", () => {
-  const { fleet, tell, owner } = held(60_000);
-  tell(owner, { kind: "drain" });
-  fleet.pass(55_000);
+  const { fleet, tell: runCommand, owner } = held(60_000);
+  runCommand(owner, { kind: "drain" });
+  fleet.advance(55_000);
   expect(fleet.running("g")).toEqual([owner]);
-  fleet.passUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 10_000);
 });
 
 test("the quorum is not reset while a survivor may have a long lease", () => {
-  const { fleet, tell } = held();
+  const { fleet, tell: runCommand } = held();
   const reset = (deadHosts: string[]) => {
-    tell("h1", {
+    runCommand("h1", {
       kind: "reset-quorum",
       voters: [{ voter: "disk-h1", host: "h1" }],
       deadHosts,
       operator: "ops",
       reason: "fire",
     });
-    fleet.pass(1_000);
+    fleet.advance(1_000);
     return fleet.view("h1")?.config.number;
   };
-  fleet.machine("h2").cut = true;
+  fleet.machine("h2").isPartitioned = true;
   fleet.powerOff("h3");
-  tell("h1", { kind: "hold", subject: "fleet", forMs: 0, stamp: 2 });
-  fleet.pass(1_000);
+  runCommand("h1", { kind: "hold", subject: "fleet", forMs: 0, stamp: 2 });
+  fleet.advance(1_000);
   expect(reset(["h3"])).toBe(1);
   fleet.powerOff("h2");
   expect(reset(["h2", "h3"])).toBe(2);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });

@@ -6,19 +6,19 @@ import { promised } from "../support/small-machine.ts";
 
 function settled(init: Partial<SmallFleetInit> = {}) {
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests: [promised("g")], ...init });
-  fleet.pass(12_000);
+  fleet.advance(12_000);
   const [owner = ""] = fleet.running("g");
-  const tell = (host: string, command: OperatorCommand) => fleet.give(host, { kind: "operator", command });
-  const prepare = (host: string) => tell(host, { kind: "restarting", forMs: 60_000, stamp: fleet.nowMs });
-  const runsOn = () => expect(fleet.running("g")).toEqual([owner]);
+  const runCommand = (host: string, command: OperatorCommand) => fleet.deliver(host, { kind: "operator", command });
+  const prepare = (host: string) => runCommand(host, { kind: "restarting", forMs: 60_000, stamp: fleet.nowMs });
+  const expectStillRunning = () => expect(fleet.running("g")).toEqual([owner]);
   return {
-    ...{ fleet, owner, tell, prepare, runsOn },
+    ...{ fleet, owner, tell: runCommand, prepare, runsOn: expectStillRunning },
     others: [...fleet.machines.keys()].filter((host) => host !== owner),
     leaseMs: (host = owner) => fleet.view(host)?.leaseRemainingMs ?? 0,
     /** Sends SIGTERM to all these agents at the same time; each exits as soon as it may. */
     stop(...hosts: string[]) {
       for (const host of hosts) prepare(host);
-      fleet.passUntil(() => {
+      fleet.advanceUntil(() => {
         for (const host of hosts) if (fleet.view(host)?.preparesRestart !== true) fleet.stopAgent(host);
         return hosts.every((host) => fleet.view(host) === undefined);
       }, 6_000);
@@ -27,45 +27,45 @@ function settled(init: Partial<SmallFleetInit> = {}) {
 }
 
 test("a restart of 30 s pauses nothing, leaves other hosts their ordinary lease, and shows as no hold", () => {
-  const { fleet, owner, others, stop, runsOn, leaseMs } = settled();
+  const { fleet, owner, others, stop, runsOn: expectStillRunning, leaseMs } = settled();
   stop(owner);
-  fleet.pass(30_000, runsOn);
+  fleet.advance(30_000, expectStillRunning);
   for (const host of others) expect(leaseMs(host)).toBeLessThanOrEqual(4_000);
   expect(others.flatMap((host) => fleet.view(host)?.holds?.orders)).toEqual([]);
   fleet.startAgent(owner);
-  fleet.pass(1_000, runsOn);
+  fleet.advance(1_000, expectStillRunning);
   expect(leaseMs()).toBeLessThanOrEqual(4_000);
 });
 
 test("a guest in gossip mode gets no second copy during an agent restart, but does if the agent never returns", () => {
-  const { fleet, owner, stop, runsOn } = settled({ guests: [promised("g", { mode: "gossip" })] });
+  const { fleet, owner, stop, runsOn: expectStillRunning } = settled({ guests: [promised("g", { mode: "gossip" })] });
   stop(owner);
-  fleet.pass(30_000, runsOn);
+  fleet.advance(30_000, expectStillRunning);
   fleet.startAgent(owner);
-  fleet.pass(10_000, runsOn);
+  fleet.advance(10_000, expectStillRunning);
   stop(owner);
-  fleet.passUntil(() => fleet.running("g").some((host) => host !== owner), 70_000);
+  fleet.advanceUntil(() => fleet.running("g").some((host) => host !== owner), 70_000);
 });
 
 test.each([3_600_000, 10_000])("an agent restart does not change the end of an operator's hold of %i ms", (forMs) => {
-  const { fleet, owner, tell, stop, runsOn, leaseMs } = settled();
-  tell(owner, { kind: "hold", subject: `host/${owner}`, forMs, stamp: 1 });
+  const { fleet, owner, tell: runCommand, stop, runsOn: expectStillRunning, leaseMs } = settled();
+  runCommand(owner, { kind: "hold", subject: `host/${owner}`, forMs, stamp: 1 });
   const untilMs = fleet.nowMs + forMs;
-  fleet.pass(2_000);
+  fleet.advance(2_000);
   stop(owner);
-  fleet.pass(30_000, runsOn);
+  fleet.advance(30_000, expectStillRunning);
   fleet.startAgent(owner);
-  fleet.pass(3_000, runsOn);
+  fleet.advance(3_000, expectStillRunning);
   const leftMs = untilMs - fleet.nowMs;
   expect(fleet.view(owner)?.holds?.orders.map(({ subject }) => subject)).toEqual(leftMs > 0 ? [`host/${owner}`] : []);
   expect(Math.abs(leaseMs() - Math.max(leftMs, 3_500))).toBeLessThan(1_000);
 });
 
 test("restarts of very many hosts do not displace an operator's hold", () => {
-  const { fleet, owner, tell } = settled();
-  tell(owner, { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 });
-  for (let n = 0; n < 70; n++) tell(owner, { kind: "hold", subject: restartSubject(`x${n}`), forMs: 60_000, stamp: 2 });
-  fleet.pass(3_000);
+  const { fleet, owner, tell: runCommand } = settled();
+  runCommand(owner, { kind: "hold", subject: "guest/g", forMs: 600_000, stamp: 1 });
+  for (let n = 0; n < 70; n++) runCommand(owner, { kind: "hold", subject: restartSubject(`x${n}`), forMs: 60_000, stamp: 2 });
+  fleet.advance(3_000);
   expect(fleet.view(owner)?.holds?.orders).toMatchObject([{ subject: "guest/g" }]);
 });
 
@@ -73,39 +73,39 @@ test.each([
   ["the only voter", { hosts: ["h1"], witnesses: ["w"], voters: ["w"] }, []],
   ["a witness while a voter is off", { hosts: ["h1"], witnesses: ["w", "x"], voters: ["h1", "w", "x"] }, ["x"]],
 ])("the restart of %s pauses no guest of another host", (_, init, off) => {
-  const { fleet, stop, runsOn, leaseMs } = settled(init);
+  const { fleet, stop, runsOn: expectStillRunning, leaseMs } = settled(init);
   for (const host of off) fleet.powerOff(host);
   stop("w");
-  fleet.pass(30_000, runsOn);
+  fleet.advance(30_000, expectStillRunning);
   fleet.startAgent("w");
-  fleet.pass(4_000, runsOn);
+  fleet.advance(4_000, expectStillRunning);
   expect(leaseMs()).toBeLessThanOrEqual(4_000);
 });
 
 test("a non-voting host keeps its guest running when all voters restart at the same time", () => {
   const voters = ["w1", "w2", "w3"];
-  const { fleet, stop, runsOn, leaseMs } = settled({ hosts: ["h1"], witnesses: voters, voters });
+  const { fleet, stop, runsOn: expectStillRunning, leaseMs } = settled({ hosts: ["h1"], witnesses: voters, voters });
   stop(...voters);
   for (const host of voters) {
-    fleet.pass(10_000, runsOn);
+    fleet.advance(10_000, expectStillRunning);
     fleet.startAgent(host);
   }
-  fleet.pass(4_000, runsOn);
+  fleet.advance(4_000, expectStillRunning);
   expect(leaseMs()).toBeLessThanOrEqual(4_000);
 });
 
 test("an agent restart without a quorum gets no long lease, so the guest pauses and fails over as usual", () => {
   const { fleet, owner, others, prepare } = settled();
-  fleet.machine(owner).cut = true;
+  fleet.machine(owner).isPartitioned = true;
   prepare(owner);
-  fleet.passUntil(() => fleet.state(owner, "g") === "paused", 4_500);
-  fleet.passUntil(() => others.includes(fleet.running("g")[0] ?? ""), 4_000);
+  fleet.advanceUntil(() => fleet.state(owner, "g") === "paused", 4_500);
+  fleet.advanceUntil(() => others.includes(fleet.running("g")[0] ?? ""), 4_000);
 });
 
 test("an agent that has lost its lease exits without waiting", () => {
   const { fleet, owner, prepare } = settled();
-  fleet.machine(owner).cut = true;
-  fleet.pass(5_000);
+  fleet.machine(owner).isPartitioned = true;
+  fleet.advance(5_000);
   prepare(owner);
   expect(fleet.view(owner)?.preparesRestart).toBeUndefined();
 });
@@ -116,17 +116,17 @@ test("a host without guests takes no long lease, so it can reboot at once", () =
   stop(empty);
   fleet.powerOff(empty);
   fleet.powerOn(empty);
-  fleet.passUntil(() => leaseMs(empty) > 0, 8_000);
+  fleet.advanceUntil(() => leaseMs(empty) > 0, 8_000);
 });
 
 test("a voter change waits for an agent restart, and then completes", () => {
-  const { fleet, owner, others, tell, stop, runsOn } = settled();
+  const { fleet, owner, others, tell: runCommand, stop, runsOn: expectStillRunning } = settled();
   const [other = ""] = others;
   stop(owner);
-  tell(other, { kind: "change-voters", voters: [{ voter: `disk-${other}`, host: other }] });
-  fleet.pass(20_000, runsOn);
+  runCommand(other, { kind: "change-voters", voters: [{ voter: `disk-${other}`, host: other }] });
+  fleet.advance(20_000, expectStillRunning);
   expect(fleet.view(other)?.config.number).toBe(1);
   fleet.startAgent(owner);
-  fleet.pass(5_000, runsOn);
+  fleet.advance(5_000, expectStillRunning);
   expect(fleet.view(owner)?.config.number).toBe(2);
 });

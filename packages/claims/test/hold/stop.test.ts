@@ -13,12 +13,12 @@ function steady(rules: Partial<Rules> = {}) {
   applyRecord(fleet.machine("h6").store, { kind: "voter-disk", value: { voter: "disk-h6" } });
   fleet.startAgent("h6");
   fleet.setPolicy([promised("g")], "h4");
-  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
   fleet.setPolicy([promised("g")], "h5");
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   const order = (host: HostId, forMs?: number) => {
     const command = { kind: "stop", guest: "g", by: "ann", stamp: fleet.nowMs } as const;
-    fleet.give(host, { kind: "operator", command: { ...command, ...(forMs !== undefined && { forMs }) } });
+    fleet.deliver(host, { kind: "operator", command: { ...command, ...(forMs !== undefined && { forMs }) } });
   };
   return { fleet, order };
 }
@@ -29,15 +29,15 @@ function startsOnUninformedHost(rules: Partial<Rules>, changesVoters: boolean): 
   fleet.drop = (from, to, { kind }) =>
     kind.startsWith("hold") && [from, to].some((host) => ["h5", "h6"].includes(host));
   order("h1");
-  fleet.passUntil(() => fleet.view("h1")?.stops?.[0]?.isConfirmed === true, 1_000);
+  fleet.advanceUntil(() => fleet.view("h1")?.stops?.[0]?.isConfirmed === true, 1_000);
   fleet.powerOff("h4");
   if (changesVoters) {
-    fleet.give("h6", { kind: "operator", command: { kind: "change-voters", voters: configuration(["h6"]).voters } });
-    fleet.passUntil(() => fleet.view("h5")?.config.number === 2, 30_000);
+    fleet.deliver("h6", { kind: "operator", command: { kind: "change-voters", voters: configuration(["h6"]).voters } });
+    fleet.advanceUntil(() => fleet.view("h5")?.config.number === 2, 30_000);
   }
-  fleet.pass(25_000);
+  fleet.advance(25_000);
   expect(fleet.view("h5")?.stops).toBeUndefined();
-  return fleet.machine("h5").acts.includes("start-paused g");
+  return fleet.machine("h5").actions.includes("start-paused g");
 }
 
 test("the voters refuse the claim of a host that has missed the stop", () => {
@@ -55,10 +55,10 @@ function confirmations(rules: Partial<Rules>) {
   const { fleet, order } = steady(rules);
   fleet.drop = (_from, to, { kind }) => kind.startsWith("hold") && to !== "h1";
   order("h1");
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   const alone = fleet.view("h1")?.stops?.[0]?.isConfirmed;
   fleet.drop = () => false;
-  fleet.pass(3_000);
+  fleet.advance(3_000);
   return [alone, fleet.view("h1")?.stops?.[0]?.isConfirmed];
 }
 
@@ -70,24 +70,24 @@ test("a stop is confirmed only once a majority has it", () => {
 test("a stop shuts the guest down cleanly, and survives a new policy and the restart of every agent", () => {
   const { fleet, order } = steady();
   order("h6");
-  fleet.passUntil(() => fleet.state("h4", "g") === "off", 3_000);
-  expect(fleet.machine("h4").acts.at(-1)).toBe("shutdown g");
+  fleet.advanceUntil(() => fleet.state("h4", "g") === "off", 3_000);
+  expect(fleet.machine("h4").actions.at(-1)).toBe("shutdown g");
   for (const host of fleet.machines.keys()) fleet.stopAgent(host);
   for (const host of fleet.machines.keys()) fleet.startAgent(host);
   fleet.setPolicy([promised("g", { definition: "new" })]);
-  fleet.pass(20_000, () => expect(fleet.running("g")).toEqual([]));
+  fleet.advance(20_000, () => expect(fleet.running("g")).toEqual([]));
   expect(fleet.view("h5")?.guests).toMatchObject([{ stoppedBy: "ann", reason: "it is stopped by ann" }]);
 });
 
 test("a host that was off when the stop was lifted does not bring it back", () => {
   const { fleet, order } = steady();
   order("h6");
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   fleet.powerOff("h6");
   order("h2", 0);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
   fleet.powerOn("h6");
-  fleet.pass(20_000, () => expect(fleet.running("g")).toHaveLength(1));
+  fleet.advance(20_000, () => expect(fleet.running("g")).toHaveLength(1));
   expect(fleet.view("h6")?.stops).toMatchObject([{ remainingMs: 0 }]);
 });
 
@@ -98,18 +98,18 @@ function staysOffAfter(
   rules: Partial<Rules> = {},
 ) {
   const fleet = new SmallFleet({ hosts: ["h1"], rules, guests: [promised("g", isTagged ? { staysOff: true } : {})] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
-  fleet.pass(10_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advance(10_000);
   for (let at = 0; at < otherStops; at += 1)
-    fleet.give("h1", { kind: "operator", command: { kind: "stop", guest: `${at}`.padEnd(120), by: "ann", stamp: 1 } });
+    fleet.deliver("h1", { kind: "operator", command: { kind: "stop", guest: `${at}`.padEnd(120), by: "ann", stamp: 1 } });
   if (wasAsked) {
     fleet.machine("h1").hanging.add("shutdown");
     for (const forMs of [60_000, 0])
-      fleet.give("h1", { kind: "operator", command: { kind: "stop", guest: "g", by: "ann", forMs, stamp: 1 } });
+      fleet.deliver("h1", { kind: "operator", command: { kind: "stop", guest: "g", by: "ann", forMs, stamp: 1 } });
   }
   fleet.machine("h1").domains.delete("g");
-  fleet.give("h1", { kind: "observed", guests: [{ guest: "g", uuid: "uuid-g", state: "off", cause }] });
-  fleet.pass(70_000);
+  fleet.deliver("h1", { kind: "observed", guests: [{ guest: "g", uuid: "uuid-g", state: "off", cause }] });
+  fleet.advance(70_000);
   expect(fleet.view("h1")?.stops?.filter(({ guest }) => guest !== "g") ?? []).toHaveLength(otherStops);
   return { runs: fleet.running("g").length === 1, by: fleet.view("h1")?.guests[0]?.stoppedBy };
 }

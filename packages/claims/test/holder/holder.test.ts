@@ -25,7 +25,7 @@ class OneHolder {
     );
   }
 
-  pass(bootMs: number, monoMs = bootMs): this {
+  advance(bootMs: number, monoMs = bootMs): this {
     this.now = { bootMs: this.now.bootMs + bootMs, monoMs: this.now.monoMs + monoMs };
     return this;
   }
@@ -38,9 +38,9 @@ class OneHolder {
     return sent?.kind === "renew" ? sent.attempt : 0;
   }
 
-  answer(voter: string, attempt: number, verdict: RenewReply["verdict"] = { kind: "ack" }): void {
-    const head = { kind: "renew-reply", fleet: "f", cfg: 1, life: 3, inc: 1, late: [] } as const;
-    this.holder.onRenewReply({ ...head, voter, attempt, verdict }, this.now);
+  reply(voter: string, attempt: number, verdict: RenewReply["verdict"] = { kind: "ack" }): void {
+    const header = { kind: "renew-reply", fleet: "f", cfg: 1, life: 3, inc: 1, late: [] } as const;
+    this.holder.onRenewReply({ ...header, voter, attempt, verdict }, this.now);
   }
 
   get leased(): boolean {
@@ -51,29 +51,29 @@ class OneHolder {
 test("the lease counts from before the request was sent, however late the replies arrive", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  h.pass(3_000);
-  h.answer("disk-v1", attempt);
-  h.answer("disk-v2", attempt);
+  h.advance(3_000);
+  h.reply("disk-v1", attempt);
+  h.reply("disk-v2", attempt);
   expect(h.holder.validUntil).toEqual({ bootMs: 14_000, monoMs: 14_000 });
 });
 
 test("a lease from the former voters stays valid, but does not count as granted by the current ones", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  h.answer("disk-v1", attempt);
-  h.answer("disk-v2", attempt);
-  expect(h.holder.isGrantedByPresent(h.now)).toBe(true);
+  h.reply("disk-v1", attempt);
+  h.reply("disk-v2", attempt);
+  expect(h.holder.isGrantedByCurrent(h.now)).toBe(true);
   h.membership.adopt({ ...configuration(["v4"]), number: 2 });
   expect(h.leased).toBe(true);
-  expect(h.holder.isGrantedByPresent(h.now)).toBe(false);
+  expect(h.holder.isGrantedByCurrent(h.now)).toBe(false);
 });
 
 test("a lease is steady once it has been held for T_fence, and not right after it was regained", () => {
   const h = new OneHolder();
   const renewedAfter = (ms: number) => {
-    const attempt = h.pass(ms).send();
-    h.answer("disk-v1", attempt);
-    h.answer("disk-v2", attempt);
+    const attempt = h.advance(ms).send();
+    h.reply("disk-v1", attempt);
+    h.reply("disk-v2", attempt);
     return h.holder.isSteady(h.now);
   };
   const seen = [0, 2_000, 2_000, 4_000, 3_999, 1].map(renewedAfter);
@@ -83,37 +83,37 @@ test("a lease is steady once it has been held for T_fence, and not right after i
 test("duplicate replies of one voter count once", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  h.answer("disk-v1", attempt);
-  h.answer("disk-v1", attempt);
+  h.reply("disk-v1", attempt);
+  h.reply("disk-v1", attempt);
   expect(h.leased).toBe(false);
-  h.answer("disk-v3", attempt);
+  h.reply("disk-v3", attempt);
   expect(h.leased).toBe(true);
 });
 
 test("acks for different attempts do not add up to a majority", () => {
   const h = new OneHolder();
-  h.answer("disk-v1", h.send());
-  h.pass(500);
-  h.answer("disk-v2", h.send());
+  h.reply("disk-v1", h.send());
+  h.advance(500);
+  h.reply("disk-v2", h.send());
   expect(h.leased).toBe(false);
 });
 
 test("ignores a reply that arrives after the lease that it grants has expired", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  h.answer("disk-v1", attempt);
-  h.pass(4_000);
-  h.answer("disk-v2", attempt);
+  h.reply("disk-v1", attempt);
+  h.advance(4_000);
+  h.reply("disk-v2", attempt);
   expect(h.leased).toBe(false);
 });
 
 test("an older attempt that is answered late never shortens the lease", () => {
   const h = new OneHolder();
   const first = h.send();
-  h.pass(1_000);
+  h.advance(1_000);
   const second = h.send();
-  for (const voter of ["disk-v1", "disk-v2"]) h.answer(voter, second);
-  for (const voter of ["disk-v1", "disk-v2"]) h.answer(voter, first);
+  for (const voter of ["disk-v1", "disk-v2"]) h.reply(voter, second);
+  for (const voter of ["disk-v1", "disk-v2"]) h.reply(voter, first);
   expect(h.holder.validUntil).toEqual({ bootMs: 15_000, monoMs: 15_000 });
 });
 
@@ -123,26 +123,26 @@ test.each([
 ])("the lease is over when the %s clock alone has reached its end", (_clock, bootMs, monoMs) => {
   const h = new OneHolder();
   const attempt = h.send();
-  for (const voter of ["disk-v1", "disk-v2"]) h.answer(voter, attempt);
+  for (const voter of ["disk-v1", "disk-v2"]) h.reply(voter, attempt);
   expect(h.leased).toBe(true);
-  h.pass(bootMs, monoMs);
+  h.advance(bootMs, monoMs);
   expect(h.leased).toBe(false);
 });
 
 test("a fence by one voter does not end the incarnation, but a fence by a majority does", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  h.answer("disk-v1", attempt, { kind: "fenced", fenced: 1 });
-  h.answer("disk-v1", attempt, { kind: "fenced", fenced: 1 });
+  h.reply("disk-v1", attempt, { kind: "fenced", fenced: 1 });
+  h.reply("disk-v1", attempt, { kind: "fenced", fenced: 1 });
   expect(h.holder.isFenced).toBe(false);
-  h.answer("disk-v2", attempt, { kind: "fenced", fenced: 1 });
+  h.reply("disk-v2", attempt, { kind: "fenced", fenced: 1 });
   expect(h.holder.isFenced).toBe(true);
 });
 
 test("a new incarnation is above every fenced one, is persisted, and has no lease", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  for (const voter of ["disk-v1", "disk-v2"]) h.answer(voter, attempt, { kind: "fenced", fenced: 6 });
+  for (const voter of ["disk-v1", "disk-v2"]) h.reply(voter, attempt, { kind: "fenced", fenced: 6 });
   expect(h.holder.reincarnate({ nonce: "m", bootId: "b" })).toMatchObject({ inc: 7, nonce: "m", life: 3 });
   expect(h.outbox.take(undefined).persist).toContainEqual({
     kind: "identity",
@@ -185,23 +185,23 @@ test("a wake-up with look-ahead sends a renewal that is nearly due, but none rig
     h.holder.tick(h.now, aheadMs);
     return h.outbox.take(undefined).send.length;
   };
-  h.pass(50);
+  h.advance(50);
   expect(renewals(900)).toBe(0);
-  h.pass(50);
+  h.advance(50);
   expect(renewals(0)).toBe(0);
   expect(renewals(900)).toBe(3);
-  h.pass(900);
+  h.advance(900);
   expect(renewals(0)).toBe(0);
-  h.pass(100);
+  h.advance(100);
   expect(renewals(0)).toBe(3);
 });
 
 test("a host is strained from when a renewal is a whole period overdue until its lease ends", () => {
   const h = new OneHolder();
   const attempt = h.send();
-  h.answer("disk-v1", attempt);
-  h.answer("disk-v2", attempt);
-  expect([1_900, 200, 2_000].map((ms) => h.holder.isStrained(h.pass(ms).now))).toEqual([false, true, false]);
+  h.reply("disk-v1", attempt);
+  h.reply("disk-v2", attempt);
+  expect([1_900, 200, 2_000].map((ms) => h.holder.isStrained(h.advance(ms).now))).toEqual([false, true, false]);
 });
 
 test("repeats a lost renewal as soon as a voter reconnects, but not a granted one", () => {
@@ -212,12 +212,12 @@ test("repeats a lost renewal as soon as a voter reconnects, but not a granted on
     return h.outbox.take(undefined).send.length > 0;
   };
   const granted = h.send();
-  h.answer("disk-v1", granted);
-  h.answer("disk-v2", granted);
-  h.pass(300);
+  h.reply("disk-v1", granted);
+  h.reply("disk-v2", granted);
+  h.advance(300);
   expect(renewsAfterConnecting("v3")).toBe(false);
-  h.pass(700).send();
-  h.pass(300);
+  h.advance(700).send();
+  h.advance(300);
   expect(renewsAfterConnecting("not-a-voter")).toBe(false);
   expect(renewsAfterConnecting("v3")).toBe(true);
 });

@@ -14,13 +14,13 @@ const at = (ms: number) => ({ bootMs: ms, monoMs: ms });
 const name = { cfg: 1, inc: 3, nonce: "n" };
 const request = (attempt: number, change = {}): Extension => ({ kind: "extend", ...name, life: 7, attempt, ...change });
 
-function keeperWith(order: ExtenderCommand, rules = productionRules) {
+function extenderWith(command: ExtenderCommand, rules = productionRules) {
   const host = {
     nowMs: 0,
     /** How long the thread is descheduled before a report is visible. */
     reportTakesMs: 0,
     wakeMs: 0,
-    orders: [order],
+    orders: [command],
     reports: [] as ExtenderReport[],
     published: [] as ExtendedLease[],
     sent: [] as Extension[],
@@ -31,7 +31,7 @@ function keeperWith(order: ExtenderCommand, rules = productionRules) {
       wakeAt: (bootMs) => {
         host.wakeMs = bootMs;
       },
-      takeOrders: () => host.orders.splice(0),
+      takeCommands: () => host.orders.splice(0),
       report: (report) => {
         host.nowMs += host.reportTakesMs;
         host.reports.push(report);
@@ -48,7 +48,7 @@ describe("the lease extender at a voter", () => {
   const grant: ExtenderCommand = { kind: "grant", grant: { ...name, host: "h1", expires: at(5_000), grantMs: 5_000 } };
 
   test("extends a valid lease repeatedly from the current time, and reports each extension to the voter", () => {
-    const voter = keeperWith(grant);
+    const voter = extenderWith(grant);
     for (const attempt of [1, 2]) {
       voter.nowMs += 4_000;
       expect(voter.keeper.receive("h1", request(attempt))).toEqual({ ...request(attempt), kind: "extended" });
@@ -57,11 +57,11 @@ describe("the lease extender at a voter", () => {
   });
 
   test.each([{ cfg: 2 }, { inc: 4 }, { nonce: "clone" }])("does not grant a request with %o", (change) => {
-    expect(keeperWith(grant).keeper.receive("h1", request(1, change))).toBeUndefined();
+    expect(extenderWith(grant).keeper.receive("h1", request(1, change))).toBeUndefined();
   });
 
   test("does not extend an expired lease, a revoked lease, or another host's lease", () => {
-    const [late, revoked] = [keeperWith(grant), keeperWith(grant)];
+    const [late, revoked] = [extenderWith(grant), extenderWith(grant)];
     expect(late.keeper.receive("h2", request(1))).toBeUndefined();
     late.nowMs = 5_000;
     expect(late.keeper.receive("h1", request(1))).toBeUndefined();
@@ -72,14 +72,14 @@ describe("the lease extender at a voter", () => {
 
   test("sends no reply if the lease expired before the voter could see the report, unless the rule is weakened", () => {
     const replies = [productionRules, { ...productionRules, extendsGrant: () => true }].map((rules) => {
-      const voter = Object.assign(keeperWith(grant, rules), { nowMs: 4_990, reportTakesMs: 20 });
+      const voter = Object.assign(extenderWith(grant, rules), { nowMs: 4_990, reportTakesMs: 20 });
       return voter.keeper.receive("h1", request(1))?.kind;
     });
     expect(replies).toEqual([undefined, "extended"]);
   });
 
   test("answers a duplicate request without extending the lease, and ignores an older request", () => {
-    const voter = keeperWith(grant);
+    const voter = extenderWith(grant);
     voter.keeper.receive("h1", request(5));
     voter.nowMs = 1_000;
     expect(voter.keeper.receive("h1", request(5))).toBeDefined();
@@ -95,7 +95,7 @@ describe("the lease extender at a holder", () => {
   const lease = { ...name, life: 7, bootId: "b", voters, profile: profiles.lan, validUntil: at(4_000) };
 
   function lateHolder(giveUpMs = 60_000) {
-    const holder = keeperWith({ kind: "own", lease, giveUpMs });
+    const holder = extenderWith({ kind: "own", lease, giveUpMs });
     holder.keeper.wake();
     expect([holder.sent, holder.wakeMs]).toEqual([[], 1_250]);
     holder.nowMs = 1_250;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { GossipBatcher, gossipHoldMaxMs, gossipHoldMs, type HoldTimer } from "../../src/loop/gossip-batcher.ts";
+import { GossipBatcher, gossipDelayMaxMs, gossipDelayMs, type BatchTimer } from "../../src/loop/gossip-batcher.ts";
 import { entriesPerMessage, type GossipEntry, type GossipPush } from "../../src/messages.ts";
 
 const entry = (key: string, seq: number): GossipEntry => ({ origin: "h1", life: 1, seq, key, body: null });
@@ -8,7 +8,7 @@ const push = (entries: readonly GossipEntry[], cfg = 1): GossipPush => {
 };
 
 /** A timer on Vitest's fake timers, optionally with a separate clock. */
-const timer = (nowMs: () => number = () => performance.now()): HoldTimer => ({
+const timer = (nowMs: () => number = () => performance.now()): BatchTimer => ({
   nowMs,
   after: (ms, work) => {
     const waiting = setTimeout(work, ms);
@@ -17,12 +17,12 @@ const timer = (nowMs: () => number = () => performance.now()): HoldTimer => ({
 });
 
 /** Returns a batcher and a log of its publications: the configuration, and each entry as `key seq`. */
-function holdWithLog() {
+function batcherWithLog() {
   const published: { readonly cfg: number; readonly entries: readonly string[] }[] = [];
-  const hold = new GossipBatcher(({ cfg, entries }) => {
+  const batcher = new GossipBatcher(({ cfg, entries }) => {
     published.push({ cfg, entries: entries.map(({ key, seq }) => `${key} ${seq}`) });
   }, timer());
-  return { hold, published };
+  return { hold: batcher, published };
 }
 
 describe("gossip batching", () => {
@@ -30,42 +30,42 @@ describe("gossip batching", () => {
   afterEach(() => void vi.useRealTimers());
 
   it("publishes queued pushes once, with the newest entry for each key", () => {
-    const { hold, published } = holdWithLog();
-    hold.take(push([entry("guest/web1", 1)]));
-    hold.take(push([entry("guest/web2", 2)]));
-    hold.take(push([entry("guest/web1", 3)]));
+    const { hold: batcher, published } = batcherWithLog();
+    batcher.add(push([entry("guest/web1", 1)]));
+    batcher.add(push([entry("guest/web2", 2)]));
+    batcher.add(push([entry("guest/web1", 3)]));
     expect(published).toEqual([]);
-    vi.advanceTimersByTime(gossipHoldMs);
+    vi.advanceTimersByTime(gossipDelayMs);
     expect(published).toEqual([{ cfg: 1, entries: ["guest/web2 2", "guest/web1 3"] }]);
-    vi.advanceTimersByTime(10 * gossipHoldMs);
+    vi.advanceTimersByTime(10 * gossipDelayMs);
     expect(published).toHaveLength(1);
   });
 
   it("does not extend the delay when more pushes arrive", () => {
-    const { hold, published } = holdWithLog();
+    const { hold: batcher, published } = batcherWithLog();
     for (let seq = 1; seq <= 4; seq += 1) {
-      hold.take(push([entry("host", seq)]));
-      vi.advanceTimersByTime(gossipHoldMs / 2);
+      batcher.add(push([entry("host", seq)]));
+      vi.advanceTimersByTime(gossipDelayMs / 2);
     }
     expect(published.map(({ entries }) => entries)).toEqual([["host 2"], ["host 4"]]);
   });
 
   it("keeps the host advert after the guest adverts", () => {
-    const { hold, published } = holdWithLog();
-    hold.take(push([entry("guest/web1", 1), entry("host", 2)]));
-    hold.take(push([entry("guest/web2", 3), entry("host", 4)]));
-    hold.flush();
+    const { hold: batcher, published } = batcherWithLog();
+    batcher.add(push([entry("guest/web1", 1), entry("host", 2)]));
+    batcher.add(push([entry("guest/web2", 3), entry("host", 4)]));
+    batcher.flush();
     expect(published[0]?.entries).toEqual(["guest/web1 1", "guest/web2 3", "host 4"]);
   });
 
   it("splits a batch into as many messages as needed, under the newest configuration", () => {
-    const { hold, published } = holdWithLog();
+    const { hold: batcher, published } = batcherWithLog();
     const many = Array.from({ length: entriesPerMessage }, (_, index) => entry(`guest/g${index}`, index));
-    hold.take(push(many));
-    hold.take(push([entry("host", 100)]));
-    hold.take(push([entry("guest/g0", 101)], 2));
+    batcher.add(push(many));
+    batcher.add(push([entry("host", 100)]));
+    batcher.add(push([entry("guest/g0", 101)], 2));
     expect(published).toEqual([]);
-    hold.flush();
+    batcher.flush();
     expect(published.map(({ cfg, entries }) => [cfg, entries.length])).toEqual([
       [2, entriesPerMessage],
       [2, 1],
@@ -76,14 +76,14 @@ describe("gossip batching", () => {
   it("lengthens the delay while timers fire late, and restores it once they are on time", () => {
     let nowMs = 0;
     const publish = vi.fn();
-    const hold = new GossipBatcher(
+    const batcher = new GossipBatcher(
       publish,
       timer(() => nowMs),
     );
     /** Queues a push whose timer fires `byMs` late. @returns the delay, excluding the lateness */
-    const heldMs = (byMs: number) => {
+    const delayMs = (byMs: number) => {
       publish.mockClear();
-      hold.take(push([entry("host", 1)]));
+      batcher.add(push([entry("host", 1)]));
       for (let ms = 1; ; ms += 1) {
         nowMs += 1;
         if (vi.getTimerCount() === 0) throw new Error("nothing waits");
@@ -94,49 +94,49 @@ describe("gossip batching", () => {
         if (publish.mock.calls.length > 0) return ms;
       }
     };
-    expect(heldMs(0)).toBe(gossipHoldMs);
-    expect(heldMs(20)).toBe(gossipHoldMs);
-    expect(heldMs(60)).toBe(gossipHoldMs);
-    expect(heldMs(700)).toBe(600);
-    expect(heldMs(0)).toBe(gossipHoldMaxMs);
-    const calmer = Array.from({ length: 9 }, () => heldMs(0));
-    expect(calmer.slice(0, 3)).toEqual([1_000, 500, 250]);
-    expect(calmer.at(-1)).toBe(gossipHoldMs);
+    expect(delayMs(0)).toBe(gossipDelayMs);
+    expect(delayMs(20)).toBe(gossipDelayMs);
+    expect(delayMs(60)).toBe(gossipDelayMs);
+    expect(delayMs(700)).toBe(600);
+    expect(delayMs(0)).toBe(gossipDelayMaxMs);
+    const recovering = Array.from({ length: 9 }, () => delayMs(0));
+    expect(recovering.slice(0, 3)).toEqual([1_000, 500, 250]);
+    expect(recovering.at(-1)).toBe(gossipDelayMs);
   });
 
   it("flushes with other messages on an idle host, but not on an overloaded one", () => {
     let nowMs = 0;
     const publish = vi.fn();
-    const hold = new GossipBatcher(
+    const batcher = new GossipBatcher(
       publish,
       timer(() => nowMs),
     );
-    hold.take(push([entry("host", 1)]));
-    hold.flushIfCalm();
+    batcher.add(push([entry("host", 1)]));
+    batcher.flushUnlessOverloaded();
     expect(publish).toHaveBeenCalledTimes(1);
-    hold.take(push([entry("host", 2)]));
+    batcher.add(push([entry("host", 2)]));
     nowMs += 1_000;
-    vi.advanceTimersByTime(gossipHoldMs);
+    vi.advanceTimersByTime(gossipDelayMs);
     expect(publish).toHaveBeenCalledTimes(2);
-    hold.take(push([entry("host", 3)]));
-    hold.flushIfCalm();
+    batcher.add(push([entry("host", 3)]));
+    batcher.flushUnlessOverloaded();
     expect(publish).toHaveBeenCalledTimes(2);
-    hold.flush();
+    batcher.flush();
   });
 
   it("triples the maximum delay on an overloaded host in a fleet of thirty", () => {
     let nowMs = 0;
     const publish = vi.fn();
-    const hold = new GossipBatcher(
+    const batcher = new GossipBatcher(
       publish,
       timer(() => nowMs),
       () => 30,
     );
-    hold.take(push([entry("host", 1)]));
+    batcher.add(push([entry("host", 1)]));
     nowMs += 1_000;
-    vi.advanceTimersByTime(gossipHoldMs);
-    hold.take(push([entry("host", 2)]));
-    vi.advanceTimersByTime(3 * gossipHoldMaxMs - 1);
+    vi.advanceTimersByTime(gossipDelayMs);
+    batcher.add(push([entry("host", 2)]));
+    vi.advanceTimersByTime(3 * gossipDelayMaxMs - 1);
     expect(publish).toHaveBeenCalledTimes(1);
     vi.advanceTimersByTime(1);
     expect(publish).toHaveBeenCalledTimes(2);
@@ -151,19 +151,19 @@ describe("gossip batching", () => {
       fire = work;
       return () => {};
     };
-    const hold = new GossipBatcher(vi.fn(), { nowMs: () => nowMs, after }, () => 30);
+    const batcher = new GossipBatcher(vi.fn(), { nowMs: () => nowMs, after }, () => 30);
     for (const quietMs of [0, 0, 0, 0, 0, 31_000]) {
       nowMs += quietMs;
-      hold.take(push([entry("host", 1)]));
+      batcher.add(push([entry("host", 1)]));
       fire();
     }
     expect(waits).toEqual([20, 900, 1_800, 3_600, 6_000, 20]);
   });
 
   it("publishes nothing when nothing is queued", () => {
-    const { hold, published } = holdWithLog();
-    hold.flush();
-    vi.advanceTimersByTime(10 * gossipHoldMs);
+    const { hold: batcher, published } = batcherWithLog();
+    batcher.flush();
+    vi.advanceTimersByTime(10 * gossipDelayMs);
     expect(published).toEqual([]);
   });
 });

@@ -29,10 +29,10 @@ function busyVoter() {
       stored: () => {},
       wakeAt: () => {},
       feed: ({ deadline, guests }) => done.push(`feed ${deadline.bootMs} [${guests}]`),
-      act: () => {},
-      note: () => {},
-      order: (order) =>
-        done.push(`${order.kind} ${"grant" in order ? order.grant.host : "host" in order ? order.host : "all"}`),
+      beginAction: () => {},
+      log: () => {},
+      commandExtender: (command) =>
+        done.push(`${command.kind} ${"grant" in command ? command.grant.host : "host" in command ? command.host : "all"}`),
       failed: (error) => expect.unreachable(String(error)),
       send: ({ message }) => done.push(message.kind),
     },
@@ -41,19 +41,19 @@ function busyVoter() {
     ready = { notes: [], act: [], persist: [], send: [], ...batch };
     loop.handle({ kind: "wake" });
   };
-  const answer = (kind: string, ...records: string[]) =>
+  const emitMessage = (kind: string, ...records: string[]) =>
     emit({ persist: records.map((record) => ({ kind: record, host: "h2" })), send: [{ to: "h2", message: { kind } }] });
   emit({ feed: feedUntil(100, "old") });
-  answer("prepare-reply", "voter-register");
+  emitMessage("prepare-reply", "voter-register");
   done.length = 0;
-  return { now, done, writes, calls, reports, emit, answer };
+  return { now, done, writes, calls, reports, emit, answer: emitMessage };
 }
 
 test("renewals and their replies overtake pending claim writes, exactly once, and no other message does", () => {
-  const { done, writes, answer } = busyVoter();
-  answer("accept-reply");
-  answer("renew-reply");
-  answer("renew", "owned");
+  const { done, writes, answer: emitMessage } = busyVoter();
+  emitMessage("accept-reply");
+  emitMessage("renew-reply");
+  emitMessage("renew", "owned");
   expect(done).toEqual(["renew-reply", "renew"]);
   for (const written of writes) written();
   expect(done).toEqual(["renew-reply", "renew", "prepare-reply", "accept-reply"]);
@@ -69,29 +69,29 @@ test("a new deadline overtakes pending writes with the old guest list, and no ov
 });
 
 test("the fence of one host delays no reply to another, and no renewal of this host", () => {
-  const { done, emit, answer } = busyVoter();
+  const { done, emit, answer: emitMessage } = busyVoter();
   emit({ persist: [{ kind: "voter-host", host: "h3" }] });
-  answer("renew-reply");
-  answer("renew", "voter-host");
+  emitMessage("renew-reply");
+  emitMessage("renew", "voter-host");
   expect(done).toEqual(["revoke h3", "renew-reply", "revoke h2", "renew"]);
 });
 
 test("a host whose disk is stuck stops renewing after a minute", () => {
-  const { now, done, answer } = busyVoter();
+  const { now, done, answer: emitMessage } = busyVoter();
   now.bootMs = stuckMs;
-  answer("renew");
+  emitMessage("renew");
   now.bootMs += 1;
-  answer("renew");
+  emitMessage("renew");
   expect(done).toEqual(["renew"]);
 });
 
 test.each(["voter-host", "voter-active", "config", "identity"])(
   "a renewal reply waits for a pending write of %s in its own or an earlier batch",
   (record) => {
-    const { done, writes, answer } = busyVoter();
+    const { done, writes, answer: emitMessage } = busyVoter();
     const replies = () => done.filter((each) => each === "renew-reply");
-    answer("renew-reply", record);
-    answer("renew-reply");
+    emitMessage("renew-reply", record);
+    emitMessage("renew-reply");
     expect(replies()).toEqual([]);
     for (const written of writes) written();
     expect(replies()).toHaveLength(2);

@@ -14,9 +14,9 @@ function started(order: readonly HostId[], betweenMs: number, count = 100): Smal
   const fleet = new SmallFleet({ hosts: five, off: five, guests });
   for (const host of order) {
     fleet.powerOn(host);
-    fleet.pass(betweenMs);
+    fleet.advance(betweenMs);
   }
-  fleet.passUntil(() => names(count).every((g) => fleet.running(g).length === 1), 20_000);
+  fleet.advanceUntil(() => names(count).every((g) => fleet.running(g).length === 1), 20_000);
   return fleet;
 }
 
@@ -36,23 +36,23 @@ test.each([
 test("after a fleet-wide power cut each guest starts on its former host, even if the hosts boot one after the other", () => {
   const fleet = started(five, 0, 20);
   const before = names(20).map((g) => fleet.running(g)[0]);
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   for (const host of five) fleet.powerOff(host);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   for (const host of ["h3", "h5", "h1", "h4", "h2"]) {
     fleet.powerOn(host);
-    fleet.pass(750);
+    fleet.advance(750);
   }
-  fleet.passUntil(() => names(20).every((g) => fleet.running(g).length === 1), 15_000);
+  fleet.advanceUntil(() => names(20).every((g) => fleet.running(g).length === 1), 15_000);
   expect(names(20).map((g) => fleet.running(g)[0])).toEqual(before);
 });
 
 test("a member that never comes up is waited for at most 5 s, and its share goes to the others", () => {
   const guests = names(20).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: five, off: ["h5"], guests });
-  fleet.pass(8_000);
+  fleet.advance(8_000);
   expect(names(20).filter((g) => fleet.running(g).length === 0).length).toBeGreaterThan(0);
-  fleet.passUntil(() => names(20).every((g) => fleet.running(g).length === 1), 3_500);
+  fleet.advanceUntil(() => names(20).every((g) => fleet.running(g).length === 1), 3_500);
   expect(Math.max(...loads(fleet))).toBeLessThanOrEqual(6);
 });
 
@@ -63,7 +63,7 @@ test("a guest that only one host matches starts without waiting for missing memb
   ];
   const fleet = new SmallFleet({ hosts: five, off: ["h4", "h5"] });
   for (const host of five) fleet.setPolicy(mine(host), host);
-  expect(fleet.passUntil(() => fleet.running("pinned").length === 1, 20_000)).toBeLessThan(4_600);
+  expect(fleet.advanceUntil(() => fleet.running("pinned").length === 1, 20_000)).toBeLessThan(4_600);
 });
 
 test("a guest whose class is a host's own name waits for no other host", () => {
@@ -71,47 +71,47 @@ test("a guest whose class is a host's own name waits for no other host", () => {
   const guests = names(10).map((g) => promised(g, { placementKey: "h1_example_com" }));
   const hosts = ["h1", "h2"];
   const fleet = new SmallFleet({ hosts, off: ["h2"], voters: ["h1"], guests, members: listed(hosts, own) });
-  expect(fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);
+  expect(fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);
 });
 
 test("a single-host fleet starts its guests without waiting for other members", () => {
   const guests = names(10).map((g) => promised(g));
   const fleet = new SmallFleet({ hosts: ["h1"], voters: ["h1"], guests });
-  expect(fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);
+  expect(fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(4_600);
 });
 
 test("a host that was dead before this one started is not waited for", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], witnesses: ["w"], voters: ["h1", "h2", "w"] });
-  fleet.pass(6_000);
+  fleet.advance(6_000);
   fleet.powerOff("h2");
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   fleet.stopAgent("h1");
   fleet.startAgent("h1");
   fleet.setPolicy(names(10).map((g) => promised(g)));
-  expect(fleet.passUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(6_000);
+  expect(fleet.advanceUntil(() => names(10).every((g) => fleet.running(g).length === 1), 20_000)).toBeLessThan(6_000);
 });
 
 test("a removed host is not planned for, whatever it last advertised", () => {
   const fleet = started(five, 0, 10);
-  fleet.pass(3_000);
-  fleet.machine("h5").cut = true;
+  fleet.advance(3_000);
+  fleet.machine("h5").isPartitioned = true;
   const left = listed(["h1", "h2", "h3", "h4"]);
-  for (const host of five) fleet.give(host, { kind: "members", hosts: left });
+  for (const host of five) fleet.deliver(host, { kind: "members", hosts: left });
   const more = [...names(10), ...names(30).map((g) => `new-${g}`)].map((g) => promised(g));
   for (const host of ["h1", "h2", "h3", "h4"]) fleet.setPolicy(more, host);
   const fresh = names(30).map((g) => `new-${g}`);
-  expect(fleet.passUntil(() => fresh.every((g) => fleet.running(g).length === 1), 5_000)).toBeLessThan(2_500);
+  expect(fleet.advanceUntil(() => fresh.every((g) => fleet.running(g).length === 1), 5_000)).toBeLessThan(2_500);
 });
 
 test("new guests of a class that is in use are spread, although their policy reaches the hosts a second apart", () => {
   const fleet = new SmallFleet({ hosts: five, guests: [promised("first")] });
-  fleet.pass(30_000);
+  fleet.advance(30_000);
   const guests = [promised("first"), ...names(100).map((g) => promised(g))];
   for (const host of five) {
     fleet.setPolicy(guests, host);
-    fleet.pass(1_000);
+    fleet.advance(1_000);
   }
-  fleet.passUntil(() => names(100).every((g) => fleet.running(g).length === 1), 10_000);
+  fleet.advanceUntil(() => names(100).every((g) => fleet.running(g).length === 1), 10_000);
   const shares = loads(fleet);
   expect(Math.min(...shares)).toBeGreaterThanOrEqual(10);
   expect(Math.max(...shares)).toBeLessThanOrEqual(30);
@@ -120,8 +120,8 @@ test("new guests of a class that is in use are spread, although their policy rea
 test("a host claims no more guests than fit into its memory, even within one step", () => {
   const guests = names(40).map((g) => promised(g, { memoryKib: 1_000 }));
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests });
-  fleet.give("h1", { kind: "capacity", weight: 1, memoryFreeKib: 12_500, hypervisorUp: true });
-  fleet.passUntil(() => names(40).every((g) => fleet.running(g).length === 1), 20_000);
+  fleet.deliver("h1", { kind: "capacity", weight: 1, memoryFreeKib: 12_500, hypervisorUp: true });
+  fleet.advanceUntil(() => names(40).every((g) => fleet.running(g).length === 1), 20_000);
   expect(fleet.machine("h1").domains.size).toBeLessThanOrEqual(12);
 });
 
@@ -129,10 +129,10 @@ test("memory promised to a host's guests counts as taken even if they do not use
   const guests = names(20).map((g) => promised(g, { memoryKib: 1_000 }));
   const fleet = new SmallFleet({ hosts: ["h1", "h2", "h3"], guests });
   const capacity = { kind: "capacity", weight: 1, memoryFreeKib: 1_000_000, memoryForGuestsKib: 8_500 } as const;
-  for (const host of ["h1", "h2", "h3"]) fleet.give(host, { ...capacity, hypervisorUp: true });
-  fleet.passUntil(() => names(20).every((g) => fleet.running(g).length === 1), 30_000);
+  for (const host of ["h1", "h2", "h3"]) fleet.deliver(host, { ...capacity, hypervisorUp: true });
+  fleet.advanceUntil(() => names(20).every((g) => fleet.running(g).length === 1), 30_000);
   fleet.powerOff("h3");
-  fleet.pass(60_000);
+  fleet.advance(60_000);
   expect(["h1", "h2"].map((host) => fleet.machine(host).domains.size)).toEqual([8, 8]);
 });
 
@@ -140,14 +140,14 @@ test("an overcommitted host restarts its own guests after a power cut, but takes
   const guests = names(10).map((g) => promised(g, { memoryKib: 1_000 }));
   const fleet = new SmallFleet({ hosts: ["h1"], guests });
   const runAll = () => names(10).every((g) => fleet.running(g).length === 1);
-  fleet.passUntil(runAll, 10_000);
+  fleet.advanceUntil(runAll, 10_000);
   fleet.powerOff("h1");
   fleet.powerOn("h1");
   const capacity = { kind: "capacity", weight: 1, memoryFreeKib: 1_000_000, memoryForGuestsKib: 8_500 } as const;
-  fleet.give("h1", { ...capacity, hypervisorUp: true });
-  fleet.passUntil(runAll, 30_000);
+  fleet.deliver("h1", { ...capacity, hypervisorUp: true });
+  fleet.advanceUntil(runAll, 30_000);
   fleet.setPolicy([...guests, promised("more", { memoryKib: 1_000 })]);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect(fleet.running("more")).toEqual([]);
 });
 
@@ -161,7 +161,7 @@ test("guests that are already running are not moved, and count as their host's l
     fleet.powerOn(host);
     if (host === "h1") fleet.machine("h1").domains = kept;
   }
-  fleet.passUntil(() => names(20).every((g) => fleet.running(g).length === 1), 20_000);
+  fleet.advanceUntil(() => names(20).every((g) => fleet.running(g).length === 1), 20_000);
   for (const g of names(4)) expect(fleet.running(g)).toEqual(["h1"]);
   expect(loads(fleet)).toEqual([4, 4, 4, 4, 4]);
 });

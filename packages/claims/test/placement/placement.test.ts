@@ -8,7 +8,7 @@ import {
   plan,
   planLeaving,
   planLoss,
-  unmetWishes,
+  unmetAffinityRules,
 } from "../../src/index.ts";
 
 const gib = 1024 * 1024;
@@ -17,13 +17,13 @@ function guest(
   name: string,
   sizeGib: number,
   host: string | null = null,
-  wishes: PlacementGuest["wishes"] = {},
+  affinity: PlacementGuest["wishes"] = {},
 ): PlacementGuest {
-  return { guest: name, placementKey: "any", memoryKib: sizeGib * gib, wishes, host };
+  return { guest: name, placementKey: "any", memoryKib: sizeGib * gib, wishes: affinity, host };
 }
 
 /** Builds a snapshot with hosts h1, h2 and so on, of these memory sizes. */
-function books(
+function snapshotOf(
   sizesGib: readonly number[],
   guests: readonly PlacementGuest[],
   changes: Record<string, Partial<PlacementHost>> = {},
@@ -60,9 +60,9 @@ const fleets = fc
     ),
   })
   .map(({ sizes, guests }) =>
-    books(
+    snapshotOf(
       sizes,
-      guests.map(([size, wishes], at) => guest(`g${at}`, size, null, wishes)),
+      guests.map(([size, affinity], at) => guest(`g${at}`, size, null, affinity)),
     ),
   );
 const forAll = (holds: (fleet: PlacementSnapshot) => void) =>
@@ -95,17 +95,17 @@ test("no host is overcommitted, and no guest that fits is left unplaced", () => 
 });
 
 test.each([0.01, 8])("the guests of a lost host, of %s GiB each, go to different empty hosts", (size) => {
-  const fleet = books([64, 64, 64, 64], many(3, size, "h1"));
+  const fleet = snapshotOf([64, 64, 64, 64], many(3, size, "h1"));
   expect(counts(fleet, planLoss(fleet, ["h1"]).values())).toEqual([0, 1, 1, 1]);
 });
 
 test.each([0.01, 4])("guests of %s GiB spread by weight, and a host of weight 0 comes last", (size) => {
-  const fleet = books([64, 64, 64], many(12, size), { h2: { weight: 2 }, h3: { weight: 0 } });
+  const fleet = snapshotOf([64, 64, 64], many(12, size), { h2: { weight: 2 }, h3: { weight: 0 } });
   expect(counts(fleet, planned(fleet).values())).toEqual([4, 8, 0]);
 });
 
 test("a large guest is not placed when the free memory is split across hosts", () => {
-  const fleet = books([16, 16, 16], [guest("db", 8, "h1"), guest("a", 10, "h2"), guest("b", 10, "h3")]);
+  const fleet = snapshotOf([16, 16, 16], [guest("db", 8, "h1"), guest("a", 10, "h2"), guest("b", 10, "h3")]);
   expect(planLoss(fleet, ["h1"]).get("db")).toEqual({
     host: null,
     lacksMemory: true,
@@ -118,7 +118,7 @@ test("guests of priority 0 are displaced on the host where the fewest must stop,
     ...g,
     wishes: { priority: 0 },
   }));
-  const fleet = books([8, 8, 8], [guest("db", 8, "h1"), ...zeros]);
+  const fleet = snapshotOf([8, 8, 8], [guest("db", 8, "h1"), ...zeros]);
   expect(planLoss(fleet, ["h1"]).get("db")).toMatchObject({ host: "h3", stops: ["z3"] });
   expect(planLoss(fleet, ["h3"]).get("z3")?.host).toBeNull();
   expect(planLeaving(fleet, ["db"]).get("db")?.host).toBeNull();
@@ -126,26 +126,26 @@ test("guests of priority 0 are displaced on the host where the fewest must stop,
 
 test("an affinity rule that no host can meet is ignored and reported", () => {
   const fleet = settled(
-    books(
+    snapshotOf(
       [64, 64],
       ["a", "b", "c"].map((name) => guest(name, 1, null, { apart: ["web"], prefer: ["ssd"] })),
     ),
   );
   expect(counts(fleet, fleet.guests).sort()).toEqual([1, 2]);
-  expect(unmetWishes(fleet, "c")).toEqual(["apart=web", "prefer=ssd"]);
-  expect(fleet.guests.filter(({ guest }) => !unmetWishes(fleet, guest).includes("apart=web"))).toHaveLength(1);
+  expect(unmetAffinityRules(fleet, "c")).toEqual(["apart=web", "prefer=ssd"]);
+  expect(fleet.guests.filter(({ guest }) => !unmetAffinityRules(fleet, guest).includes("apart=web"))).toHaveLength(1);
 });
 
 test.each([0.01, 8])("balance gives an empty host its share of nine guests of %s GiB", (size) => {
-  const moves = balance(books([64, 64, 64], [...many(5, size, "h1"), ...many(4, size, "h2")]));
+  const moves = balance(snapshotOf([64, 64, 64], [...many(5, size, "h1"), ...many(4, size, "h2")]));
   expect(moves.map(({ from, to }) => `${from}>${to}`).sort()).toEqual(["h1>h3", "h1>h3", "h2>h3"]);
 });
 
 test("balance splits no affinity group, and moves nothing to a held or drained host", () => {
   const group = many(4, 8, "h1").map((g) => ({ ...g, wishes: { with: ["shop"] } }));
-  expect(balance(books([64, 64], group))).toEqual([]);
+  expect(balance(snapshotOf([64, 64], group))).toEqual([]);
   expect(
-    balance(books([64, 64, 64], many(4, 8, "h1"), { h2: { isHeld: true }, h3: { closed: "is being drained" } })),
+    balance(snapshotOf([64, 64, 64], many(4, 8, "h1"), { h2: { isHeld: true }, h3: { closed: "is being drained" } })),
   ).toEqual([]);
 });
 

@@ -46,12 +46,12 @@ export class SmallFleet {
   members: readonly FleetHost[] | undefined;
   nowMs = 1_000;
   /** Whether agents receive the list of reachable peers every second. A real agent gets it a few seconds late. */
-  tellsPeers = true;
+  reportsPeers = true;
   /** Drops a message when it returns true. */
   drop: (from: HostId, to: HostId, message: Message) => boolean = () => false;
   messages: { readonly from: HostId; readonly to: HostId; readonly message: Message; readonly atMs: number }[] = [];
   readonly #queue: { readonly atMs: number; readonly run: () => void }[] = [];
-  readonly #lastActs = new Map<HostId, Action>();
+  readonly #lastActions = new Map<HostId, Action>();
   readonly #settings: { readonly retentionMs?: number };
   #boots = 0;
   #started = 0;
@@ -64,7 +64,7 @@ export class SmallFleet {
     for (const name of [...init.hosts, ...(init.witnesses ?? [])]) {
       const hypervisor = init.hosts.includes(name);
       this.machines.set(name, newMachine(name, hypervisor, init.guests ?? []));
-      this.#found(name);
+      this.#createVoterDisk(name);
     }
     for (const name of this.machines.keys()) if (init.off?.includes(name) !== true) this.powerOn(name);
   }
@@ -76,7 +76,7 @@ export class SmallFleet {
   }
 
   /** Creates the voter disk of a host that is in the first configuration. */
-  #found(name: HostId): void {
+  #createVoterDisk(name: HostId): void {
     const voter = this.config.voters.find((v) => v.host === name);
     if (voter === undefined) return;
     const { store } = this.machine(name);
@@ -111,7 +111,7 @@ export class SmallFleet {
     );
     m.agent = agent;
     m.wakeAtMs = 0;
-    this.give(name, {
+    this.deliver(name, {
       kind: "start",
       durable: [...m.store.values()],
       bootId: m.bootId,
@@ -120,26 +120,26 @@ export class SmallFleet {
       nonce: `nonce-${name}-${this.#started}`,
     });
     const members = [...this.machines.values()].map((o) => ({ host: o.name, hypervisor: o.hypervisor, classes: [] }));
-    this.give(name, { kind: "members", hosts: this.members ?? members });
-    if (m.policy !== undefined) this.give(name, { kind: "policy", guests: m.policy });
-    this.give(name, { kind: "dead-man-alive", watchdog: false });
-    if (m.hypervisor) this.look(name);
+    this.deliver(name, { kind: "members", hosts: this.members ?? members });
+    if (m.policy !== undefined) this.deliver(name, { kind: "policy", guests: m.policy });
+    this.deliver(name, { kind: "dead-man-alive", watchdog: false });
+    if (m.hypervisor) this.observe(name);
     for (const other of this.machines.values())
       if (other.name !== name && this.#connected(name, other.name)) {
-        this.give(name, { kind: "peer-connected", host: other.name });
-        this.give(other.name, { kind: "peer-connected", host: name });
+        this.deliver(name, { kind: "peer-connected", host: other.name });
+        this.deliver(other.name, { kind: "peer-connected", host: name });
       }
     this.#everySecond(m, agent);
   }
 
   #everySecond(m: Machine, agent: Host): void {
     if (m.agent !== agent) return;
-    if (m.deadMan !== undefined) this.give(m.name, { kind: "dead-man-alive", watchdog: false, stoppedMs: m.stoppedMs });
-    if (m.hypervisor) this.look(m.name);
+    if (m.deadMan !== undefined) this.deliver(m.name, { kind: "dead-man-alive", watchdog: false, stoppedMs: m.stoppedMs });
+    if (m.hypervisor) this.observe(m.name);
     const peers = [...this.machines.values()].filter((o) => o !== m && o.agent !== undefined);
     const linked = peers.filter(({ name }) => this.#connected(m.name, name));
-    if (this.tellsPeers)
-      this.give(m.name, { kind: "peers-heard", peers: linked.map(({ name }) => ({ host: name, ageMs: 0 })) });
+    if (this.reportsPeers)
+      this.deliver(m.name, { kind: "peers-heard", peers: linked.map(({ name }) => ({ host: name, ageMs: 0 })) });
     this.at(1_000, () => this.#everySecond(m, agent));
   }
 
@@ -162,8 +162,8 @@ export class SmallFleet {
   }
 
   #deadManPorts(m: Machine, poll: () => void): DeadManPorts {
-    const act = (kind: "suspend" | "let-go" | "kill" | "sever", guest: GuestId, effect: () => void) => {
-      m.acts.push(`dead-man ${kind} ${guest}`);
+    const action = (kind: "suspend" | "let-go" | "kill" | "sever", guest: GuestId, effect: () => void) => {
+      m.actions.push(`dead-man ${kind} ${guest}`);
       if (!m.hanging.has(kind)) this.at(3, effect);
     };
     return {
@@ -173,19 +173,19 @@ export class SmallFleet {
         if (m.feed === undefined || m.feed.deadline.bootMs <= this.nowMs) m.stoppedMs = this.nowMs;
         return m.feed;
       },
-      look: (done) => this.at(2, () => done([...m.domains.values()])),
+      observe: (done) => this.at(2, () => done([...m.domains.values()])),
       suspend: (guest, done) =>
-        act("suspend", guest, () => {
+        action("suspend", guest, () => {
           this.#change(m, guest, "paused");
           done(m.domains.has(guest) ? "done" : "failed");
         }),
-      letGo: (guest, done) => act("let-go", guest, () => done("done")),
-      sever: (guest) => act("sever", guest, () => {}),
-      kill: ({ guest }) => act("kill", guest, () => this.#change(m, guest, "off")),
+      releaseDisks: (guest, done) => action("let-go", guest, () => done("done")),
+      sever: (guest) => action("sever", guest, () => {}),
+      kill: ({ guest }) => action("kill", guest, () => this.#change(m, guest, "off")),
       watchdog: (feeds) => {
         m.watchdogFed = feeds;
       },
-      note: (note) => m.notes.push(note),
+      log: (event) => m.notes.push(event),
     };
   }
 
@@ -194,7 +194,7 @@ export class SmallFleet {
   }
 
   /** Delivers one event to an agent, and executes the resulting batch. */
-  give(name: HostId, event: HostEvent): void {
+  deliver(name: HostId, event: HostEvent): void {
     const m = this.machine(name);
     const { agent } = m;
     if (agent === undefined) return;
@@ -213,9 +213,9 @@ export class SmallFleet {
       const targets = to === "*" ? [...this.machines.keys()].filter((n) => n !== name) : [to];
       for (const target of targets) this.#send(name, target, message);
     }
-    for (const act of ready.act) {
-      m.trace.push(`act ${act.kind} ${act.guest}`);
-      this.#carryOut(m, agent, act);
+    for (const action of ready.act) {
+      m.trace.push(`act ${action.kind} ${action.guest}`);
+      this.#execute(m, agent, action);
     }
     m.notes.push(...ready.notes);
     if (ready.nextWakeMs !== undefined) this.#wake(m, agent, ready.nextWakeMs);
@@ -229,60 +229,60 @@ export class SmallFleet {
     this.at(atMs - this.nowMs, () => {
       if (m.agent !== agent || m.wakeAtMs !== atMs) return;
       m.wakeAtMs = 0;
-      this.give(m.name, { kind: "wake" });
+      this.deliver(m.name, { kind: "wake" });
     });
   }
 
   #connected(a: HostId, b: HostId): boolean {
     const first = this.machine(a);
     const second = this.machine(b);
-    return first.powered && second.powered && (a === b || (!first.cut && !second.cut));
+    return first.powered && second.powered && (a === b || (!first.isPartitioned && !second.isPartitioned));
   }
 
   #send(from: HostId, to: HostId, message: Message): void {
     this.messages.push({ from, to, message, atMs: this.nowMs });
     if (from !== to && this.drop(from, to, message)) return;
     this.at(from === to ? 0 : 5, () => {
-      if (this.machines.has(to) && this.#connected(from, to)) this.give(to, { kind: "message", from, message });
+      if (this.machines.has(to) && this.#connected(from, to)) this.deliver(to, { kind: "message", from, message });
     });
   }
 
   /** Returns the last action that was issued on a host. */
-  lastAct(name: HostId): Action | undefined {
-    return this.#lastActs.get(name);
+  lastAction(name: HostId): Action | undefined {
+    return this.#lastActions.get(name);
   }
 
-  #carryOut(m: Machine, agent: Host, act: Action): void {
-    this.#lastActs.set(m.name, act);
-    m.acts.push(`${act.kind} ${act.guest}${act.kind === "fence-disk" ? ` from ${act.host}` : ""}`);
-    if (m.hanging.has(act.kind)) return;
+  #execute(m: Machine, agent: Host, action: Action): void {
+    this.#lastActions.set(m.name, action);
+    m.actions.push(`${action.kind} ${action.guest}${action.kind === "fence-disk" ? ` from ${action.host}` : ""}`);
+    if (m.hanging.has(action.kind)) return;
     const times = {
       ...{ "start-paused": 400, resume: 3, suspend: 3, shutdown: 500, destroy: 205 },
       ...{ "clear-autostart": 1, "fence-disk": 100, move: 2_000, "cancel-move": 1 },
     };
-    this.at(times[act.kind], () => {
+    this.at(times[action.kind], () => {
       if (!m.powered) return;
-      if (act.kind === "start-paused" && m.awaits !== undefined) {
+      if (action.kind === "start-paused" && m.awaits !== undefined) {
         // libvirt lists the domain until QEMU has given up.
-        this.place(m.name, act.guest, "paused");
-        this.look(m.name);
-        m.domains.delete(act.guest);
-        if (m.agent === agent) this.give(m.name, { kind: "act-done", act, outcome: "failed", awaits: m.awaits });
-        this.look(m.name);
+        this.place(m.name, action.guest, "paused");
+        this.observe(m.name);
+        m.domains.delete(action.guest);
+        if (m.agent === agent) this.deliver(m.name, { kind: "act-done", act: action, outcome: "failed", awaits: m.awaits });
+        this.observe(m.name);
         return;
       }
-      if (m.failing.has(act.kind)) {
-        if (m.agent === agent) this.give(m.name, { kind: "act-done", act, outcome: "failed", reason: "no such image" });
-        this.look(m.name);
+      if (m.failing.has(action.kind)) {
+        if (m.agent === agent) this.deliver(m.name, { kind: "act-done", act: action, outcome: "failed", reason: "no such image" });
+        this.observe(m.name);
         return;
       }
-      if (act.kind === "start-paused") this.place(m.name, act.guest, "paused");
-      else if (act.kind === "resume") this.#change(m, act.guest, "running");
-      else if (act.kind === "suspend") this.#change(m, act.guest, "paused");
-      else if (act.kind !== "clear-autostart" && act.kind !== "fence-disk") this.#change(m, act.guest, "off");
+      if (action.kind === "start-paused") this.place(m.name, action.guest, "paused");
+      else if (action.kind === "resume") this.#change(m, action.guest, "running");
+      else if (action.kind === "suspend") this.#change(m, action.guest, "paused");
+      else if (action.kind !== "clear-autostart" && action.kind !== "fence-disk") this.#change(m, action.guest, "off");
       if (m.agent !== agent) return;
-      this.give(m.name, { kind: "act-done", act, outcome: "done" });
-      this.look(m.name);
+      this.deliver(m.name, { kind: "act-done", act: action, outcome: "done" });
+      this.observe(m.name);
     });
   }
 
@@ -306,19 +306,19 @@ export class SmallFleet {
     const m = this.machine(name);
     m.stoppedMs = this.nowMs;
     this.#change(m, guest, "paused");
-    this.give(name, { kind: "dead-man-alive", watchdog: false, stoppedMs: m.stoppedMs });
-    this.look(name);
+    this.deliver(name, { kind: "dead-man-alive", watchdog: false, stoppedMs: m.stoppedMs });
+    this.observe(name);
   }
 
-  look(name: HostId): void {
-    this.give(name, { kind: "observed", guests: [...this.machine(name).domains.values()] });
+  observe(name: HostId): void {
+    this.deliver(name, { kind: "observed", guests: [...this.machine(name).domains.values()] });
   }
 
   setPolicy(guests: readonly PromisedGuest[], only?: HostId): void {
     for (const m of this.machines.values()) {
       if (only !== undefined && m.name !== only) continue;
       m.policy = guests;
-      this.give(m.name, { kind: "policy", guests });
+      this.deliver(m.name, { kind: "policy", guests });
     }
   }
 
@@ -336,7 +336,7 @@ export class SmallFleet {
   }
 
   /** Advances time, calling `watch` after every task. */
-  pass(ms: number, watch?: () => void): void {
+  advance(ms: number, watch?: () => void): void {
     const endMs = this.nowMs + ms;
     for (;;) {
       const next = this.#queue.at(-1);
@@ -350,11 +350,11 @@ export class SmallFleet {
   }
 
   /** Advances time until the condition holds, and returns the elapsed time. Throws after `limitMs`. */
-  passUntil(holds: () => boolean, limitMs: number): number {
+  advanceUntil(holds: () => boolean, limitMs: number): number {
     const sinceMs = this.nowMs;
     while (!holds()) {
       if (this.nowMs - sinceMs > limitMs) throw new Error(`not within ${limitMs} ms`);
-      this.pass(10);
+      this.advance(10);
     }
     return this.nowMs - sinceMs;
   }

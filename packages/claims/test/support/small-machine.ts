@@ -50,12 +50,12 @@ export interface Machine {
   /** Undefined while the policy file is invalid; the agent then receives no policy. */
   policy: readonly PromisedGuest[] | undefined;
   /** Every action that was issued, in order. */
-  acts: string[];
+  actions: string[];
   notes: LogEvent[];
   /** Each step of every batch, in order of execution. */
   trace: string[];
   powered: boolean;
-  cut: boolean;
+  isPartitioned: boolean;
   watchdogFed: boolean;
   wakeAtMs: number;
   /** Actions of these kinds never end and have no effect. */
@@ -82,11 +82,11 @@ export function newMachine(name: HostId, hypervisor: boolean, policy: readonly P
     },
     ...{
       domains: new Map(),
-      acts: [],
+      actions: [],
       notes: [],
       trace: [],
       powered: false,
-      cut: false,
+      isPartitioned: false,
       watchdogFed: true,
       wakeAtMs: 0,
     },

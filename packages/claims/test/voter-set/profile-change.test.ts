@@ -11,20 +11,20 @@ const hosts = ["h1", "h2", "h3", "h4"];
 function running(profile: Profile, rules: Partial<Rules> = {}): SmallFleet {
   const fleet = new SmallFleet({ hosts, profile, rules });
   fleet.setPolicy([promised("g")], "h4");
-  fleet.passUntil(() => fleet.running("g").length === 1, 60_000);
-  fleet.pass(grantMs(profile));
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 60_000);
+  fleet.advance(grantMs(profile));
   return fleet;
 }
 
-const ask = (fleet: SmallFleet, profile: Profile) =>
-  fleet.give("h1", { kind: "operator", command: { kind: "change-profile", profile } });
+const requestChange = (fleet: SmallFleet, profile: Profile) =>
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-profile", profile } });
 const profileOn = (fleet: SmallFleet, host: string) => fleet.view(host)?.config.profile.name;
 const quarantineMs = (fleet: SmallFleet) => fleet.view("h2")?.voter?.quarantineMs ?? Number.NaN;
-const suspends = (fleet: SmallFleet) => fleet.machine("h4").acts.filter((act) => act.includes("suspend"));
+const suspends = (fleet: SmallFleet) => fleet.machine("h4").actions.filter((action) => action.includes("suspend"));
 
 function change(fleet: SmallFleet, profile: Profile): void {
-  ask(fleet, profile);
-  fleet.passUntil(() => fleet.view("h2")?.voter?.active === true && profileOn(fleet, "h2") === profile.name, 500);
+  requestChange(fleet, profile);
+  fleet.advanceUntil(() => fleet.view("h2")?.voter?.active === true && profileOn(fleet, "h2") === profile.name, 500);
 }
 
 function restart(fleet: SmallFleet, host: string): void {
@@ -38,7 +38,7 @@ test.each(pairs)("$from.name changes to $to.name without a pause, and voters wai
   const fleet = running(from);
   change(fleet, to);
   expect(quarantineMs(fleet)).toBeGreaterThan(Math.max(grantMs(from), grantMs(to)) - 50);
-  fleet.pass(from.fenceMs + to.fenceMs);
+  fleet.advance(from.fenceMs + to.fenceMs);
   expect(hosts.map((host) => profileOn(fleet, host))).toEqual(hosts.map(() => to.name));
   expect(suspends(fleet)).toEqual([]);
   expect(fleet.machine("h4").feed).toMatchObject({ killMs: to.killMs, stopMs: to.stopMs });
@@ -49,11 +49,11 @@ test.each(pairs)("$from.name changes to $to.name without a pause, and voters wai
 test("a host whose first renewal under a longer profile precedes the activation retries within its old lease", () => {
   const fleet = running(fast);
   fleet.drop = (_from, _to, { kind }) => kind === "activate";
-  ask(fleet, wan);
-  fleet.pass(500);
+  requestChange(fleet, wan);
+  fleet.advance(500);
   expect(profileOn(fleet, "h4")).toBe("wan");
   fleet.drop = () => false;
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(suspends(fleet)).toEqual([]);
 });
 
@@ -64,7 +64,7 @@ test.each([
   const fleet = running(lan, rules);
   fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "renew-reply";
   change(fleet, wan);
-  fleet.pass(100);
+  fleet.advance(100);
   restart(fleet, "h4");
   expect(profileOn(fleet, "h4")).toBe("wan");
   expect(fleet.machine("h4").feed?.stopMs === lan.stopMs).toBe(holds);
@@ -75,17 +75,17 @@ test("an agent that restarts without a policy gives the dead-man the times of a 
   fleet.machine("h4").policy = undefined;
   restart(fleet, "h4");
   change(fleet, fast);
-  fleet.pass(100);
+  fleet.advance(100);
   expect(fleet.machine("h4").feed).toMatchObject({ stopMs: fast.stopMs, guests: [{ guest: "g" }] });
 });
 
 test("a restarted voter repeats the longer profile's quarantine only until it has served it in full once", () => {
   const fleet = running(wan);
   change(fleet, fast);
-  fleet.pass(10_000);
+  fleet.advance(10_000);
   restart(fleet, "h2");
   expect(quarantineMs(fleet)).toBe(grantMs(wan));
-  fleet.pass(grantMs(wan) + 1_000);
+  fleet.advance(grantMs(wan) + 1_000);
   restart(fleet, "h2");
   expect(quarantineMs(fleet)).toBe(grantMs(fast));
 });
@@ -95,8 +95,8 @@ test("after a change to a shorter profile, changing back is possible immediately
   change(fleet, fast);
   change(fleet, wan);
   change(fleet, fast);
-  ask(fleet, lan);
-  const tookMs = fleet.passUntil(() => profileOn(fleet, "h2") === "lan", grantMs(wan));
+  requestChange(fleet, lan);
+  const tookMs = fleet.advanceUntil(() => profileOn(fleet, "h2") === "lan", grantMs(wan));
   expect(tookMs + grantMs(lan)).toBeGreaterThan(grantMs(wan) - 50);
   expect(suspends(fleet)).toEqual([]);
 });
@@ -111,8 +111,8 @@ test("a quorum reset keeps the quarantine for the longer profile", () => {
     operator: "ops",
     reason: "fire",
   };
-  fleet.give("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
-  fleet.passUntil(() => fleet.view("h2")?.config.number === 3, 500);
+  fleet.deliver("h2", { kind: "operator", command: { kind: "reset-quorum", ...reset } });
+  fleet.advanceUntil(() => fleet.view("h2")?.config.number === 3, 500);
   expect(quarantineMs(fleet)).toBeGreaterThan(grantMs(wan) - 50);
 });
 
@@ -121,7 +121,7 @@ test("a host that was off during a profile change adopts the new profile when it
   fleet.powerOff("h4");
   change(fleet, fast);
   fleet.powerOn("h4");
-  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
   expect(profileOn(fleet, "h4")).toBe("fast");
   expect(fleet.view("h4")?.leaseRemainingMs).toBeLessThanOrEqual(fast.fenceMs);
 });

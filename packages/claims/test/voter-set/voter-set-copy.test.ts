@@ -20,14 +20,14 @@ function aged(count: number, rules: Partial<Rules> = {}): SmallFleet {
     for (let n = 0; n < count; n += 1)
       applyRecord(fleet.machine(host).store, { kind: "voter-register", guest: `job${n}`, value: released(2) });
   for (const host of hosts) fleet.powerOn(host);
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advance(6_000);
   fleet.messages = [];
   return fleet;
 }
 
 function change(fleet: SmallFleet, names: readonly HostId[], on = "h4"): void {
-  fleet.give(on, { kind: "operator", command: { kind: "change-voters", voters: voters(names) } });
+  fleet.deliver(on, { kind: "operator", command: { kind: "change-voters", voters: voters(names) } });
 }
 
 const jobsOn = (fleet: SmallFleet, host: HostId) =>
@@ -36,12 +36,12 @@ const firstSent = (fleet: SmallFleet, kind: Message["kind"]) => fleet.messages.f
 const isActive = (fleet: SmallFleet, host: HostId) =>
   fleet.view(host)?.config.number === 2 && fleet.view(host)?.voter?.active === true;
 const suspends = (fleet: SmallFleet) =>
-  hosts.flatMap((host) => fleet.machine(host).acts.filter((act) => /suspend/.test(act)));
+  hosts.flatMap((host) => fleet.machine(host).actions.filter((action) => /suspend/.test(action)));
 
 /** Sends one request to the voter on h1, as h4. */
-function ask(fleet: SmallFleet, request: object): Message | undefined {
+function send(fleet: SmallFleet, request: object): Message | undefined {
   const sent = fleet.messages.length;
-  fleet.give("h1", { kind: "message", from: "h4", message: { fleet: "f", cfg: 1, life: 0, ...request } as Message });
+  fleet.deliver("h1", { kind: "message", from: "h4", message: { fleet: "f", cfg: 1, life: 0, ...request } as Message });
   return fleet.messages.slice(sent).find(({ message }) => message.kind.endsWith("-reply"))?.message;
 }
 
@@ -50,7 +50,7 @@ function read(fleet: SmallFleet, from: string): { guests: string[]; cursor: stri
   const guests: string[] = [];
   let cursor: string | undefined = from;
   while (cursor !== undefined) {
-    const reply = ask(fleet, { kind: "snapshot", cursor });
+    const reply = send(fleet, { kind: "snapshot", cursor });
     if (reply?.kind !== "snapshot-reply") break;
     guests.push(...reply.page.registers.map(({ guest }) => guest));
     cursor = reply.nextCursor;
@@ -63,14 +63,14 @@ const successor = (fleet: SmallFleet, names: readonly HostId[]) => ({
   ...{ number: 2, voters: voters(names), previous: { number: 1, voters: fleet.config.voters } },
 });
 const promise = (fleet: SmallFleet, guest: string, n: number) =>
-  ask(fleet, { kind: "prepare", ballot: { n, host: "h4", life: 0 }, guests: [guest] });
+  send(fleet, { kind: "prepare", ballot: { n, host: "h4", life: 0 }, guests: [guest] });
 
 test("the time from the seal to the activation does not depend on the number of registers", () => {
   const windows = [0, 10_000].map((count) => {
     const fleet = aged(count);
     change(fleet, ["h4"]);
-    fleet.passUntil(() => isActive(fleet, "h4"), 10_000);
-    fleet.pass(5_000);
+    fleet.advanceUntil(() => isActive(fleet, "h4"), 10_000);
+    fleet.advance(5_000);
     expect(jobsOn(fleet, "h4")).toBe(count);
     expect(suspends(fleet)).toEqual([]);
     const { trace } = fleet.machine("h4");
@@ -85,7 +85,7 @@ test("the time from the seal to the activation does not depend on the number of 
 test("a voter that is in both sets does not rewrite registers that it already has", () => {
   const fleet = aged(500);
   change(fleet, ["h1", "h2", "h4"]);
-  fleet.passUntil(() => ["h1", "h2", "h4"].every((host) => isActive(fleet, host)), 5_000);
+  fleet.advanceUntil(() => ["h1", "h2", "h4"].every((host) => isActive(fleet, host)), 5_000);
   expect(fleet.machine("h1").trace.filter((line) => line.startsWith("persist voter-register/job"))).toEqual([]);
   expect(jobsOn(fleet, "h4")).toBe(500);
 });
@@ -94,7 +94,7 @@ test("old voters of a release without baselines are copied after the seal", () =
   const fleet = aged(500);
   fleet.drop = (_from, to, { kind }) => kind === "snapshot" && fleet.view(to)?.voter?.sealed !== true;
   change(fleet, ["h4"]);
-  fleet.passUntil(() => isActive(fleet, "h4"), 6_000);
+  fleet.advanceUntil(() => isActive(fleet, "h4"), 6_000);
   expect(jobsOn(fleet, "h4")).toBe(500);
   expect(suspends(fleet)).toEqual([]);
 });
@@ -103,25 +103,25 @@ test("no voter is sealed if the new voter does not respond, and another change c
   const fleet = aged(0);
   fleet.drop = (_from, to, { kind }) => to === "h4" && kind === "install";
   change(fleet, ["h4"], "h1");
-  fleet.pass(15_000);
+  fleet.advance(15_000);
   expect(fleet.machine("h1").notes.map(({ code }) => code)).toContain("CHANGE_REFUSED");
   expect(firstSent(fleet, "seal")).toBeUndefined();
   expect(suspends(fleet)).toEqual([]);
   change(fleet, ["h2"], "h1");
-  fleet.passUntil(() => isActive(fleet, "h2"), 2_000);
+  fleet.advanceUntil(() => isActive(fleet, "h2"), 2_000);
 });
 
 test.each(hosts)("a restart of %s at any step loses no register", (restarted) => {
   for (let atMs = 0; atMs < 130; atMs += 7) {
     const fleet = aged(300);
     change(fleet, ["h4"], "h3");
-    fleet.pass(atMs);
+    fleet.advance(atMs);
     fleet.stopAgent(restarted);
-    fleet.pass(20);
+    fleet.advance(20);
     fleet.startAgent(restarted);
-    fleet.pass(3_000);
+    fleet.advance(3_000);
     if (fleet.view("h3")?.config.number === 1) change(fleet, ["h4"], "h3");
-    fleet.passUntil(() => isActive(fleet, "h4"), 15_000);
+    fleet.advanceUntil(() => isActive(fleet, "h4"), 15_000);
     expect(jobsOn(fleet, "h4")).toBe(300);
     expect(fleet.machine("h4").store.get("voter-register/g")).toBeDefined();
   }
@@ -135,7 +135,7 @@ test.each([
   const fleet = aged(200, rules);
   const { cursor } = read(fleet, "base");
   promise(fleet, "job7", 9);
-  ask(fleet, { kind: "seal", next: successor(fleet, ["h4"]) });
+  send(fleet, { kind: "seal", next: successor(fleet, ["h4"]) });
   expect(cursor === undefined ? [] : read(fleet, cursor).guests).toEqual(holds ? ["job7"] : []);
 });
 
@@ -149,7 +149,7 @@ test.each([
   fleet.stopAgent("h1");
   fleet.startAgent("h1");
   read(fleet, "base");
-  ask(fleet, { kind: "seal", next: successor(fleet, ["h4"]) });
+  send(fleet, { kind: "seal", next: successor(fleet, ["h4"]) });
   expect(read(fleet, cursor).guests.includes("job7")).toBe(holds);
 });
 
@@ -161,9 +161,9 @@ test.each([
   promise(fleet, "x", 9);
   const page = { hosts: [], registers: [{ guest: "x", register: released(5) }] };
   const next = successor(fleet, ["h1"]);
-  ask(fleet, { kind: "install", next, copy: "c", pageNumber: 0, pageCount: 1, page });
+  send(fleet, { kind: "install", next, copy: "c", pageNumber: 0, pageCount: 1, page });
   const reply = promise(fleet, "x", 10);
   expect(reply?.kind === "prepare-reply" && reply.results[0]?.value === undefined).toBe(holds);
-  ask(fleet, { kind: "activate", next, copy: "c", pageCount: 1 });
+  send(fleet, { kind: "activate", next, copy: "c", pageCount: 1 });
   expect(fleet.machine("h1").store.get("voter-register/x")).toMatchObject({ value: { value: { epoch: 5 } } });
 });

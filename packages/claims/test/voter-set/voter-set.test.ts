@@ -18,8 +18,8 @@ function settled(change: Partial<ConstructorParameters<typeof SmallFleet>[0]> = 
     fleet.stopAgent(name);
     fleet.startAgent(name);
   }
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advance(6_000);
   return { fleet, owner: fleet.running("g")[0] ?? "" };
 }
 
@@ -28,8 +28,8 @@ const numberAt = (fleet: SmallFleet, host: HostId) => fleet.view(host)?.config.n
 test("the voter set changes by seal, copy and activation without pausing the guest", () => {
   const { fleet, owner } = settled();
   let paused = false;
-  fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
-  fleet.pass(20_000, () => {
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.advance(20_000, () => {
     if (fleet.running("g").join() !== owner) paused = true;
   });
   expect(paused).toBe(false);
@@ -41,38 +41,38 @@ test("the voter set changes by seal, copy and activation without pausing the gue
 
 test("new voters begin with a full quarantine of D_A", () => {
   const { fleet } = settled();
-  fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
-  fleet.passUntil(() => fleet.view("h4")?.voter?.active === true, 3_000);
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.advanceUntil(() => fleet.view("h4")?.voter?.active === true, 3_000);
   expect(fleet.view("h4")?.voter?.quarantineMs).toBeGreaterThan(5_000);
 });
 
 test("after a voter change, failover works with the new voters and without the old ones", () => {
   const { fleet, owner } = settled();
-  fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
-  fleet.pass(10_000);
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.advance(10_000);
   for (const host of ["h2", "h3"]) if (host !== owner) fleet.powerOff(host);
   fleet.powerOff(owner);
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
 test("a new voter that was off during the change gets its copy when it returns, and then counts toward the quorum", () => {
   const { fleet } = settled();
   fleet.powerOff("h4");
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
-  fleet.passUntil(() => numberAt(fleet, "h1") === 2 && fleet.view("h2")?.voter?.active === true, 5_000);
-  fleet.pass(10_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
+  fleet.advanceUntil(() => numberAt(fleet, "h1") === 2 && fleet.view("h2")?.voter?.active === true, 5_000);
+  fleet.advance(10_000);
   fleet.powerOn("h4");
-  fleet.passUntil(() => fleet.view("h4")?.voter?.active === true, 15_000);
-  fleet.pass(8_000);
+  fleet.advanceUntil(() => fleet.view("h4")?.voter?.active === true, 15_000);
+  fleet.advance(8_000);
   fleet.powerOff("h2");
-  fleet.passUntil(() => fleet.running("g").length === 1, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 20_000);
 });
 
 test("two competing voter changes cannot both win", () => {
   const { fleet } = settled();
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
-  fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h3", "h4", "h5"]) } });
-  fleet.pass(20_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h2", "h4"]) } });
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h3", "h4", "h5"]) } });
+  fleet.advance(20_000);
   const sets = new Set(hosts.map((h) => JSON.stringify(fleet.view(h)?.config.voters)));
   expect(sets.size).toBe(1);
   expect(hosts.map((h) => numberAt(fleet, h))).toEqual([2, 2, 2, 2, 2]);
@@ -84,28 +84,28 @@ test("another host completes a voter change whose coordinator dies midway", () =
   const coordinator = hosts.find((h) => h !== owner && h !== "h4" && h !== "h5") ?? "";
   fleet.drop = (from, _to, message) =>
     from === coordinator && (message.kind === "activate" || (message.kind === "install" && message.pageNumber > 0));
-  fleet.give(coordinator, { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
-  fleet.pass(500);
+  fleet.deliver(coordinator, { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.advance(500);
   fleet.powerOff(coordinator);
-  fleet.passUntil(() => fleet.view("h4")?.voter?.active === true, 20_000);
-  fleet.pass(10_000);
+  fleet.advanceUntil(() => fleet.view("h4")?.voter?.active === true, 20_000);
+  fleet.advance(10_000);
   expect(fleet.running("g")).toHaveLength(1);
 });
 
 test("a host stops completing a voter change once the new voters grant it a lease, even if the old voters are gone", () => {
   const { fleet } = settled();
-  fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
-  fleet.pass(15_000);
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.advance(15_000);
   fleet.stopAgent("h1");
   fleet.drop = (from, to) => from !== to && (from === "h1" || to === "h1");
   fleet.startAgent("h1");
-  fleet.pass(8_000);
+  fleet.advance(8_000);
   for (const host of ["h2", "h3"]) fleet.powerOff(host);
   fleet.drop = () => false;
-  fleet.passUntil(() => (fleet.view("h1")?.leaseRemainingMs ?? 0) > 0, 15_000);
-  fleet.pass(2_000);
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1"]) } });
-  fleet.passUntil(() => numberAt(fleet, "h1") === 3, 15_000);
+  fleet.advanceUntil(() => (fleet.view("h1")?.leaseRemainingMs ?? 0) > 0, 15_000);
+  fleet.advance(2_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1"]) } });
+  fleet.advanceUntil(() => numberAt(fleet, "h1") === 3, 15_000);
   expect(fleet.view("h1")?.voter?.active).toBe(true);
 });
 
@@ -113,17 +113,17 @@ test("a host that was off during a voter change finds the new voters", () => {
   const { fleet, owner } = settled();
   const sleeper = hosts.find((h) => h !== owner && !["h1", "h4", "h5"].includes(h)) ?? "";
   fleet.powerOff(sleeper);
-  fleet.give("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
-  fleet.pass(10_000);
+  fleet.deliver("h5", { kind: "operator", command: { kind: "change-voters", voters: voters(["h1", "h4", "h5"]) } });
+  fleet.advance(10_000);
   fleet.powerOn(sleeper);
-  fleet.passUntil(() => (fleet.view(sleeper)?.leaseRemainingMs ?? 0) > 0, 10_000);
+  fleet.advanceUntil(() => (fleet.view(sleeper)?.leaseRemainingMs ?? 0) > 0, 10_000);
   expect(numberAt(fleet, sleeper)).toBe(2);
 });
 
 test.each([[["h1", "h2"]], [[]], [["h1", "h1", "h2"]]])("a voter set of %j is refused", (names) => {
   const { fleet } = settled();
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(names) } });
-  fleet.pass(3_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: voters(names) } });
+  fleet.advance(3_000);
   expect(numberAt(fleet, "h1")).toBe(1);
   expect(fleet.machine("h1").notes.at(-1)?.code).toBe("VOTER_COUNT");
 });
@@ -134,14 +134,14 @@ test("a voter whose disk was wiped does not reply under its old identity", () =>
   fleet.stopAgent("h3");
   fleet.messages = [];
   fleet.startAgent("h3");
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.view("h3")?.voter).toBeUndefined();
   expect(fleet.messages.some((m) => m.from === "h3" && m.message.kind === "renew-reply")).toBe(false);
   const { store } = fleet.machine("h3");
   applyRecord(store, { kind: "voter-disk", value: { voter: "another" } });
   fleet.stopAgent("h3");
   fleet.startAgent("h3");
-  fleet.pass(5_000);
+  fleet.advance(5_000);
   expect(fleet.view("h3")?.voter?.active).toBe(false);
   expect(fleet.messages.some((m) => m.from === "h3" && m.message.kind === "renew-reply")).toBe(false);
 });
@@ -154,8 +154,8 @@ test("a replaced disk becomes a voter again under a new id, with a copy of the r
   fleet.stopAgent("h3");
   fleet.startAgent("h3");
   const next = [...voters(["h1", "h2"]), { voter: "fresh-h3", host: "h3" }];
-  fleet.give("h1", { kind: "operator", command: { kind: "change-voters", voters: next } });
-  fleet.passUntil(() => fleet.view("h3")?.voter?.active === true, 10_000);
+  fleet.deliver("h1", { kind: "operator", command: { kind: "change-voters", voters: next } });
+  fleet.advanceUntil(() => fleet.view("h3")?.voter?.active === true, 10_000);
   expect(fleet.machine("h3").store.get("voter-register/g")).toMatchObject({ value: { value: { owner } } });
 });
 
@@ -166,22 +166,22 @@ test("witness: two hosts and an agent without hypervisor survive the loss of eit
     voters: ["h1", "h2", "w"],
     guests: [promised("g")],
   });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(6_000);
   const owner = fleet.running("g")[0] ?? "";
   fleet.powerOff(owner);
-  const tookMs = fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   expect(tookMs).toBeLessThan(6_500);
-  expect(fleet.machine("w").acts).toEqual([]);
+  expect(fleet.machine("w").actions).toEqual([]);
   expect(fleet.messages.some((m) => m.from === "w" && m.message.kind === "renew")).toBe(false);
 });
 
 test("of two hosts without a witness, the non-voter runs no guest after the only voter fails", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g")] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
-  fleet.pass(6_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(6_000);
   fleet.powerOff("h1");
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect(fleet.running("g")).toEqual([]);
 });
 
@@ -189,9 +189,9 @@ test("confirm-dead fails over a host's guests immediately, regardless of its lea
   const { fleet, owner } = settled();
   const other = hosts.find((h) => h !== owner) ?? "";
   fleet.powerOff(owner);
-  fleet.pass(1_500);
-  fleet.give(other, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ada" } });
-  const tookMs = fleet.passUntil(() => fleet.running("g").length === 1, 10_000);
+  fleet.advance(1_500);
+  fleet.deliver(other, { kind: "operator", command: { kind: "confirm-dead", host: owner, operator: "ada" } });
+  const tookMs = fleet.advanceUntil(() => fleet.running("g").length === 1, 10_000);
   expect(tookMs).toBeLessThan(2_500);
   const alarms = [...fleet.machines.values()].flatMap((m) => m.notes.filter((n) => n.code === "HOST_CONFIRMED_DEAD"));
   expect(alarms[0]?.text).toContain("ada");
@@ -200,7 +200,7 @@ test("confirm-dead fails over a host's guests immediately, regardless of its lea
 test("reset-quorum creates a new set from the last remaining voter, and fences every earlier incarnation", () => {
   const { fleet } = settled({ voters: ["h1", "h2", "h3"] });
   for (const host of ["h2", "h3"]) fleet.powerOff(host);
-  fleet.pass(20_000);
+  fleet.advance(20_000);
   expect(fleet.running("g")).toEqual([]);
   const command: OperatorCommand = {
     kind: "reset-quorum",
@@ -209,8 +209,8 @@ test("reset-quorum creates a new set from the last remaining voter, and fences e
     operator: "ada",
     reason: "flood",
   };
-  fleet.give("h1", { kind: "operator", command });
-  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.deliver("h1", { kind: "operator", command });
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
   const config: Configuration | undefined = fleet.view("h4")?.config;
   expect(config).toMatchObject({ number: 2, reset: { operator: "ada", reason: "flood" } });
   expect(fleet.view("h4")?.inc).toBeGreaterThan(1_000_000);
@@ -226,8 +226,8 @@ test("reset-quorum is refused on a host without a voter of the current set", () 
     operator: "ada",
     reason: "curiosity",
   };
-  fleet.give("h4", { kind: "operator", command });
-  fleet.pass(3_000);
+  fleet.deliver("h4", { kind: "operator", command });
+  fleet.advance(3_000);
   expect(numberAt(fleet, "h4")).toBe(1);
   expect(fleet.machine("h4").notes.at(-1)?.code).toBe("RESET_REFUSED");
 });
@@ -235,50 +235,50 @@ test("reset-quorum is refused on a host without a voter of the current set", () 
 test("reset-quorum creates a new set on any host when all voter disks are lost, and no member resumes its old copies", () => {
   const { fleet } = settled({ voters: ["h1", "h2", "h3"] });
   const owner = () => fleet.running("g")[0] ?? "";
-  fleet.give(owner(), { kind: "operator", command: { kind: "release", guest: "g", to: "h4" } });
-  fleet.passUntil(() => owner() === "h4", 20_000);
-  fleet.pass(6_000);
+  fleet.deliver(owner(), { kind: "operator", command: { kind: "release", guest: "g", to: "h4" } });
+  fleet.advanceUntil(() => owner() === "h4", 20_000);
+  fleet.advance(6_000);
   for (const host of ["h1", "h2", "h3"]) fleet.powerOff(host);
-  fleet.machine("h4").cut = true;
-  fleet.pass(20_000);
+  fleet.machine("h4").isPartitioned = true;
+  fleet.advance(20_000);
   expect(fleet.state("h4", "g")).toBe("paused");
   applyRecord(fleet.machine("h5").store, { kind: "voter-disk", value: { voter: "disk-h5" } });
   fleet.stopAgent("h5");
   fleet.startAgent("h5");
   const command = { kind: "reset-quorum", voters: voters(["h5"]), operator: "ada", reason: "flood" } as const;
-  fleet.give("h5", { kind: "operator", command: { ...command, deadHosts: ["h1", "h2"] } });
+  fleet.deliver("h5", { kind: "operator", command: { ...command, deadHosts: ["h1", "h2"] } });
   expect(fleet.machine("h5").notes.at(-1)).toMatchObject({
     code: "RESET_REFUSED",
     text: expect.stringContaining("h3"),
   });
-  fleet.give("h5", { kind: "operator", command: { ...command, deadHosts: ["h1", "h2", "h3"] } });
-  fleet.passUntil(() => owner() === "h5", 30_000);
-  fleet.machine("h4").acts = [];
-  fleet.machine("h4").cut = false;
-  fleet.passUntil(() => fleet.state("h4", "g") === "off", 20_000);
-  fleet.pass(10_000);
-  expect(fleet.machine("h4").acts).not.toContain("resume g");
+  fleet.deliver("h5", { kind: "operator", command: { ...command, deadHosts: ["h1", "h2", "h3"] } });
+  fleet.advanceUntil(() => owner() === "h5", 30_000);
+  fleet.machine("h4").actions = [];
+  fleet.machine("h4").isPartitioned = false;
+  fleet.advanceUntil(() => fleet.state("h4", "g") === "off", 20_000);
+  fleet.advance(10_000);
+  expect(fleet.machine("h4").actions).not.toContain("resume g");
   expect(fleet.running("g")).toEqual(["h5"]);
 });
 
 test("a change to a voter whose host is off completes when that host returns, even if it was requested again meanwhile", () => {
   const fleet = new SmallFleet({ hosts: ["h1", "h2"], voters: ["h1"], guests: [promised("g")] });
-  fleet.passUntil(() => fleet.running("g").length === 1, 15_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 15_000);
   applyRecord(fleet.machine("h2").store, { kind: "voter-disk", value: { voter: "disk-h2" } });
   fleet.powerOff("h2");
-  const ask = (host: HostId) =>
-    fleet.give(host, { kind: "operator", command: { kind: "change-voters", voters: voters(["h2"]) } });
-  ask("h1");
-  fleet.pass(1_500);
-  ask("h1");
+  const requestChange = (host: HostId) =>
+    fleet.deliver(host, { kind: "operator", command: { kind: "change-voters", voters: voters(["h2"]) } });
+  requestChange("h1");
+  fleet.advance(1_500);
+  requestChange("h1");
   // Request the change again from agents that know nothing of the first request.
   fleet.stopAgent("h1");
   fleet.startAgent("h1");
-  ask("h1");
-  fleet.pass(2_000);
+  requestChange("h1");
+  fleet.advance(2_000);
   fleet.powerOn("h2");
-  fleet.passUntil(() => numberAt(fleet, "h2") === 2, 10_000);
-  ask("h2");
-  fleet.passUntil(() => fleet.view("h2")?.voter?.active === true, 20_000);
-  fleet.passUntil(() => fleet.running("g").length === 1, 30_000);
+  fleet.advanceUntil(() => numberAt(fleet, "h2") === 2, 10_000);
+  requestChange("h2");
+  fleet.advanceUntil(() => fleet.view("h2")?.voter?.active === true, 20_000);
+  fleet.advanceUntil(() => fleet.running("g").length === 1, 30_000);
 });

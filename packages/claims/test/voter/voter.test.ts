@@ -16,7 +16,7 @@ class OneVoter {
   readonly store = new Map<string, DurableRecord>();
   now: Now = { bootMs: 1_000, monoMs: 1_000 };
   readonly outbox = new Outbox({ rules: productionRules });
-  #life = 0;
+  #runNumber = 0;
   #voter: Voter;
 
   readonly #profile: Profile;
@@ -36,7 +36,7 @@ class OneVoter {
       {
         disk: "disk-v1",
         self: "v1",
-        life: ++this.#life,
+        life: ++this.#runNumber,
         durable,
         holds: new HoldOrders({ outbox: this.outbox }, durable, this.now),
       },
@@ -48,12 +48,12 @@ class OneVoter {
     this.#voter = this.#start();
   }
 
-  pass(ms: number, monoMs = ms): this {
+  advance(ms: number, monoMs = ms): this {
     this.now = { bootMs: this.now.bootMs + ms, monoMs: this.now.monoMs + monoMs };
     return this;
   }
 
-  ask(
+  request(
     from: string,
     request: VoterRequest,
   ): { readonly reply: Message | undefined; readonly persisted: readonly DurableRecord[] } {
@@ -64,24 +64,24 @@ class OneVoter {
   }
 
   renew(from: string, inc = 1, nonce = "n", attempt = 1) {
-    const { reply } = this.ask(from, { kind: "renew", fleet: "f", cfg: 1, life: 1, inc, nonce, attempt });
+    const { reply } = this.request(from, { kind: "renew", fleet: "f", cfg: 1, life: 1, inc, nonce, attempt });
     return reply?.kind === "renew-reply" ? reply : undefined;
   }
 
   fence(host: string, inc = 1, confirmedBy?: string) {
     const operator = confirmedBy === undefined ? {} : { confirmedBy };
-    const { reply } = this.ask("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host, inc, ...operator });
+    const { reply } = this.request("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host, inc, ...operator });
     return reply?.kind === "fence-reply" ? reply.verdict.kind : undefined;
   }
 
   prepare(ballot: Ballot, guest = "g") {
-    const { reply } = this.ask(ballot.host, { kind: "prepare", fleet: "f", cfg: 1, life: 1, ballot, guests: [guest] });
+    const { reply } = this.request(ballot.host, { kind: "prepare", fleet: "f", cfg: 1, life: 1, ballot, guests: [guest] });
     return reply?.kind === "prepare-reply" ? reply.results[0] : undefined;
   }
 
   accept(ballot: Ballot, value: ClaimValue, guest = "g") {
     const values = [{ guest, value }];
-    const { reply } = this.ask(ballot.host, { kind: "accept", fleet: "f", cfg: 1, life: 1, ballot, values });
+    const { reply } = this.request(ballot.host, { kind: "accept", fleet: "f", cfg: 1, life: 1, ballot, values });
     return reply?.kind === "accept-reply" ? reply.results[0] : undefined;
   }
 }
@@ -92,7 +92,7 @@ const value = (owner: string, inc = 1, epoch = 1): ClaimValue => ({ owner, inc, 
 
 /** A voter past its quarantine. */
 function settled(): OneVoter {
-  return new OneVoter().pass(lan + 1);
+  return new OneVoter().advance(lan + 1);
 }
 
 test("RENEW of a live incarnation is acknowledged with its attempt number and agent run", () => {
@@ -103,7 +103,7 @@ test("RENEW of a live incarnation is acknowledged with its attempt number and ag
 test("RENEW of a fenced incarnation is answered with fenced, also after a restart of the voter", () => {
   const v = settled();
   v.renew("h1");
-  v.pass(lan + 1);
+  v.advance(lan + 1);
   expect(v.fence("h1")).toBe("ack");
   expect(v.renew("h1")?.verdict).toEqual({ kind: "fenced", fenced: 1 });
   v.restart();
@@ -121,7 +121,7 @@ test("a newer incarnation waits while the old one's lease is live here, and then
   const v = settled();
   v.renew("h1", 1);
   expect(v.renew("h1", 2, "m")?.verdict.kind).toBe("wait");
-  v.pass(lan + 1);
+  v.advance(lan + 1);
   expect(v.renew("h1", 2, "m")?.verdict).toEqual({ kind: "ack" });
   expect(v.renew("h1", 1)?.verdict).toEqual({ kind: "fenced", fenced: 1 });
 });
@@ -136,41 +136,41 @@ test("a newer incarnation waits while the voter is in quarantine, because the vo
 
 test("a newer incarnation is on the disk before it is acknowledged", () => {
   const v = settled();
-  const { persisted } = v.ask("h1", { kind: "renew", fleet: "f", cfg: 1, life: 1, inc: 4, nonce: "n", attempt: 1 });
+  const { persisted } = v.request("h1", { kind: "renew", fleet: "f", cfg: 1, life: 1, inc: 4, nonce: "n", attempt: 1 });
   expect(persisted).toEqual([{ kind: "voter-host", host: "h1", value: { inc: 4, nonce: "n", fenced: 0 } }]);
 });
 
 test("FENCE is refused while the lease is live here, and granted when D_A has run out", () => {
   const v = settled();
   v.renew("h1");
-  v.pass(lan - 10);
+  v.advance(lan - 10);
   expect(v.fence("h1")).toBe("live");
-  v.pass(20);
+  v.advance(20);
   expect(v.fence("h1")).toBe("ack");
 });
 
 test("FENCE is refused until both clocks of the voter have reached the end of the lease", () => {
   const v = settled();
   v.renew("h1");
-  v.pass(lan + 1, 0);
+  v.advance(lan + 1, 0);
   expect(v.fence("h1")).toBe("live");
-  v.pass(0, lan + 1);
+  v.advance(0, lan + 1);
   expect(v.fence("h1")).toBe("ack");
 });
 
 test("FENCE is refused by a voter in quarantine: D_A from its start", () => {
   const v = settled();
   v.restart();
-  v.pass(lan - 10);
+  v.advance(lan - 10);
   expect(v.fence("h1")).toBe("live");
-  v.pass(20);
+  v.advance(20);
   expect(v.fence("h1")).toBe("ack");
 });
 
 test("FENCE of an incarnation older than the known one is granted, even while the newer one has a lease", () => {
   const v = settled();
   v.renew("h1", 1);
-  v.pass(lan + 1);
+  v.advance(lan + 1);
   expect(v.renew("h1", 3, "m")?.verdict).toEqual({ kind: "ack" });
   expect(v.fence("h1", 2)).toBe("ack");
   expect(v.fence("h1", 3)).toBe("live");
@@ -183,15 +183,15 @@ test("a stored fence is not acknowledged again until the voter's quarantine is o
   v.restart();
   expect(v.fence("h1")).toBe("live");
   expect(v.renew("h1")?.verdict).toEqual({ kind: "fenced", fenced: 1 });
-  v.pass(lan + 1);
+  v.advance(lan + 1);
   expect(v.fence("h1")).toBe("ack");
 });
 
 test("FENCE is persisted before it is acknowledged, and a repeated FENCE writes nothing", () => {
   const v = settled();
-  const first = v.ask("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host: "h1", inc: 3 });
+  const first = v.request("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host: "h1", inc: 3 });
   expect(first.persisted).toEqual([{ kind: "voter-host", host: "h1", value: { inc: 3, nonce: "", fenced: 3 } }]);
-  const again = v.ask("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host: "h1", inc: 3 });
+  const again = v.request("h9", { kind: "fence", fleet: "f", cfg: 1, life: 1, host: "h1", inc: 3 });
   expect(again.persisted).toEqual([]);
   expect(again.reply).toMatchObject({ verdict: { kind: "ack" } });
 });
@@ -235,7 +235,7 @@ test("ACCEPT of a claim whose incarnation is fenced here is refused", () => {
 });
 
 test("a ballot in another host's name is not answered", () => {
-  const { reply } = settled().ask("h2", {
+  const { reply } = settled().request("h2", {
     kind: "prepare",
     fleet: "f",
     cfg: 1,
@@ -250,41 +250,41 @@ test("PREPARE replies report when the owner can be fenced, so that no live host 
   const v = settled();
   v.renew("h1");
   v.accept(ballot(1), value("h1"));
-  const ask = () =>
-    v.ask("h2", { kind: "prepare", fleet: "f", cfg: 1, life: 1, ballot: ballot(2, "h2"), guests: ["g"] }).reply;
-  expect(ask()).toMatchObject({ owners: [{ host: "h1", inc: 1, remainingMs: lan }] });
-  v.pass(lan + 1);
-  expect(ask()).toMatchObject({ owners: [{ host: "h1", inc: 1, remainingMs: 0 }] });
+  const prepareReply = () =>
+    v.request("h2", { kind: "prepare", fleet: "f", cfg: 1, life: 1, ballot: ballot(2, "h2"), guests: ["g"] }).reply;
+  expect(prepareReply()).toMatchObject({ owners: [{ host: "h1", inc: 1, remainingMs: lan }] });
+  v.advance(lan + 1);
+  expect(prepareReply()).toMatchObject({ owners: [{ host: "h1", inc: 1, remainingMs: 0 }] });
 });
 
 test("a host that missed a renewal is listed in RENEW replies to other hosts, with its remaining time", () => {
   const v = settled();
   v.renew("h1");
   v.renew("h2");
-  v.pass(1_600);
+  v.advance(1_600);
   expect(v.renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: lan - 1_600 }]);
   v.renew("h1");
-  v.pass(100);
+  v.advance(100);
   expect(v.renew("h2")?.late).toEqual([]);
 });
 
 test("under a long profile a host is listed as late only in the last 10 s of its grant", () => {
   const grantMs = productionRules.grantMs(profiles.wan);
-  const v = new OneVoter(profiles.wan).pass(grantMs + 1);
+  const v = new OneVoter(profiles.wan).advance(grantMs + 1);
   v.renew("h1");
-  expect(v.pass(20_000).renew("h2")?.late).toEqual([]);
-  expect(v.pass(grantMs - 29_000).renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: 9_000 }]);
+  expect(v.advance(20_000).renew("h2")?.late).toEqual([]);
+  expect(v.advance(grantMs - 29_000).renew("h2")?.late).toEqual([{ host: "h1", inc: 1, remainingMs: 9_000 }]);
 });
 
 test("a voter that lost contact with most hosts for T_fence fences nobody for 5 s after contact returns", () => {
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
-  v.pass(30_000);
+  v.advance(30_000);
   v.renew("h2");
   expect(v.fence("h1")).toBe("live");
-  v.pass(4_900);
+  v.advance(4_900);
   expect(v.fence("h1")).toBe("live");
-  v.pass(200);
+  v.advance(200);
   expect(v.fence("h1")).toBe("ack");
 });
 
@@ -292,7 +292,7 @@ test("one host that dies while the others keep renewing starts no hold-down", ()
   const v = settled();
   for (const host of ["h1", "h2", "h3"]) v.renew(host);
   for (let i = 0; i < 10; i += 1) {
-    v.pass(1_000);
+    v.advance(1_000);
     v.renew("h2");
     v.renew("h3");
   }
@@ -302,14 +302,14 @@ test("one host that dies while the others keep renewing starts no hold-down", ()
 test("a request under an older configuration gets a notice of the current one, and a request under a newer one gets no reply", () => {
   const v = settled();
   const renew = { kind: "renew", fleet: "f", life: 1, inc: 1, nonce: "n", attempt: 1 } as const;
-  expect(v.ask("h1", { ...renew, cfg: 0 }).reply).toMatchObject({ kind: "config-notice", sealed: false });
-  expect(v.ask("h1", { ...renew, cfg: 2 }).reply).toBeUndefined();
+  expect(v.request("h1", { ...renew, cfg: 0 }).reply).toMatchObject({ kind: "config-notice", sealed: false });
+  expect(v.request("h1", { ...renew, cfg: 2 }).reply).toBeUndefined();
 });
 
 test("a sealed voter grants, promises, accepts and fences nothing, and names the next configuration, also after a restart", () => {
   const v = settled();
   const next = { ...configuration(["v1", "v4", "v5"]), number: 2 };
-  expect(v.ask("h1", { kind: "seal", fleet: "f", cfg: 1, life: 1, next }).reply).toMatchObject({ sealed: true });
+  expect(v.request("h1", { kind: "seal", fleet: "f", cfg: 1, life: 1, next }).reply).toMatchObject({ sealed: true });
   v.restart();
   const requests: VoterRequest[] = [
     { kind: "renew", fleet: "f", cfg: 1, life: 1, inc: 1, nonce: "n", attempt: 1 },
@@ -318,7 +318,7 @@ test("a sealed voter grants, promises, accepts and fences nothing, and names the
     { kind: "fence", fleet: "f", cfg: 1, life: 1, host: "h2", inc: 1 },
   ];
   for (const request of requests) {
-    const { reply, persisted } = v.ask("h1", request);
+    const { reply, persisted } = v.request("h1", request);
     expect(reply).toMatchObject({ kind: "config-notice", sealed: true, config: { number: 2 } });
     expect(persisted).toEqual([]);
   }
@@ -341,17 +341,17 @@ test("the largest replies, with names of 64 and peer ids of 52 characters, stay 
   });
   const high: Ballot = { n: 9_000_000, host: name("peer", 999, 52), life };
   const request = { fleet: "f", cfg: 1, life, guests, ballot: high } as const;
-  const { reply } = v.ask(high.host, { kind: "prepare", ...request });
+  const { reply } = v.request(high.host, { kind: "prepare", ...request });
   expect(JSON.stringify(reply).length).toBeLessThan(65_536);
-  v.pass(2_000);
+  v.advance(2_000);
   expect(JSON.stringify(v.renew(high.host)).length).toBeLessThan(65_536);
-  v.ask("h1", { kind: "seal", fleet: "f", cfg: 1, life: 1, next: { ...configuration(["v1"]), number: 2 } });
+  v.request("h1", { kind: "seal", fleet: "f", cfg: 1, life: 1, next: { ...configuration(["v1"]), number: 2 } });
   let cursor = "";
   for (let page = 0; page < 9; page += 1) {
-    const answer = v.ask("h1", { kind: "snapshot", fleet: "f", cfg: 1, life: 1, cursor }).reply;
-    expect(JSON.stringify(answer).length).toBeLessThan(65_536);
-    if (answer?.kind !== "snapshot-reply" || answer.nextCursor === undefined) return;
-    cursor = answer.nextCursor;
+    const snapshotReply = v.request("h1", { kind: "snapshot", fleet: "f", cfg: 1, life: 1, cursor }).reply;
+    expect(JSON.stringify(snapshotReply).length).toBeLessThan(65_536);
+    if (snapshotReply?.kind !== "snapshot-reply" || snapshotReply.nextCursor === undefined) return;
+    cursor = snapshotReply.nextCursor;
   }
   throw new Error("the snapshot has no end");
 });

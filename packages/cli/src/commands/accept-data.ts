@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { addOperatorOption, operatorName, prepare } from "../core/operation.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
@@ -22,12 +22,12 @@ export function define(command: Command, session: Session): void {
       const operator = operatorName(options.operator, session);
       const request = { command: { kind: "accept-data", guest, overlay: options.overlay === true }, operator } as const;
       const { plan, send } = await prepare(await connect(options, session), request);
-      await confirmAct([`${guest} starts on ${plan.host} and may lack data that it has written.`], options, session);
+      await confirmAction([`${guest} starts on ${plan.host} and may lack data that it has written.`], options, session);
       await send();
       session.note(`${plan.host} may start ${guest} once, within ten minutes, from the data on that host.`);
       const details = { host: plan.host, operator };
-      const act = { act: "accept-data", target: `guest/${guest}`, outcome: "asked", details } as const;
-      await printOutcomes([act], options, session, plan.asSeenBy);
+      const outcome = { act: "accept-data", target: `guest/${guest}`, outcome: "asked", details } as const;
+      await printOutcomes([outcome], options, session, plan.asSeenBy);
     });
 }
 

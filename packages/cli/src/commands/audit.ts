@@ -14,10 +14,10 @@ export function define(command: Command, session: Session): void {
     .addHelpText("after", help)
     .action(async (options: Options) => {
       const { readAudit } = await import("@berth/agent/membership/audit-trail");
-      const acts = readAudit(await stateDirOf(options, session));
+      const entries = readAudit(await stateDirOf(options, session));
       const { since } = options;
       const fromMs = since === undefined ? 0 : session.terminal.nowMs() - parsePeriod("--since", since) * 1_000;
-      const recent = acts.filter(({ at }) => Date.parse(at) >= fromMs);
+      const recent = entries.filter(({ at }) => Date.parse(at) >= fromMs);
       await session.list(auditView, recent, outputChoice(options));
     });
 }

@@ -3,7 +3,7 @@ import type { MovePlan } from "@berth/agent/migration/calls";
 import { balance } from "@berth/agent/status/views/fleet-plan";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import type { Session } from "../core/session.ts";
@@ -32,32 +32,32 @@ export function define(command: Command, session: Session): void {
     .option("--timeout <period>", "how long to wait; the moves continue afterwards", "1d");
   addAgentOptions(addOutcomeOption(addOperatorOption(addConfirmOption(addMoveOptions(command)))))
     .addHelpText("after", help)
-    .action((options: Options) => evenOut(options, session));
+    .action((options: Options) => rebalance(options, session));
 }
 
-async function evenOut(options: Options, session: Session): Promise<void> {
+async function rebalance(options: Options, session: Session): Promise<void> {
   const [tuning, timeoutSeconds] = [tuningOf(options), parsePeriod("--timeout", options.timeout)];
   const { operator = requesterName(session), progress } = options;
   const client = await connect(options, session);
   const { asSeenBy } = (await prepare(client, { command: { kind: "plan-balance" }, operator })).plan;
-  const { plans, staying, reasons } = await choose(client, options);
+  const { plans, staying, reasons } = await chooseMoves(client, options);
   for (const reason of reasons) session.note(`${reason}.`);
   for (const [why, same] of Map.groupBy(
     staying,
     ({ how, reason }) => `${reason}${how === "boot" ? "; --boot allows a restart" : ""}`,
   ))
-    session.note(`Not moved: ${someOf(same.map(({ guest }) => guest))} (${why}).`);
+    session.note(`Not moved: ${abbreviateList(same.map(({ guest }) => guest))} (${why}).`);
   if (plans.length + staying.length === 0)
     session.note("Nothing to move: the fleet is as balanced as classes and affinity rules allow.");
   if (plans.length > 0 || wantsData(options)) await showPlans(plans, options, session);
   if (options.dryRun === true) return;
   if (plans.length > 0) {
-    await confirmAct([], options, session);
+    await confirmAction([], options, session);
     await startMoves(client, plans, { tuning, operator });
     if (options.wait) await followMoves(client, plans, { progress, timeoutSeconds }, session);
   }
   const outcome = options.wait ? "done" : "asked";
-  const acts = plans.map(
+  const outcomes = plans.map(
     ({ guest, from, to, how }): CommandOutcome => ({
       act: "balance",
       target: `guest/${guest}`,
@@ -65,14 +65,14 @@ async function evenOut(options: Options, session: Session): Promise<void> {
       details: { from, to, how, operator },
     }),
   );
-  await printOutcomes(acts, options, session, asSeenBy);
+  await printOutcomes(outcomes, options, session, asSeenBy);
 }
 
 /**
  * Plans the balancing moves. A guest that cannot move is pinned and the plan is recomputed, so that other guests move
  * instead.
  */
-async function choose(client: AgentClient, { boot }: Options) {
+async function chooseMoves(client: AgentClient, { boot }: Options) {
   const books = await client.books();
   const staying: MovePlan[] = [];
   for (;;) {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { anyFile, completionScripts, type Shell, shells } from "../completion/completion-script.ts";
-import { type NamedKind, nextWord, type Offer } from "../completion/next-word.ts";
+import { type NamedKind, nextWord, type Candidate } from "../completion/next-word.ts";
 import { connect } from "../core/agent-session.ts";
 import { choiceArgument } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
@@ -32,7 +32,7 @@ async function offerLines(words: readonly string[], session: Session): Promise<s
 }
 
 /** Returns no names if the agent is unreachable, because tab completion must not print errors. */
-async function namesOf(kind: NamedKind, prefixed: boolean, session: Session): Promise<readonly Offer[]> {
+async function namesOf(kind: NamedKind, prefixed: boolean, session: Session): Promise<readonly Candidate[]> {
   const list = await connect({}, session)
     .then((client) => client.list(`${kind}s`))
     .catch(() => undefined);

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction, requireFenced, abbreviateList } from "../core/confirm.ts";
 import { operatorName, prepare } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
@@ -25,9 +25,9 @@ export function define(command: Command, session: Session): void {
       const { plan, send } = await prepare(client, { command: { kind: "confirm-dead", host, operator }, operator });
       const { guests: owned = [], previous_boot } = plan;
       const dead = previous_boot ? `${host} (its incarnation before the last boot)` : host;
-      const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may immediately start: ${someOf(owned)}.`;
+      const starts = owned.length === 0 ? "It owned no guest." : `Other hosts may immediately start: ${abbreviateList(owned)}.`;
       const sentence = `${dead} is fenced. ${starts} Any guest that still runs there would run on two hosts.`;
-      await confirmAct([sentence], options, session);
+      await confirmAction([sentence], options, session);
       await send();
       session.note(`${operator} confirms that ${dead} is off: the voters are asked to fence it immediately.`);
       session.note(
@@ -36,8 +36,8 @@ export function define(command: Command, session: Session): void {
           : `Ready for failover: ${owned.join(", ")}. \`berth get guests\` shows which hosts take them.`,
       );
       const details = { operator, guests: owned };
-      const act = { act: "confirm-dead", target: `host/${host}`, outcome: "asked", details } as const;
-      await printOutcomes([act], options, session, plan.asSeenBy);
+      const outcome = { act: "confirm-dead", target: `host/${host}`, outcome: "asked", details } as const;
+      await printOutcomes([outcome], options, session, plan.asSeenBy);
     });
 }
 

@@ -34,7 +34,7 @@ async function converge(files: readonly string[], options: Options, session: Ses
       options,
       dryRun,
       ignoreLocks: !options.lock,
-      loudness: options.verbose === true ? "verbose" : options.inform === true ? "inform" : "quiet",
+      verbosity: options.verbose === true ? "verbose" : options.inform === true ? "inform" : "quiet",
       columns: dryRun ? planColumns : passColumns,
       printReports: true,
     },

@@ -11,7 +11,7 @@ import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
-import { fleetSign } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-sign.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { addFleetOptions, type FleetOptions } from "../membership/fleet-options.ts";
@@ -21,7 +21,7 @@ import { version } from "../version.ts";
 type Options = FleetOptions & OutcomeOptions;
 
 /** One file of the debug bundle. If `read` fails, the file contains the error message instead. */
-interface Part {
+interface BundleFile {
   readonly name: string;
   readonly read: () => Promise<string> | string;
 }
@@ -48,9 +48,9 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
   const directory = mkdtempSync(join(tmpdir(), "berth-debug-"));
   try {
     mkdirSync(join(directory, name));
-    for (const part of await partsOf(options, session)) {
-      session.note(part.name);
-      writeFileSync(join(directory, name, part.name), redactPart(part.name, await textOf(part)), { mode: 0o600 });
+    for (const entry of await bundleFiles(options, session)) {
+      session.note(entry.name);
+      writeFileSync(join(directory, name, entry.name), redactFile(entry.name, await textOf(entry)), { mode: 0o600 });
     }
     pack(directory, name, path);
   } finally {
@@ -59,11 +59,11 @@ async function bundle(file: string | undefined, options: Options, session: Sessi
   session.note(
     `${path}: keys, tokens, passwords and guest definitions are excluded. Names and addresses are included.`,
   );
-  const act = { act: "debug bundle", target: path, outcome: "done" } as const;
-  await printOutcomes([act], options, session);
+  const outcome = { act: "debug bundle", target: path, outcome: "done" } as const;
+  await printOutcomes([outcome], options, session);
 }
 
-async function textOf({ read }: Part): Promise<string> {
+async function textOf({ read }: BundleFile): Promise<string> {
   try {
     return await read();
   } catch (error) {
@@ -71,7 +71,7 @@ async function textOf({ read }: Part): Promise<string> {
   }
 }
 
-function redactPart(name: string, text: string): string {
+function redactFile(name: string, text: string): string {
   const redactRecord = (record: string, indent: number) => {
     try {
       return redactJson(record, { thorough: true, indent });
@@ -91,27 +91,27 @@ function pack(directory: string, name: string, path: string): void {
   throw new CliError("NOT_FOUND", `${path} cannot be written: ${why}`, { exitCode: exitCodes.error });
 }
 
-async function partsOf(options: Options, session: Session): Promise<readonly Part[]> {
+async function bundleFiles(options: Options, session: Session): Promise<readonly BundleFile[]> {
   const { config, agent } = await readDaemonConfig(options, session);
   const client = await connect(options, session).catch(() => undefined);
   const { stateDir } = config;
-  const ofAgent = (name: string, ask: (known: NonNullable<typeof client>) => Promise<unknown>): Part => ({
+  const fromAgent = (name: string, request: (known: NonNullable<typeof client>) => Promise<unknown>): BundleFile => ({
     name,
-    read: async () => (client === undefined ? "no agent is running\n" : json(await ask(client))),
+    read: async () => (client === undefined ? "no agent is running\n" : json(await request(client))),
   });
-  const examined = async () => {
+  const runDoctor = async () => {
     const { examine } = await import("@berth/agent/doctor/examine");
-    const isMember = fleetSign(stateDir) !== "absent";
+    const isMember = fleetPresence(stateDir) !== "absent";
     return json(await examine({ config, agent, hostname: session.host, isMember, root: "" }));
   };
   return [
     { name: "about.json", read: () => json({ version, node: process.version, kernel: kernel(), host: session.host }) },
-    { name: "doctor.json", read: examined },
+    { name: "doctor.json", read: runDoctor },
     { name: "configuration.json", read: () => json({ config, agent: withoutFenceArguments(agent) }) },
-    ofAgent("status.json", (known) => known.status()),
-    ofAgent("snapshot.json", (known) => known.snapshot()),
-    { name: "events.jsonl", read: () => lastOf(join(stateDir, "events.jsonl")) },
-    { name: "audit.jsonl", read: () => lastOf(join(stateDir, "fleet-audit.jsonl")) },
+    fromAgent("status.json", (known) => known.status()),
+    fromAgent("snapshot.json", (known) => known.snapshot()),
+    { name: "events.jsonl", read: () => tailOf(join(stateDir, "events.jsonl")) },
+    { name: "audit.jsonl", read: () => tailOf(join(stateDir, "fleet-audit.jsonl")) },
     { name: "state-files.txt", read: () => listing(stateDir) },
     { name: "agent.log", read: () => journal("berth-agent") },
     { name: "dead-man.log", read: () => journal("berth-dead-man") },
@@ -160,7 +160,7 @@ function json(value: unknown): string {
 /** Limit on each included log file; enough for several days on a typical host. */
 const tailBytes = 4 * 1024 ** 2;
 
-function lastOf(path: string): string {
+function tailOf(path: string): string {
   const text = readUtf8(path, "state");
   return text.length <= tailBytes ? text : text.slice(text.indexOf("\n", text.length - tailBytes) + 1);
 }

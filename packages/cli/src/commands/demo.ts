@@ -69,12 +69,12 @@ interface DemoStep {
   readonly afterwards?: string;
 }
 
-async function showSteps(directory: string, whole: boolean, session: Session): Promise<void> {
-  const here = ["--embedded", "--state-dir", directory];
+async function showSteps(directory: string, allSteps: boolean, session: Session): Promise<void> {
+  const hostArgs = ["--embedded", "--state-dir", directory];
   const policy = shortPath(examplePolicy);
-  const steps = demoSteps(policy, here);
+  const steps = demoSteps(policy, hostArgs);
   // In the full demo, `check` and `plan` are enough to introduce policy; the fleet part shows the result.
-  for (const { title, argv, afterwards } of whole ? steps : steps.slice(0, 2)) {
+  for (const { title, argv, afterwards } of allSteps ? steps : steps.slice(0, 2)) {
     session.note("");
     session.note(`# ${title}`, "bold");
     session.note(`$ ${ownName} ${argv.join(" ")}`, "cyan");
@@ -88,16 +88,16 @@ async function showSteps(directory: string, whole: boolean, session: Session): P
   }
 }
 
-function demoSteps(policy: string, here: readonly string[]): readonly DemoStep[] {
+function demoSteps(policy: string, hostArgs: readonly string[]): readonly DemoStep[] {
   return [
     { title: `The policy is in ${policy}. Is it valid?`, argv: ["check", policy] },
-    { title: "What would change on this host?", argv: ["plan", policy, ...here] },
-    { title: "Apply the policy.", argv: ["converge", policy, ...here] },
-    { title: "Which guests exist now?", argv: ["get", "guests", "-f", policy, ...here] },
-    { title: "And which networks?", argv: ["get", "networks", "-f", policy, ...here] },
+    { title: "What would change on this host?", argv: ["plan", policy, ...hostArgs] },
+    { title: "Apply the policy.", argv: ["converge", policy, ...hostArgs] },
+    { title: "Which guests exist now?", argv: ["get", "guests", "-f", policy, ...hostArgs] },
+    { title: "And which networks?", argv: ["get", "networks", "-f", policy, ...hostArgs] },
     {
       title: "Apply it again: every promise is kept, so nothing is changed or printed.",
-      argv: ["converge", policy, ...here],
+      argv: ["converge", policy, ...hostArgs],
       afterwards: "(exit code 0)",
     },
   ];

@@ -18,10 +18,10 @@ export function define(command: Command, session: Session): void {
       const { kind, name } = parseResource(text);
       const client = await connect(options, session);
       await show(session, options, async () => {
-        const answer = await withKnownNames(client.describe(kind, name), client, { kind, name });
-        const { items, asSeenBy, unreachable } = answer;
+        const response = await withKnownNames(client.describe(kind, name), client, { kind, name });
+        const { items, asSeenBy, unreachable } = response;
         const view: ListView<Item> = {
-          kind: answer.kind,
+          kind: response.kind,
           columns: [],
           name: () => `${kind}/${name}`,
           json: (item) => item,

@@ -2,7 +2,7 @@ import type { Finding } from "@berth/agent/doctor/examine";
 import type { Command } from "commander";
 import { addSocketOption, namedSocket } from "../core/agent-session.ts";
 import { exitCodes } from "../core/exit-code.ts";
-import { fleetSign } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-sign.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
@@ -25,12 +25,12 @@ async function examineHost(options: DoctorOptions, session: Session): Promise<vo
     config,
     agent: { ...agent, socketPath },
     hostname: session.host,
-    isMember: fleetSign(config.stateDir) !== "absent",
+    isMember: fleetPresence(config.stateDir) !== "absent",
     root: "",
   });
   await session.list(findingView, findings, outputChoice(options));
-  const unwell = findings.filter(({ health }) => health !== "ok");
-  const remedies = new Map(unwell.map(({ part, remedy }) => [`${part}: ${remedy}`, part]));
+  const problems = findings.filter(({ health }) => health !== "ok");
+  const remedies = new Map(problems.map(({ part, remedy }) => [`${part}: ${remedy}`, part]));
   if (options.output === "table" && remedies.size > 0)
     session.note(`\nWhat to do:\n  ${[...remedies.keys()].join("\n  ")}`);
   if (findings.some(({ health }) => health === "error")) session.exitCode = exitCodes.error;

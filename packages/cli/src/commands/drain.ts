@@ -5,7 +5,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { type Command, Option } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
@@ -46,10 +46,10 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const [tuning, bootAfter] = [tuningOf(options), await bootAfterOf(options, session)];
   const client = await connect(options, session);
-  const { anyway, dryRun, operator: asker = requesterName(session) } = options;
+  const { anyway, dryRun, operator: requester = requesterName(session) } = options;
   // A dry run allows stranded guests, so that its table can list them.
   const command = { kind: "drain", allow_stranded: anyway ?? dryRun, skip_held: anyway } as const;
-  const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: asker });
+  const { plan, send, remoteOperator: operator } = await prepare(client, { command, host: named, operator: requester });
   const { host, guests: names = [] } = plan;
   if (plan.unchanged) {
     session.note(`${host} is a witness: it has no guests to move.`);
@@ -69,26 +69,26 @@ async function drain(named: string | undefined, options: Options, session: Sessi
   if (options.dryRun === true) return;
   if (options.anyway !== true) refuseStaying(plans);
   const idle = names.length === 0 ? " It owns no guest now." : "";
-  await confirmAct(
+  await confirmAction(
     [`${host}${host === plan.asSeenBy ? ", this host," : ""} will move all its guests away and accept none.${idle}`],
     options,
     session,
   );
-  await startMoves(client, plans, { tuning, drain: true, anyway, bootAfter, operator: asker });
+  await startMoves(client, plans, { tuning, drain: true, anyway, bootAfter, operator: requester });
   // Skip the checks this time: the migrating guests already count against their destinations' memory.
   await send({ kind: "drain", allow_stranded: true, skip_held: true });
   const undo = host === plan.asSeenBy ? "berth undrain" : `berth undrain ${host}`;
   session.note(`${host} is being drained: it moves its guests away and accepts none until \`${undo}\`.`);
   if (options.wait !== true) return printOutcomes([drained(host, "asked", operator)], options, session, plan.asSeenBy);
   const progress = new MoveProgress(client, session, options.progress);
-  const look = async (): Promise<Progress> => {
+  const poll = async (): Promise<Progress> => {
     const owned = await ownedBy(client, host);
     // During post-copy a guest still depends on the source host, which no longer owns it.
     const isSending = await progress.isSending(plans);
     return owned.done && isSending ? { done: false, left: `${host} is still sending memory` } : owned;
   };
   const quiet = plans.some(({ how }) => how === "live");
-  await waitUntil({ look, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
+  await waitUntil({ poll, timeoutSeconds: timeoutSeconds + (bootAfter ?? 0), what: "the drain", quiet }, session);
   session.note(`${host} no longer owns any guest.`);
   await printOutcomes([drained(host, "done", operator)], options, session, plan.asSeenBy);
 }
@@ -121,7 +121,7 @@ async function planDrain(
 function refuseStaying(plans: readonly MovePlan[]): void {
   const names = plans.filter(({ how }) => how === "stay").map(({ guest }) => guest);
   if (names.length === 0) return;
-  throw new CliError("REFUSED", `${someOf(names)} would run on no other host`, {
+  throw new CliError("REFUSED", `${abbreviateList(names)} would run on no other host`, {
     remedy: "The table shows why; --anyway drains regardless.",
   });
 }

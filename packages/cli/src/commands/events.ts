@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { addOutputOptions, outputChoice } from "../core/options.ts";
-import { parseMoment } from "../core/period.ts";
+import { parseTime } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
@@ -37,7 +37,7 @@ function filterOf(guest: string | undefined, { since }: Options, session: Sessio
     ...(guest === undefined ? {} : { guest: parseGuest(guest) }),
     ...(since === undefined
       ? {}
-      : { since: new Date(parseMoment("--since", since, session.terminal.nowMs())).toISOString() }),
+      : { since: new Date(parseTime("--since", since, session.terminal.nowMs())).toISOString() }),
   };
 }
 

@@ -25,13 +25,13 @@ export function define(command: Command, session: Session): void {
       const guest = parseGuest(text);
       const client = await connect(options, session);
       await show(session, options, async () => {
-        const asked = client.explain(guest, options.on);
+        const request = client.explain(guest, options.on);
         const host = { kind: "host", name: options.on ?? "" } as const;
-        const { items, asSeenBy, unreachable } = await withKnownNames(asked, client, host);
+        const { items, asSeenBy, unreachable } = await withKnownNames(request, client, host);
         await refuseUnknown(items[0], client);
         const isScreen = options.output === "table" || options.output === "wide";
         const screen = isScreen
-          ? items.map((item) => explanationScreen(item, options.headers, session.paint, session.room)).join("")
+          ? items.map((item) => explanationScreen(item, options.headers, session.paint, session.maxWidth)).join("")
           : await session.render(explanationView, items, outputChoice(options), { asSeenBy, unreachable });
         return { text: screen, notes: [] };
       });
@@ -73,9 +73,9 @@ const columns: readonly Column<Row>[] = [
 ];
 
 /** Renders the conclusion, then the checks that led to it, then what this host cannot know. */
-function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter, room?: number): string {
+function explanationScreen(item: ExplanationItem, headers: boolean, paint: Painter, maxWidth?: number): string {
   const rows = item.steps.map((step) => ({ ...step, decides: step.check === item.decided_by }));
-  const table = renderTable(columns, rows, { wide: false, headers, paint, room });
+  const table = renderTable(columns, rows, { wide: false, headers, paint, maxWidth });
   const obstacles = (item.nowhere ?? [])
     .map(({ hosts, why }) => `  ${printable(`${hosts.join(", ")}: ${why}`)}\n`)
     .join("");

@@ -9,7 +9,7 @@ import type { Session } from "../core/session.ts";
 import type { ListView } from "../output/list-view.ts";
 import { addOutcomeOption, type OutcomeOptions, wantsData } from "../output/outcomes.ts";
 import { formatCount } from "../output/units.ts";
-import { renderFindings } from "../policy/findings.ts";
+import { renderDiagnostics } from "../policy/findings.ts";
 
 interface Options extends OutcomeOptions {
   readonly check?: true;
@@ -69,7 +69,7 @@ async function formatFile(file: string, isCheck: boolean, session: Session): Pro
   const { text } = decoded;
   const result = formatPolicy(text, file);
   if (result.kind === "broken") {
-    session.note((await renderFindings(result.diagnostics, new Map([[file, text]]))).trimEnd());
+    session.note((await renderDiagnostics(result.diagnostics, new Map([[file, text]]))).trimEnd());
     return "failed";
   }
   if (result.kind === "unsafe") {

@@ -4,7 +4,7 @@ import { CliError } from "../core/cli-error.ts";
 import { addHostOptions, addOutputOptions, choiceArgument, repeated } from "../core/options.ts";
 import type { Session } from "../core/session.ts";
 import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
-import { lookAtFleet } from "../lists/fleet-lists.ts";
+import { renderFleetList } from "../lists/fleet-lists.ts";
 import { type HostListOptions, hostKinds, listHost } from "../lists/host-lists.ts";
 
 const kinds = ["guests", "hosts", "networks", "claims", "promises", "holds", "moves"] as const;
@@ -36,7 +36,7 @@ async function get(kind: Kind, names: readonly string[], options: Options, sessi
   }
   const client = await connect(options, session);
   const { output, headers } = options;
-  await show(session, options, () => lookAtFleet({ kind, names, choice: { output, headers } }, client, session));
+  await show(session, options, () => renderFleetList({ kind, names, choice: { output, headers } }, client, session));
 }
 
 /**

@@ -48,14 +48,14 @@ async function hold(target: string | undefined, options: Options, session: Sessi
   if (seconds === undefined && options.switchingOff !== true) return list(options, session);
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
   const client = await connect(options, session);
-  const scene = { client, session, options, timeoutSeconds };
+  const context = { client, session, options, timeoutSeconds };
   const { asSeenBy } = await client.list("hosts");
   const { without = [], operator = requesterName(session) } = options;
-  const order = seconds === 0 ? endHold : beginHold;
-  const act = await (seconds === undefined
-    ? switchOff(operator, scene)
-    : order({ subject, seconds, without, operator }, scene));
-  await printOutcomes([act], options, session, asSeenBy);
+  const changeHold = seconds === 0 ? endHold : beginHold;
+  const outcome = await (seconds === undefined
+    ? switchOff(operator, context)
+    : changeHold({ subject, seconds, without, operator }, context));
+  await printOutcomes([outcome], options, session, asSeenBy);
 }
 
 function subjectOf(target = "fleet"): HoldItem["subject"] {

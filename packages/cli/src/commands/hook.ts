@@ -23,10 +23,10 @@ export function define(command: Command, session: Session): void {
     .addHelpText("after", help)
     .action(
       async (_driver: string, guest: string, operation: string, subOperation: string, _extra, options: Options) => {
-        const { hookAnswer } = await import("@berth/agent/api/hook/hook-answer");
+        const { requestHookVerdict } = await import("@berth/agent/api/hook/hook-answer");
         const { agent, config } = await settings(options, session);
         const { stateDir } = config;
-        const verdict = await hookAnswer({ guest, operation, subOperation, ...(await definition()), agent, stateDir });
+        const verdict = await requestHookVerdict({ guest, operation, subOperation, ...(await definition()), agent, stateDir });
         if (verdict.kind === "allowed") return;
         session.note(`berth: ${verdict.sentence}`);
         session.exitCode = exitCodes.error;

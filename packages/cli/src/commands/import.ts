@@ -32,18 +32,18 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
     throw new CliError("USAGE", `--bundle ${bundle}: use letters, digits and underscores, and no digit first`);
   const config = await readHostConfig(options, session);
   const { BerthHost } = await import("@berth/agent/converge/converge");
-  const { typesToAsk } = await import("@berth/runtime/config/berth-config");
+  const { typesToQuery } = await import("@berth/runtime/config/berth-config");
   const { importGuests } = await import("@berth/agent/converge/import-guests");
   await using host = new BerthHost({ config });
-  const answers = await host.observations(typesToAsk(config).filter((type) => !isCloudType(type)));
-  for (const answer of answers)
-    if ("error" in answer) session.note(unreachableText(answer.type, answer.uri, answer.error.message));
+  const answers = await host.observations(typesToQuery(config).filter((type) => !isCloudType(type)));
+  for (const observation of answers)
+    if ("error" in observation) session.note(unreachableText(observation.type, observation.uri, observation.error.message));
   const domains = answers.flatMap(domainsOf);
   const names = typed.map(nameFinder(domains.map(({ name }) => name)));
   const isWanted = ({ name, state }: ObservedDomain) => (all ? isActive(state) : names.includes(name));
   refuseMissing("guest", "on this host", names, new Set(domains.map(({ name }) => name)));
-  if (!domains.some(isWanted)) throw nothingWanted(domains, all);
-  const request = { answers, isWanted, hostname: session.host, environmentHost: options.host, bundle };
+  if (!domains.some(isWanted)) throw noGuestsError(domains, all);
+  const request = { observations: answers, isWanted, hostname: session.host, environmentHost: options.host, bundle };
   const { existing, policy, notes } = await importGuests(host, request);
   const choice = outputChoice(options);
   if (choice.output === "table" || choice.output === "wide") session.data(policy);
@@ -56,11 +56,11 @@ async function writePolicy(typed: readonly string[], options: ImportOptions, ses
     );
 }
 
-function domainsOf(answer: HostObservation): readonly ObservedDomain[] {
-  return "observation" in answer ? answer.observation.domains : [];
+function domainsOf(observation: HostObservation): readonly ObservedDomain[] {
+  return "observation" in observation ? observation.observation.domains : [];
 }
 
-function nothingWanted(domains: readonly ObservedDomain[], all: boolean): CliError {
+function noGuestsError(domains: readonly ObservedDomain[], all: boolean): CliError {
   if (domains.length === 0) return new CliError("NOT_FOUND", "no guests were found on this host");
   const some = domains.slice(0, 8).map(({ name }) => name);
   const remedy = `Name some of these: ${some.join(", ")}${domains.length > some.length ? ", ..." : ""}.`;

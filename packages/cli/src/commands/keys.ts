@@ -103,8 +103,8 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
     });
     await recordDone("keys rotate --host-key", {}, options, session);
     session.note(`${self} has a new key; the old one is no longer accepted. Start its agent again.`);
-    const act = { act: "keys rotate", target: `host/${self}`, outcome: "done" } as const;
-    return printOutcomes([act], options, session, self);
+    const outcome = { act: "keys rotate", target: `host/${self}`, outcome: "done" } as const;
+    return printOutcomes([outcome], options, session, self);
   }
   const { rotateFleetKey } = await import("@berth/agent/membership/fleet-ledger");
   const { fleetKeyHash } = await import("@berth/agent/membership/fleet-key");
@@ -113,16 +113,16 @@ async function rotate(options: RotateOptions, session: Session): Promise<void> {
   await recordDone("keys rotate", { reason: fingerprint }, options, session);
   session.note(`Fleet ${fleet} has a new key, ${fingerprint}. Open tokens are revoked.`);
   session.note("Copies of the old key are obsolete: export new ones with `berth fleet key export FILE`.");
-  await signPolicyAnew(stateDir, session);
-  const act = { act: "keys rotate", target: `fleet/${fleet}`, outcome: "done", details: { fingerprint } } as const;
-  await printOutcomes([act], options, session);
+  await resignPolicy(stateDir, session);
+  const outcome = { act: "keys rotate", target: `fleet/${fleet}`, outcome: "done", details: { fingerprint } } as const;
+  await printOutcomes([outcome], options, session);
 }
 
 /**
  * Re-signs the current policy with the new fleet key, because a host that returns later rejects signatures of the old
  * key.
  */
-async function signPolicyAnew(stateDir: string, session: Session): Promise<void> {
+async function resignPolicy(stateDir: string, session: Session): Promise<void> {
   const { newestDocument, newestForAll } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
   if (newest === undefined) return;

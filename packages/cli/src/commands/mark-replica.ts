@@ -17,14 +17,14 @@ export function define(command: Command, session: Session): void {
       const { socketPath, stateDir } = await readAgentPaths({ env: session.terminal.environment });
       const client = agentClient({ socketPath });
       for (;;) {
-        const answer = await client.fencePeer(resource).catch((error: unknown) => {
+        const response = await client.fencePeer(resource).catch((error: unknown) => {
           // DRBD does not call its handler again, so keep retrying while the agent restarts.
-          const isAway = error instanceof AgentError && error.code === "AGENT_UNREACHABLE";
-          if (!isAway || !existsSync(join(stateDir, "fleet.json"))) throw error;
+          const isUnreachable = error instanceof AgentError && error.code === "AGENT_UNREACHABLE";
+          if (!isUnreachable || !existsSync(join(stateDir, "fleet.json"))) throw error;
         });
-        if (answer?.kind === "recorded") return;
-        if (answer?.kind === "refused")
-          throw new AgentError("REFUSED", `${resource} may not continue without its peer: ${answer.why}`);
+        if (response?.kind === "recorded") return;
+        if (response?.kind === "refused")
+          throw new AgentError("REFUSED", `${resource} may not continue without its peer: ${response.why}`);
         await delay(retryMs);
       }
     });

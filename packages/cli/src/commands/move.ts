@@ -3,7 +3,7 @@ import type { MovePlan } from "@berth/agent/migration/calls";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
@@ -11,7 +11,7 @@ import type { Session } from "../core/session.ts";
 import { followMoves } from "../migration/follow-moves.ts";
 import { addMoveOptions, type MoveOptions, tuningOf } from "../migration/move-options.ts";
 import { moveView } from "../migration/move-views.ts";
-import { listMoves, planMoves, showPlans, startMoves, unlessOlder } from "../migration/plan-moves.ts";
+import { listMoves, planMoves, showPlans, startMoves, ifSupported } from "../migration/plan-moves.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 
 interface Options extends AgentOptions, OutcomeOptions, ConfirmOptions, MoveOptions {
@@ -52,8 +52,8 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   const plans = await planMoves(client, [{ guest, from, to }]);
   await showPlans(plans, options, session);
   if (options.dryRun === true) return;
-  for (const plan of plans) refuseUnmeant(plan, options);
-  await confirmAct([], options, session);
+  for (const plan of plans) requireAllowed(plan, options);
+  await confirmAction([], options, session);
   await startMoves(client, plans, { tuning, operator });
   const [end] = wait ? await followMoves(client, plans, { progress, timeoutSeconds }, session) : [];
   if (!wait) session.note(`${from} was asked to move ${guest}: \`berth move\` shows the progress.`);
@@ -62,7 +62,7 @@ async function move(guest: string, client: AgentClient, options: Options, sessio
   await printOutcomes([{ act: "move", target: `guest/${guest}`, outcome, details }], options, session, asSeenBy);
 }
 
-function refuseUnmeant({ guest, how, reason }: MovePlan, { boot }: Options): void {
+function requireAllowed({ guest, how, reason }: MovePlan, { boot }: Options): void {
   if (how === "stay") throw new CliError("REFUSED", `${guest} cannot move: ${reason}`);
   if (how === "live" || boot === true) return;
   throw new CliError("REFUSED", `${guest} cannot migrate live: ${reason}`, {
@@ -75,19 +75,19 @@ async function cancel(guest: string, client: AgentClient, options: Options, sess
   const { host: from, asSeenBy } = (
     await prepare(client, { command: { kind: "cancel-move", guest, operator }, operator })
   ).plan;
-  if ((await unlessOlder(client.move(from, "cancel", { guest, operator }))) === undefined)
+  if ((await ifSupported(client.move(from, "cancel", { guest, operator }))) === undefined)
     throw new CliError(
       "MOVE_FAILED",
       `${guest} has no migration to cancel: the release on ${from} does not support them`,
     );
   session.note(`${from} is cancelling the move of ${guest}.`);
-  const act = {
+  const outcome = {
     act: "move --cancel",
     target: `guest/${guest}`,
     outcome: "asked",
     details: { from, operator },
   } as const;
-  await printOutcomes([act], options, session, asSeenBy);
+  await printOutcomes([outcome], options, session, asSeenBy);
 }
 
 async function list(client: AgentClient, { output }: Options, session: Session): Promise<void> {

@@ -3,7 +3,7 @@ import { type AgentOptions, addAgentOptions, connect } from "../core/agent-sessi
 import { addOutputOptions } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
-import { lookAtFleet } from "../lists/fleet-lists.ts";
+import { renderFleetList } from "../lists/fleet-lists.ts";
 
 export function define(command: Command, session: Session): void {
   command.argument("[name...]", "only these hosts");
@@ -13,7 +13,7 @@ export function define(command: Command, session: Session): void {
       const client = await connect(options, session);
       const { output, headers } = options;
       await show(session, options, () =>
-        lookAtFleet({ kind: "peers", names, choice: { output, headers } }, client, session),
+        renderFleetList({ kind: "peers", names, choice: { output, headers } }, client, session),
       );
     });
 }

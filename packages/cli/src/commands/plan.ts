@@ -38,14 +38,14 @@ async function plan(files: readonly string[], options: Options, session: Session
     options,
     dryRun: true,
     ignoreLocks: true,
-    loudness: "quiet",
+    verbosity: "quiet",
     columns: planColumns,
     printReports: false,
   } as const;
   // Machine-readable output contains only this host's plan.
   if (files.length > 0 || options.output !== "table" || !(await isInFleet(options, session)))
     return runPass(pass, session);
-  const fleet = await askFleet(options, session);
+  const fleet = await queryFleet(options, session);
   if (fleet === undefined) {
     await runPass(pass, session);
     return session.note("The fleet's plan is not shown: no agent answers here.");
@@ -61,7 +61,7 @@ async function plan(files: readonly string[], options: Options, session: Session
  * Asks the agent whether this host is a witness and which guests it leaves alone. Returns undefined if the agent is
  * unreachable.
  */
-async function askFleet(options: Options, session: Session) {
+async function queryFleet(options: Options, session: Session) {
   try {
     const client = await connect(options, session);
     const [hosts, guests, promises] = await Promise.all([

@@ -86,14 +86,14 @@ async function push(path: string | undefined, options: PushOptions, session: Ses
   }
   const stateDir = await stateDirOf(options, session);
   await requireHost(options.first, stateDir);
-  const { content, requireSame } = await packed(path, options, session);
+  const { content, requireSame } = await loadAndPack(path, options, session);
   const { newestDocument } = await import("@berth/agent/policy/rollout/policy-history");
   const newest = newestDocument(stateDir);
-  const typed = { act: "policy push", options } as const;
-  if (newest?.digest === content.digest && newest.first === options.first) return unchanged(newest, typed, session);
+  const invocation = { act: "policy push", options } as const;
+  if (newest?.digest === content.digest && newest.first === options.first) return unchanged(newest, invocation, session);
   await requirePusher(stateDir);
   await requireSame(stateDir);
-  await sign(typed, { ...content, first: options.first }, session);
+  await sign(invocation, { ...content, first: options.first }, session);
 }
 
 async function pull(directory: string, options: FleetOptions & OutcomeOptions, session: Session): Promise<void> {
@@ -123,11 +123,11 @@ async function pushRest(options: PushOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const newest = newestDocument(stateDir);
   if (newest === undefined) throw new CliError("NOT_FOUND", "no policy is waiting on a canary host (--first)");
-  const typed = { act: "policy push", options } as const;
-  if (newest.first === undefined) return unchanged(newest, typed, session);
+  const invocation = { act: "policy push", options } as const;
+  if (newest.first === undefined) return unchanged(newest, invocation, session);
   await requirePusher(stateDir);
   await sign(
-    typed,
+    invocation,
     { entry: newest.entry, bundle: newest.bundle, digest: newest.digest, number: newest.number },
     session,
   );
@@ -154,12 +154,12 @@ async function requirePusher(stateDir: string): Promise<void> {
   (await import("@berth/agent/policy/rollout/policy-push")).requirePusher(stateDir);
 }
 
-async function unchanged(document: PolicyDocument, typed: Typed, session: Session): Promise<void> {
-  if (typed.options.dryRun === true) return showPush(document, typed.options, session);
-  await tell(document, "unchanged", typed, session);
+async function unchanged(document: PolicyDocument, invocation: Invocation, session: Session): Promise<void> {
+  if (invocation.options.dryRun === true) return showPush(document, invocation.options, session);
+  await reportPush(document, "unchanged", invocation, session);
 }
 
-interface Typed {
+interface Invocation {
   readonly act: "policy push" | "policy rollback";
   readonly options: SignOptions;
 }
@@ -173,8 +173,8 @@ interface Push extends PolicyContent {
   readonly extending?: { readonly signature: string | undefined };
 }
 
-export async function sign(typed: Typed, wanted: Push, session: Session): Promise<void> {
-  const { options, act } = typed;
+export async function sign(invocation: Invocation, wanted: Push, session: Session): Promise<void> {
+  const { options, act } = invocation;
   if (options.dryRun === true) return showPush(wanted, options, session);
   const stateDir = await stateDirOf(options, session);
   const [{ pushPolicy }, { newestDocument }, { appendAudit }] = await Promise.all([
@@ -183,7 +183,7 @@ export async function sign(typed: Typed, wanted: Push, session: Session): Promis
     import("@berth/agent/membership/audit-trail"),
   ]);
   const previewed = (wanted.extending ?? newestDocument(stateDir))?.signature;
-  const isUnconditional = session.terminal.person === undefined && wanted.extending === undefined;
+  const isUnconditional = session.terminal.prompter === undefined && wanted.extending === undefined;
   await confirmPush(wanted, options, session);
   const by = options.operator ?? requesterName(session);
   const document = await pushPolicy(stateDir, { by, nowMs: session.terminal.nowMs() }, (newest) => {
@@ -194,21 +194,21 @@ export async function sign(typed: Typed, wanted: Push, session: Session): Promis
   });
   const { at, number: signed, digest } = document;
   appendAudit(stateDir, { at, operator: by, act: `${act} ${signed}`, reason: `digest ${digest.slice(0, 16)}` });
-  await tell(document, "asked", typed, session);
+  await reportPush(document, "asked", invocation, session);
 }
 
-async function tell(
+async function reportPush(
   document: PolicyDocument,
   outcome: "asked" | "unchanged",
-  { act, options }: Typed,
+  { act, options }: Invocation,
   session: Session,
 ): Promise<void> {
   const { number: signed, digest, first = null, from } = document;
-  const whom = first === null ? "every host" : `${first} only`;
+  const audience = first === null ? "every host" : `${first} only`;
   session.note(
     outcome === "unchanged"
-      ? `That is already policy ${signed}, for ${whom}.`
-      : `Policy ${signed} is signed, for ${whom}. Each host validates it before following it: see \`berth policy status\`.`,
+      ? `That is already policy ${signed}, for ${audience}.`
+      : `Policy ${signed} is signed, for ${audience}. Each host validates it before following it: see \`berth policy status\`.`,
   );
   if (options.wait === true) await waitForHosts(document, options, session);
   const details = { number: signed, digest, first };
@@ -223,7 +223,7 @@ async function waitForHosts(
   session: Session,
 ): Promise<void> {
   const timeoutSeconds = parsePeriod("--timeout", options.timeout);
-  const look = async (): Promise<Progress> => {
+  const poll = async (): Promise<Progress> => {
     const { rows, newest } = await statesOf(options, session);
     const isSeen =
       newest !== undefined && (newest.number > signed || (newest.number === signed && newest.first === first));
@@ -237,7 +237,7 @@ async function waitForHosts(
     const behind = rows.filter(({ state }) => state === "behind").map(({ host }) => host);
     return behind.length === 0 ? { done: true } : { done: false, left: `not yet followed by ${behind.join(", ")}` };
   };
-  await waitUntil({ look, timeoutSeconds, what: "the rollout" }, session);
+  await waitUntil({ poll, timeoutSeconds, what: "the rollout" }, session);
   session.note(`Policy ${signed} is in force on every reachable host that it was pushed to.`);
 }
 
@@ -246,7 +246,7 @@ async function waitForHosts(
  *
  * @throws CliError POLICY_INVALID, NO_POLICY
  */
-export async function packed(path: string | undefined, options: PushOptions, session: Session) {
+export async function loadAndPack(path: string | undefined, options: PushOptions, session: Session) {
   const { config } = await readDaemonConfig(options, session);
   const named = resolve(path ?? config.policyPath);
   const kind = statSync(named, { throwIfNoEntry: false });
@@ -277,10 +277,10 @@ async function requireHost(host: string | undefined, stateDir: string): Promise<
   if (host === undefined) return;
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { members, fleet } = openFleetHome(stateDir).members;
-  const able = members.filter(({ hypervisor, role }) => hypervisor && role !== "observer").map(({ hostId }) => hostId);
-  if (able.includes(host)) return;
+  const guestHosts = members.filter(({ hypervisor, role }) => hypervisor && role !== "observer").map(({ hostId }) => hostId);
+  if (guestHosts.includes(host)) return;
   throw new CliError("NOT_FOUND", `fleet ${fleet} has no host "${host}" that runs guests`, {
-    unknown: { word: host, known: able },
+    unknown: { word: host, known: guestHosts },
   });
 }
 
@@ -289,14 +289,14 @@ const rolloutView: ListView<HostRollout> = {
   columns: [
     { title: "NAME", cell: ({ host }) => host },
     { title: "POLICY", cell: ({ number: followed }) => (followed === null ? "-" : String(followed)) },
-    { title: "STATE", cell: ({ state }) => words[state] },
+    { title: "STATE", cell: ({ state }) => stateLabels[state] },
     { title: "WHY", cell: ({ reason }) => reason ?? "" },
   ],
   name: ({ host }) => `host/${host}`,
   json: ({ host, number: followed, state, reason = null }) => ({ name: host, policy: followed, state, reason }),
 };
 
-const words: Readonly<Record<HostRollout["state"], string>> = {
+const stateLabels: Readonly<Record<HostRollout["state"], string>> = {
   current: "followed",
   behind: "on its way",
   refused: "refused",

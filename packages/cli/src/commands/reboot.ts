@@ -1,7 +1,7 @@
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
@@ -31,13 +31,13 @@ async function reboot(guest: string, options: Options, session: Session): Promis
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
   const what = force ? `reset on ${host}, and loses what it has not written to disk` : `rebooted on ${host}`;
-  await confirmAct([`${guest} will be ${what}.`], options, session);
+  await confirmAction([`${guest} will be ${what}.`], options, session);
   await send();
   const isDone = (copies: readonly GuestItem[]) => copies.some(({ state }) => state === "running");
   if (options.wait) await awaitGuest({ guest, isDone, timeoutSeconds, what: "the reboot" }, client, session);
   session.note(`${guest} was ${force ? "reset" : "asked to reboot"} on ${host}.`);
   // The guest OS may ignore a reboot request, so only a reset counts as done.
   const outcome = force && options.wait ? "done" : "asked";
-  const act = { act: "reboot", target: `guest/${guest}`, outcome, details: { host, force, operator } } as const;
-  await printOutcomes([act], options, session, plan.asSeenBy);
+  const result = { act: "reboot", target: `guest/${guest}`, outcome, details: { host, force, operator } } as const;
+  await printOutcomes([result], options, session, plan.asSeenBy);
 }

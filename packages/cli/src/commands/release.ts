@@ -1,7 +1,7 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { addOperatorOption, prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
@@ -37,27 +37,27 @@ async function release(guest: string, options: Options, session: Session): Promi
   } as const;
   const { plan, send, remoteOperator: operator } = await prepare(client, request);
   const { host } = plan;
-  const taker = to ?? "the best other host";
-  await confirmAct([`${guest} will be shut down on ${host} and restarted on ${taker}.`], options, session);
+  const destination = to ?? "the best other host";
+  await confirmAction([`${guest} will be shut down on ${host} and restarted on ${destination}.`], options, session);
   await send();
-  const act = { act: "release", target: `guest/${guest}`, details: { from: host, to: to ?? null, operator } };
+  const result = { act: "release", target: `guest/${guest}`, details: { from: host, to: to ?? null, operator } };
   const where = to === undefined ? "by another host" : `by ${to}`;
   session.note(`${host} was asked to release ${guest}: it will be shut down there, and started ${where}.`);
-  if (options.wait !== true) return printOutcomes([{ ...act, outcome: "asked" }], options, session, plan.asSeenBy);
+  if (options.wait !== true) return printOutcomes([{ ...result, outcome: "asked" }], options, session, plan.asSeenBy);
   let runsOn = to ?? null;
-  const look = async (): Promise<Progress> => {
-    const found = await elsewhere({ guest, to, owner: host }, client);
+  const poll = async (): Promise<Progress> => {
+    const found = await locateGuest({ guest, to, owner: host }, client);
     if (found.runsOn === undefined) return { done: false, left: `${guest} is ${found.now}` };
     runsOn = found.runsOn;
     return { done: true };
   };
-  await waitUntil({ look, timeoutSeconds, what: "the hand-over" }, session);
-  const details = { ...act.details, to: runsOn };
-  await printOutcomes([{ ...act, outcome: "done", details }], options, session, plan.asSeenBy);
+  await waitUntil({ poll, timeoutSeconds, what: "the hand-over" }, session);
+  const details = { ...result.details, to: runsOn };
+  await printOutcomes([{ ...result, outcome: "done", details }], options, session, plan.asSeenBy);
 }
 
 /** Returns the host other than `owner` on which the guest runs, if any, and a description of its current state. */
-async function elsewhere(
+async function locateGuest(
   { guest, to, owner }: { readonly guest: string; readonly to: string | undefined; readonly owner: string },
   client: AgentClient,
 ): Promise<{ readonly runsOn: string | undefined; readonly now: string }> {

@@ -15,20 +15,20 @@ export function define(command: Command, session: Session): void {
       const client = await connect(options, session);
       const policy = await client.reload(requesterName(session));
       const choice = outputChoice(options);
-      if (choice.output === "table" || choice.output === "wide") tell(policy, session);
+      if (choice.output === "table" || choice.output === "wide") printPolicy(policy, session);
       else await session.list(policyView, [policy], choice, { asSeenBy: (await client.status()).asSeenBy });
       if (policy.bad) session.exitCode = exitCodes.error;
     });
 }
 
-function tell(policy: PolicyItem, session: Session): void {
+function printPolicy(policy: PolicyItem, session: Session): void {
   for (const { place, severity, message, code } of policy.findings)
     session.note(`${place}: ${severity}: ${message} [${code}]`);
   const { bad, generation, digest } = policy;
-  const force = `${formatCount(policy.promises, "promise")}, digest ${digest.slice(0, 8) || "-"}, generation ${generation}`;
-  if (!bad) session.note(`In force: ${force}.`);
+  const summary = `${formatCount(policy.promises, "promise")}, digest ${digest.slice(0, 8) || "-"}, generation ${generation}`;
+  if (!bad) session.note(`In force: ${summary}.`);
   else if (generation === 0) session.note("The policy has errors, and none is in force.");
-  else session.note(`The policy has errors; the previous policy stays in force: ${force}.`);
+  else session.note(`The policy has errors; the previous policy stays in force: ${summary}.`);
 }
 
 const policyView: ListView<PolicyItem> = {

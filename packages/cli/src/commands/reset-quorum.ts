@@ -39,7 +39,7 @@ async function reset(options: Options, session: Session): Promise<void> {
   const command = { kind: "reset-quorum" as const, deadHosts: [...dead], operator, reason };
   const { plan, send } = await prepare(client, { command, operator });
   const name = plan.fleet;
-  await requireTyped(name, options.confirm, plan.asSeenBy, session);
+  await requireFleetName(name, options.confirm, plan.asSeenBy, session);
   const sinceId = (await client.events()).items.at(-1)?.id ?? 0;
   await send();
   const refusal = (await client.events({ sinceId })).items.find(({ code }) => code === "RESET_REFUSED");
@@ -48,8 +48,8 @@ async function reset(options: Options, session: Session): Promise<void> {
   session.note(`${operator} asked ${plan.asSeenBy} to reset the quorum of fleet ${name}${without}.`);
   session.note("Every remaining host will stop its paused guests and claim them again. See `berth status -w`.");
   const details = { voters: [plan.asSeenBy], dead, operator, reason };
-  const act = { act: "reset-quorum", target: `fleet/${name}`, outcome: "asked", details } as const;
-  await printOutcomes([act], options, session, plan.asSeenBy);
+  const outcome = { act: "reset-quorum", target: `fleet/${name}`, outcome: "asked", details } as const;
+  await printOutcomes([outcome], options, session, plan.asSeenBy);
 }
 
 /**
@@ -57,8 +57,8 @@ async function reset(options: Options, session: Session): Promise<void> {
  *
  * @throws CliError REFUSED
  */
-async function requireTyped(fleet: string, given: string | undefined, self: string, session: Session): Promise<void> {
-  const typed = given ?? (await askFor(fleet, self, session));
+async function requireFleetName(fleet: string, given: string | undefined, self: string, session: Session): Promise<void> {
+  const typed = given ?? (await promptForName(fleet, self, session));
   if (typed?.trim() === fleet) return;
   throw new CliError("REFUSED", typed === undefined ? "nothing was confirmed" : `"${typed}" is not the fleet's name`, {
     remedy: `Nothing was changed. Type the fleet's name when asked, or pass --confirm ${fleet}`,
@@ -66,8 +66,8 @@ async function requireTyped(fleet: string, given: string | undefined, self: stri
 }
 
 /** Prompts for the fleet's name on a terminal. Scripts must use `--confirm`. */
-async function askFor(fleet: string, self: string, session: Session): Promise<string | undefined> {
-  const { person } = session.terminal;
+async function promptForName(fleet: string, self: string, session: Session): Promise<string | undefined> {
+  const { prompter: person } = session.terminal;
   if (person === undefined) return undefined;
   session.note(
     `This resets the quorum of fleet ${fleet} from the state of ${self} alone. If a quorum still exists elsewhere, every guest can run on two hosts.`,

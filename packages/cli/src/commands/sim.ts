@@ -15,8 +15,8 @@ export function define(command: Command, session: Session): void {
     .command("guard", { hidden: true })
     .description("clean up after a simulation; started by the simulation itself")
     .action(async () => {
-      const { keepGuard } = await import("../simulation/guardian.ts");
-      await keepGuard(process.stdin);
+      const { runGuardian } = await import("../simulation/guardian.ts");
+      await runGuardian(process.stdin);
     });
 }
 
@@ -92,38 +92,38 @@ function defineFaults(command: Command, session: Session): void {
     withDirectory(command.command(usage)).summary(summary).description(summary);
   fault("partition <groups>", "groups of hosts that can reach only each other: h1,h2|h3,h4,h5").action(
     (groups: string, options: DirectoryOption) =>
-      tell({ kind: "partition", groups: groupsIn(groups) }, options, session),
+      sendControl({ kind: "partition", groups: groupsIn(groups) }, options, session),
   );
   fault("cut <host> <other>", "cut the link between two hosts")
     .option("--one-way", "drop only the traffic from the first to the second")
     .action((from: string, to: string, options: DirectoryOption & { readonly oneWay?: true }) =>
-      tell({ kind: "cut", from, to, oneWay: options.oneWay === true }, options, session),
+      sendControl({ kind: "cut", from, to, oneWay: options.oneWay === true }, options, session),
     );
-  fault("heal", "restore all cut links").action((options: DirectoryOption) => tell({ kind: "heal" }, options, session));
+  fault("heal", "restore all cut links").action((options: DirectoryOption) => sendControl({ kind: "heal" }, options, session));
   fault("kill <host>", "cut a host's power: its agent, dead-man and guests stop")
     .addOption(new Option("--agent", "kill -9 its agent only").conflicts("deadMan"))
     .option("--dead-man", "kill -9 its dead-man only")
     .action((host: string, options: DirectoryOption & { readonly agent?: true; readonly deadMan?: true }) => {
       const what = options.agent === true ? "agent" : options.deadMan === true ? "dead-man" : "power";
-      return tell({ kind: "kill", host, what }, options, session);
+      return sendControl({ kind: "kill", host, what }, options, session);
     });
   fault("start <host>", "restore a host's power").action((host: string, options: DirectoryOption) =>
-    tell({ kind: "start", host }, options, session),
+    sendControl({ kind: "start", host }, options, session),
   );
   fault("freeze <host>", "freeze a host's agent (SIGSTOP)")
     .option("--all", "freeze its dead-man too")
     .option("--for <time>", "thaw it after this time, such as 60s", secondsOf)
     .action((host: string, options: DirectoryOption & { readonly all?: true; readonly for?: number }) => {
       const { all = false, for: forSeconds } = options;
-      return tell({ kind: "freeze", host, all, ...(forSeconds === undefined ? {} : { forSeconds }) }, options, session);
+      return sendControl({ kind: "freeze", host, all, ...(forSeconds === undefined ? {} : { forSeconds }) }, options, session);
     });
   fault("thaw <host>", "resume a frozen host").action((host: string, options: DirectoryOption) =>
-    tell({ kind: "thaw", host }, options, session),
+    sendControl({ kind: "thaw", host }, options, session),
   );
   fault("down", "stop the simulation and clean up").action(async (options: DirectoryOption) => {
     const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
     const { waitForEnd } = await import("../simulation/run-simulation.ts");
-    await tell({ kind: "down" }, options, session);
+    await sendControl({ kind: "down" }, options, session);
     await waitForEnd(simulationDirectory(options.dir));
   });
 }
@@ -143,7 +143,7 @@ function defineViews(command: Command, session: Session): void {
       const view = {
         paint: session.paint,
         degraded: true,
-        storyLines: options.lines,
+        timelineLines: options.lines,
         columns: session.terminal.stdout.columns ?? 200,
       };
       session.data(options.output === "json" ? simulationJson(status) : renderSimulation(status, view));
@@ -157,17 +157,17 @@ function defineViews(command: Command, session: Session): void {
 async function watch(options: DirectoryOption, session: Session): Promise<void> {
   const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
   const { statusOf } = await import("../simulation/run-simulation.ts");
-  const { openScreen, renewMs } = await import("../simulation/simulation-screen.ts");
+  const { openScreen, refreshMs } = await import("../simulation/simulation-screen.ts");
   const directory = simulationDirectory(options.dir);
   let status = await statusOf(directory);
   const interrupted = session.terminal.interruptSignal();
   const screen = openScreen(session, "Ctrl-C ends the view, not the simulation");
   try {
-    for (let toldMs = -1; !interrupted.aborted; ) {
+    for (let printedMs = -1; !interrupted.aborted; ) {
       screen.show(status);
-      for (const line of status.story.filter(({ atMs }) => atMs > toldMs)) screen.tell(line);
-      toldMs = status.story.at(-1)?.atMs ?? toldMs;
-      await delay(renewMs);
+      for (const line of status.story.filter(({ atMs }) => atMs > printedMs)) screen.printEvent(line);
+      printedMs = status.story.at(-1)?.atMs ?? printedMs;
+      await delay(refreshMs);
       status = await statusOf(directory);
     }
   } catch (error) {
@@ -178,17 +178,17 @@ async function watch(options: DirectoryOption, session: Session): Promise<void> 
   }
 }
 
-async function tell(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
-  const { askSimulation } = await import("../simulation/control.ts");
+async function sendControl(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
+  const { requestSimulation } = await import("../simulation/control.ts");
   const { runningSimulation, simulationDirectory } = await import("../simulation/simulation-folder.ts");
-  const answer = await askSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
-  if (answer.kind === "done") {
-    session.data(`${answer.did}\n`);
-    session.note(`  Watch: ${answer.look}.`);
+  const response = await requestSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
+  if (response.kind === "done") {
+    session.data(`${response.did}\n`);
+    session.note(`  Watch: ${response.look}.`);
     return;
   }
-  if (answer.kind === "status") return;
-  const { word, known, why } = answer;
+  if (response.kind === "status") return;
+  const { word, known, why } = response;
   throw new CliError(word === undefined ? "SIMULATION_REFUSED" : "NOT_FOUND", why, {
     ...(word === undefined || known === undefined ? {} : { unknown: { word, known } }),
   });
@@ -202,19 +202,19 @@ function groupsIn(text: string): readonly (readonly string[])[] {
   const groups = text.split("|").map((group) => group.split(",").map((name) => name.trim()));
   const names = groups.flat();
   if (names.includes("")) throw new CliError("USAGE", `"${text}" is not a partition such as h1,h2|h3,h4,h5`);
-  const twice = names.find((name, index) => names.indexOf(name) !== index);
-  if (twice !== undefined) throw new CliError("USAGE", `${twice} is named twice in "${text}"`);
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index);
+  if (duplicate !== undefined) throw new CliError("USAGE", `${duplicate} is named twice in "${text}"`);
   return groups;
 }
 
-function countOption(flags: string, description: string, most: number): Option {
-  return new Option(flags, description).argParser((text: string) => countOf(flags, text, most));
+function countOption(flags: string, description: string, max: number): Option {
+  return new Option(flags, description).argParser((text: string) => countOf(flags, text, max));
 }
 
-function countOf(flags: string, text: string, most: number): number {
+function countOf(flags: string, text: string, max: number): number {
   const count = Number(text);
-  if (Number.isInteger(count) && count >= 1 && count <= most) return count;
-  throw new CliError("USAGE", `${flags} must be a number from 1 to ${most}, not "${text}"`);
+  if (Number.isInteger(count) && count >= 1 && count <= max) return count;
+  throw new CliError("USAGE", `${flags} must be a number from 1 to ${max}, not "${text}"`);
 }
 
 function secondsOf(text: string): number {

@@ -32,13 +32,13 @@ async function start(guest: string, options: PowerOptions, session: Session): Pr
   else if (up !== undefined) session.note(`It is ${up.state} on ${up.host}.`);
   else if (!wasStopped) session.note("It does not run; `berth explain` shows why.");
   const outcome = waits || keptDown !== undefined ? "done" : "asked";
-  const act: CommandOutcome = {
+  const result: CommandOutcome = {
     act: "start",
     target: `guest/${guest}`,
     outcome: wasStopped ? outcome : "unchanged",
     details: { host: up?.host ?? null, kept_down: keptDown ?? null, operator },
   };
-  await printOutcomes([act], options, session, plan.asSeenBy);
+  await printOutcomes([result], options, session, plan.asSeenBy);
 }
 
 function isUp({ state, promised }: GuestItem): boolean {

@@ -20,12 +20,12 @@ export function define(command: Command, session: Session): void {
         const { items, asSeenBy, unreachable } = await client.status();
         const [status] = items;
         if (status === undefined) return { text: "", notes: ["the agent returned no status"] };
-        const findings = status.findings ?? (await judged(status));
-        const isWell = !findings.some(({ needs_look }) => needs_look);
-        if (options.detailedExitcode === true) session.exitCode = isWell ? exitCodes.fine : exitCodes.changes;
+        const findings = status.findings ?? (await computeFindings(status));
+        const isHealthy = !findings.some(({ needs_look }) => needs_look);
+        if (options.detailedExitcode === true) session.exitCode = isHealthy ? exitCodes.fine : exitCodes.changes;
         const isScreen = options.output === "table" || options.output === "wide";
         const text = isScreen
-          ? statusScreen({ status, findings }, session.paint, session.room)
+          ? statusScreen({ status, findings }, session.paint, session.maxWidth)
           : await session.render(statusView, [status], outputChoice(options), { asSeenBy, unreachable });
         return { text, notes: [] };
       });
@@ -33,7 +33,7 @@ export function define(command: Command, session: Session): void {
 }
 
 /** Computes the findings locally, for an agent of an older release that has not been restarted yet. */
-async function judged(status: StatusItem): Promise<readonly FindingItem[]> {
+async function computeFindings(status: StatusItem): Promise<readonly FindingItem[]> {
   const { findingsOf } = await import("@berth/agent/status/findings/findings");
   return findingsOf({ status, guests: [] });
 }

@@ -3,7 +3,7 @@ import type { GuestItem } from "@berth/agent/status/items/status-items";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction } from "../core/confirm.ts";
 import { prepare, requesterName } from "../core/operation.ts";
 import { parsePeriod } from "../core/period.ts";
 import { parseGuest } from "../core/resource-name.ts";
@@ -31,7 +31,7 @@ async function stop(guest: string, options: Options, session: Session): Promise<
   const operator = options.operator ?? requesterName(session);
   const { plan, send } = await prepare(client, { command: { kind: "stop", guest, seconds, operator }, operator });
   const end = options.for === undefined ? `until \`${startCommand(guest)}\`` : `for ${options.for}`;
-  await confirmAct([`${guest} will be shut down, and stays off on every host ${end}.`], options, session);
+  await confirmAction([`${guest} will be shut down, and stays off on every host ${end}.`], options, session);
   await send();
   const stopped = (await copiesOf(guest, client))[0]?.stopped;
   if (stopped !== undefined) session.note(`${guest} is ${stoppedText(stopped)}; a quorum has recorded it.`);
@@ -42,8 +42,8 @@ async function stop(guest: string, options: Options, session: Session): Promise<
     session.note(`${guest} is off.`);
   }
   const details = { until: stopped?.until ?? null, operator };
-  const act = { act: "stop", target: `guest/${guest}`, outcome: options.wait ? "done" : "asked", details } as const;
-  await printOutcomes([act], options, session, plan.asSeenBy);
+  const outcome = { act: "stop", target: `guest/${guest}`, outcome: options.wait ? "done" : "asked", details } as const;
+  await printOutcomes([outcome], options, session, plan.asSeenBy);
 }
 
 function isOver(copies: readonly GuestItem[]): boolean {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { type AgentOptions, addAgentOptions, connect } from "../core/agent-session.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, requireFenced, someOf } from "../core/confirm.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction, requireFenced, abbreviateList } from "../core/confirm.ts";
 import { operatorName, prepare } from "../core/operation.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
@@ -35,8 +35,8 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
   const { plan, send } = await prepare(client, { command: { kind: "takeover", guest, from, operator }, operator });
   const others = plan.guests?.filter((name) => name !== guest) ?? [];
   const danger = `If ${from} is still running, ${[guest, ...others].length === 1 ? "it runs" : "they run"} on two hosts.`;
-  const also = others.length === 0 ? "" : ` ${someOf(others)} may start elsewhere too.`;
-  await confirmAct([`${guest} of ${from} starts on ${plan.asSeenBy}.${also} ${danger}`], options, session);
+  const also = others.length === 0 ? "" : ` ${abbreviateList(others)} may start elsewhere too.`;
+  await confirmAction([`${guest} of ${from} starts on ${plan.asSeenBy}.${also} ${danger}`], options, session);
   await send();
   session.note(
     `${operator} confirms that ${from} is off. ${plan.asSeenBy} claims ${guest} as soon as a quorum has fenced ${from}.`,
@@ -44,8 +44,8 @@ async function takeOver(guest: string, options: Options, session: Session): Prom
   if (others.length > 0)
     session.note(`Fencing applies to the whole host: ${others.join(", ")} may fail over from ${from} as well.`);
   const details = { from, to: plan.asSeenBy, operator, may_move_too: others };
-  const act = { act: "takeover", target: `guest/${guest}`, outcome: "asked", details } as const;
-  await printOutcomes([act], options, session, plan.asSeenBy);
+  const outcome = { act: "takeover", target: `guest/${guest}`, outcome: "asked", details } as const;
+  await printOutcomes([outcome], options, session, plan.asSeenBy);
 }
 
 const help = `

@@ -52,17 +52,17 @@ async function create(options: CreateOptions, session: Session): Promise<void> {
   if (ttlMs === 0) throw new CliError("USAGE", `--ttl: a token that is valid for ${options.ttl} cannot be used`);
   const { role, for: forHost } = options;
   const nowMs = session.terminal.nowMs();
-  const made = await invite(await stateDirOf(options, session), { ttlMs, role, forHost, nowMs });
+  const invitation = await invite(await stateDirOf(options, session), { ttlMs, role, forHost, nowMs });
   const whom = forHost === undefined ? `one ${role}` : forHost;
-  await recordDone(`token create ${made.record.id}`, { reason: `lets ${whom} in` }, options, session);
-  noteTokens([made], options, session);
-  const act = {
+  await recordDone(`token create ${invitation.record.id}`, { reason: `lets ${whom} in` }, options, session);
+  noteTokens([invitation], options, session);
+  const outcome = {
     act: "token create",
-    target: made.record.id,
+    target: invitation.record.id,
     outcome: "done",
-    details: { ...tokenDetails(made) },
+    details: { ...tokenDetails(invitation) },
   } as const;
-  await printOutcomes([act], options, session);
+  await printOutcomes([outcome], options, session);
 }
 
 interface TokenRow extends TokenRecord {
@@ -108,11 +108,11 @@ async function revoke(id: string | undefined, options: RevokeOptions, session: S
   session.note(
     count === 0 ? "There were no open tokens." : `${count === 1 ? "1 token was" : `${count} tokens were`} revoked.`,
   );
-  const acts: readonly CommandOutcome[] =
+  const outcomes: readonly CommandOutcome[] =
     count === 0 && id !== undefined
       ? [{ act: "token revoke", target: id, outcome: "unchanged" }]
       : revoked.map((target) => ({ act: "token revoke", target, outcome: "done" }));
-  await printOutcomes(acts, options, session);
+  await printOutcomes(outcomes, options, session);
 }
 
 function ageText(ms: number): string {

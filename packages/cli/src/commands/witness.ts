@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
-import { fleetSign } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-sign.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { hasAgentUnit, startAgentUnit } from "../membership/agent-unit.ts";
@@ -13,13 +13,13 @@ export function define(command: Command, session: Session): void {
   addAddressOptions(command.argument("[token]", tokenSources))
     .option("--wait <time>", "how long to try to reach the host that created the token", "60s")
     .addHelpText("after", help)
-    .action((token: string | undefined, options: JoinOptions) => beWitness(token, options, session));
+    .action((token: string | undefined, options: JoinOptions) => runWitness(token, options, session));
 }
 
-async function beWitness(token: string | undefined, options: JoinOptions, session: Session): Promise<void> {
+async function runWitness(token: string | undefined, options: JoinOptions, session: Session): Promise<void> {
   const { config, agent } = await readDaemonConfig(options, session);
   const { stateDir } = config;
-  if (fleetSign(stateDir) === "absent") await enterFleet(token, { ...options, witness: true }, session);
+  if (fleetPresence(stateDir) === "absent") await enterFleet(token, { ...options, witness: true }, session);
   else await requireWitness(stateDir, session);
   if (existsSync("/run/systemd/system") && hasAgentUnit(stateDir, session)) {
     if (startAgentUnit(stateDir, session) === "failed") session.exitCode = exitCodes.error;

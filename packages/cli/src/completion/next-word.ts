@@ -2,7 +2,7 @@
 import type { Command, Option } from "commander";
 import { subCommand } from "../core/options.ts";
 
-export interface Offer {
+export interface Candidate {
   readonly word: string;
   readonly summary?: string;
 }
@@ -11,7 +11,7 @@ export type NamedKind = "guest" | "host" | "network";
 
 /** What the next word may be. With `prefixed`, names are offered in the form `guest/web1`. */
 export type NextWord =
-  | { readonly is: "one of"; readonly offers: readonly Offer[] }
+  | { readonly is: "one of"; readonly offers: readonly Candidate[] }
   | { readonly is: "name"; readonly kinds: readonly NamedKind[]; readonly prefixed: boolean }
   | { readonly is: "file" };
 

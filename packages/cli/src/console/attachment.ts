@@ -59,9 +59,9 @@ async function receiveOutput(
 ): Promise<Outcome> {
   while (!signal.aborted) {
     const { data, end } = await client.console(host, "read", { session });
-    const hasRoom = data === "" || !output.writable || output.write(Buffer.from(data, "base64"));
+    const canWrite = data === "" || !output.writable || output.write(Buffer.from(data, "base64"));
     if (end !== undefined) return end;
-    if (!hasRoom) await once(output, "drain", { signal });
+    if (!canWrite) await once(output, "drain", { signal });
   }
   return { reason: "detached" };
 }

@@ -11,7 +11,7 @@ import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
 import { relay } from "./attachment.ts";
 import { InputQueue } from "./input-queue.ts";
-import { type ConsoleRun, explain } from "./serial.ts";
+import { type ConsoleRun, outcomeText } from "./serial.ts";
 
 /** Node silently truncates longer socket paths. */
 const pathBytesMax = 107;
@@ -64,7 +64,7 @@ async function serveViewer({ client, session, request, interrupt }: ConsoleRun, 
     if (outcome.reason === "closed")
       session.note(`The display on ${attachment.host} has closed; reconnect the viewer.`);
     else if (outcome.reason !== "detached")
-      session.note(`${explain(outcome, request.guest, attachment.host)}; reconnect the viewer.`);
+      session.note(`${outcomeText(outcome, request.guest, attachment.host)}; reconnect the viewer.`);
   } catch (error) {
     session.note(`A viewer was disconnected: ${reasonOf(error)}.`);
   } finally {

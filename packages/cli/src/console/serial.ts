@@ -44,7 +44,7 @@ export async function followSerial(run: ConsoleRun, { lingerMs, timeoutMs }: Ser
       if (isTerminal) session.note("");
       if (outcome.reason === "detached") return;
       if (outcome.reason === "taken") throw new CliError("CONSOLE_TAKEN", `${outcome.by} took over the console`);
-      session.note(`${explain(outcome, request.guest, attachment.host)}; waiting to reattach.`);
+      session.note(`${outcomeText(outcome, request.guest, attachment.host)}; waiting to reattach.`);
       attachment = await reattach(run, attachment, timeoutMs, signal);
       // Discard keys pressed while detached: they were not meant for the guest's current screen.
       if (isTerminal) input.discard();
@@ -56,7 +56,7 @@ export async function followSerial(run: ConsoleRun, { lingerMs, timeoutMs }: Ser
   }
 }
 
-export function explain({ reason, by }: Outcome, guest: string, host: string): string {
+export function outcomeText({ reason, by }: Outcome, guest: string, host: string): string {
   if (reason === "lost") return `The connection to ${guest} was lost (${by})`;
   if (reason === "expired") return `${host} closed the session, because its output was not read or the agent restarted`;
   return `${guest} has stopped or left ${host}`;

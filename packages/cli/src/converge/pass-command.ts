@@ -4,7 +4,7 @@ import type { PassReport, PromiseReport } from "@berth/agent/converge/pass-repor
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { CliError } from "../core/cli-error.ts";
 import { type ExitCode, exitCodes } from "../core/exit-code.ts";
-import { fleetSign } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-sign.ts";
 import { readHostConfig } from "../core/host-config.ts";
 import { outputChoice, type PassOptions } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
@@ -14,14 +14,14 @@ import type { Column } from "../output/table.ts";
 import { refuseErrors } from "../policy/findings.ts";
 import { policyFiles } from "../policy/policy-source.ts";
 import { outcomeView, type PassRow, passJson, passRows } from "../views/pass-view.ts";
-import { type Loudness, passListener, tellTrouble } from "./pass-notes.ts";
+import { type Verbosity, passListener, printProblems } from "./pass-notes.ts";
 
 export interface PassRequest {
   readonly files: readonly string[];
   readonly options: PassOptions & OutputChoice;
   readonly dryRun: boolean;
   readonly ignoreLocks: boolean;
-  readonly loudness: Loudness;
+  readonly verbosity: Verbosity;
   readonly columns: readonly Column<PassRow>[];
   /** Whether to print the policy's `reports` promises, as cf-agent does. */
   readonly printReports: boolean;
@@ -39,20 +39,20 @@ export interface PassRequest {
 export async function runPass(request: PassRequest, session: Session): Promise<void> {
   const { BerthHost } = await import("@berth/agent/converge/converge");
   const config = await readHostConfig(request.options, session);
-  if (request.elsewhere === undefined || !request.dryRun) await mindTheFleet(config, request, session);
+  if (request.elsewhere === undefined || !request.dryRun) await requireStandalone(config, request, session);
   await using host = new BerthHost({ config });
-  const alone = await host.converge({
+  const standalone = await host.converge({
     files: policyFiles(request.files, config),
     ...policyOptions(request.options),
     dryRun: request.dryRun,
     ignoreLocks: request.ignoreLocks,
-    explain: request.loudness === "verbose",
+    explain: request.verbosity === "verbose",
     signal: session.terminal.interruptSignal(),
-    onEvent: passListener(request.loudness, session),
+    onEvent: passListener(request.verbosity, session),
   });
-  const report = request.elsewhere === undefined ? alone : inFleet(alone, request.elsewhere);
-  await refuseErrors(report.diagnostics, undefined, session, request.loudness === "quiet" ? "warning" : "info");
-  tellTrouble(report, session);
+  const report = request.elsewhere === undefined ? standalone : inFleet(standalone, request.elsewhere);
+  await refuseErrors(report.diagnostics, undefined, session, request.verbosity === "quiet" ? "warning" : "info");
+  printProblems(report, session);
   await showPass(report, request, session);
   session.exitCode = exitCodeOf(report, request.options.detailedExitcode === true);
 }
@@ -71,19 +71,19 @@ function inFleet(report: PassReport, elsewhere: NonNullable<PassRequest["elsewhe
  *
  * @throws CliError REFUSED
  */
-async function mindTheFleet(config: BerthConfig, { options, dryRun }: PassRequest, session: Session): Promise<void> {
+async function requireStandalone(config: BerthConfig, { options, dryRun }: PassRequest, session: Session): Promise<void> {
   const stateDir = await fleetDirectory(config, options, session);
-  const sign = fleetSign(stateDir);
-  if (sign === "absent") return;
+  const presence = fleetPresence(stateDir);
+  if (presence === "absent") return;
   if (dryRun) {
-    const belongs = sign === "there" ? "belongs" : "may belong";
+    const belongs = presence === "there" ? "belongs" : "may belong";
     session.note(
       `This host ${belongs} to a fleet: this shows what a standalone host would do, but its agent first needs a claim for each guest.`,
     );
     return;
   }
   const danger = "converging manually could start guests that another host runs";
-  if (sign === "hidden") {
+  if (presence === "hidden") {
     throw new CliError("REFUSED", `${stateDir} cannot be read, so this host may belong to a fleet: ${danger}`, {
       remedy: "Run it as a user who can read that directory.",
     });

@@ -6,21 +6,21 @@ import type { Session } from "../core/session.ts";
 import { formatCount } from "../output/units.ts";
 
 /** Verbosity of a convergence run: `inform` is cf-agent's -I, and `verbose` is its -v. */
-export type Loudness = "quiet" | "inform" | "verbose";
+export type Verbosity = "quiet" | "inform" | "verbose";
 
-export function passListener(loudness: Loudness, session: Session): (event: PassEvent) => void {
+export function passListener(verbosity: Verbosity, session: Session): (event: PassEvent) => void {
   return (event) => {
     switch (event.kind) {
       case "hypervisor":
-        if (loudness === "verbose") session.note(`verbose: ${hypervisorText(event.report)}`);
+        if (verbosity === "verbose") session.note(`verbose: ${hypervisorText(event.report)}`);
         return;
       case "step":
-        if (event.report?.result === "done" && loudness !== "quiet") {
+        if (event.report?.result === "done" && verbosity !== "quiet") {
           session.note(`info: ${describeStep(event.step)}: ${event.step.reason}`);
         }
         return;
       case "promise-ended":
-        if (loudness === "verbose") for (const line of promiseLines(event.report)) session.note(`verbose: ${line}`);
+        if (verbosity === "verbose") for (const line of promiseLines(event.report)) session.note(`verbose: ${line}`);
         return;
     }
   };
@@ -37,37 +37,37 @@ function promiseLines(report: PromiseReport): string[] {
 }
 
 /** Prints the warnings of a finished convergence run, and each failure with its position, reason and remedy. */
-export function tellTrouble(report: PassReport, session: Session): void {
+export function printProblems(report: PassReport, session: Session): void {
   for (const promise of report.promises) {
-    for (const warning of promise.warnings) session.note(`${placeOf(promise)}: warning: ${warning}`);
+    for (const warning of promise.warnings) session.note(`${locationOf(promise)}: warning: ${warning}`);
   }
-  const early = report.promises.filter((promise) => promise.outcome === "skipped" && promise.steps.length === 0);
-  if (early.length > 0 && !report.dryRun) tellEarly(early, session);
-  const lost = report.hypervisors.filter(({ reachable }) => !reachable);
-  for (const hypervisor of lost) tellLost(hypervisor, report, session);
+  const skipped = report.promises.filter((promise) => promise.outcome === "skipped" && promise.steps.length === 0);
+  if (skipped.length > 0 && !report.dryRun) printSkipped(skipped, session);
+  const unreachable = report.hypervisors.filter(({ reachable }) => !reachable);
+  for (const hypervisor of unreachable) printUnreachable(hypervisor, report, session);
   for (const promise of report.promises) {
     if (promise.outcome !== "failed" && promise.outcome !== "denied") continue;
-    if (lost.some(({ error }) => isSameFailure(error, promise.failure))) continue;
-    session.note(`${placeOf(promise)}: ${promise.outcome}: ${promise.reason}${codeOf(promise.failure)}`);
-    tellRemedy(promise.failure?.remedy, session);
+    if (unreachable.some(({ error }) => isSameFailure(error, promise.failure))) continue;
+    session.note(`${locationOf(promise)}: ${promise.outcome}: ${promise.reason}${codeOf(promise.failure)}`);
+    printRemedy(promise.failure?.remedy, session);
   }
   if (report.interrupted) session.note("interrupted: steps that had not started were skipped; run the command again");
 }
 
 /** Reports promises that were skipped because of `ifelapsed` or because of a dependency. */
-function tellEarly(promises: readonly PromiseReport[], session: Session): void {
+function printSkipped(promises: readonly PromiseReport[], session: Session): void {
   const reasons = [...new Set(promises.map(({ reason }) => reason))];
   session.note(`${formatCount(promises.length, "promise")} skipped: ${reasons.slice(0, 3).join("; ")}`);
 }
 
 /** Reports an unreachable hypervisor once, instead of once for each affected promise. */
-function tellLost({ type, uri, error }: HypervisorReport, report: PassReport, session: Session): void {
-  const hit = report.promises.filter((promise) => isSameFailure(error, promise.failure));
-  const names = hit.slice(0, 3).map(({ name }) => name);
-  const rest = hit.length > names.length ? ` and ${hit.length - names.length} more` : "";
+function printUnreachable({ type, uri, error }: HypervisorReport, report: PassReport, session: Session): void {
+  const affected = report.promises.filter((promise) => isSameFailure(error, promise.failure));
+  const names = affected.slice(0, 3).map(({ name }) => name);
+  const rest = affected.length > names.length ? ` and ${affected.length - names.length} more` : "";
   session.note(`${unreachableText(type, uri, error?.message ?? "cannot be reached")}${codeOf(error)}`);
-  if (hit.length > 0) session.note(`  ${formatCount(hit.length, "promise")} not tried: ${names.join(", ")}${rest}`);
-  tellRemedy(error?.remedy, session);
+  if (affected.length > 0) session.note(`  ${formatCount(affected.length, "promise")} not tried: ${names.join(", ")}${rest}`);
+  printRemedy(error?.remedy, session);
 }
 
 /** Formats `kvm: qemu:///system: reason`, omitting the URI if the reason already contains it. */
@@ -83,7 +83,7 @@ function isSameFailure(error: Failure, failure: Failure): boolean {
   );
 }
 
-function placeOf(promise: PromiseReport): string {
+function locationOf(promise: PromiseReport): string {
   return `${formatPosition(promise.position)}: ${promise.kind} ${promise.name}`;
 }
 
@@ -91,6 +91,6 @@ function codeOf(failure: Failure): string {
   return failure === undefined ? "" : ` (${failure.code})`;
 }
 
-function tellRemedy(remedy: string | undefined, session: Session): void {
+function printRemedy(remedy: string | undefined, session: Session): void {
   if (remedy !== undefined) session.note(`  What to do: ${remedy}`);
 }

@@ -4,7 +4,7 @@ import { observerSocket } from "@berth/runtime/config/agent-config";
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
-import { fleetSign, signOf } from "./fleet-sign.ts";
+import { fleetPresence, presenceOf } from "./fleet-sign.ts";
 import { readAgentPaths } from "./host-config.ts";
 import type { HostOptions } from "./options.ts";
 import type { Session } from "./session.ts";
@@ -32,7 +32,7 @@ export async function connect(options: AgentOptions, session: Session): Promise<
   const { agentClient } = await import("@berth/agent/api/client");
   const named = namedSocket(options, session);
   if (named !== undefined) return agentClient({ socketPath: named });
-  const { socketPath, isInFleet: known } = await look(options, session);
+  const { socketPath, isInFleet: known } = await locateAgent(options, session);
   if (known) return agentClient({ socketPath: [socketPath, observerSocket(socketPath)].find(mayUse) ?? socketPath });
   throw new CliError("NO_FLEET", `no agent is running on this host (${socketPath}), and it is not in a fleet`, {
     exitCode: exitCodes.agentUnreachable,
@@ -46,7 +46,7 @@ export async function connect(options: AgentOptions, session: Session): Promise<
  * support a standalone host fall back to that mode.
  */
 export async function isInFleet(options: AgentOptions & HostOptions, session: Session): Promise<boolean> {
-  return namedSocket(options, session) !== undefined || (await look(options, session)).isInFleet;
+  return namedSocket(options, session) !== undefined || (await locateAgent(options, session)).isInFleet;
 }
 
 /** Returns the socket path from `--socket`, or else from `BERTH_SOCKET`. Both override the configuration. */
@@ -63,11 +63,11 @@ function mayUse(socketPath: string): boolean {
   }
 }
 
-async function look(
+async function locateAgent(
   options: AgentOptions & HostOptions,
   session: Session,
 ): Promise<{ readonly socketPath: string; readonly isInFleet: boolean }> {
   const { socketPath, stateDir } = await readAgentPaths(options, session);
   // A path that this user cannot access may still exist. The request to the agent then reports the missing permission.
-  return { socketPath, isInFleet: signOf(socketPath) !== "absent" || fleetSign(stateDir) !== "absent" };
+  return { socketPath, isInFleet: presenceOf(socketPath) !== "absent" || fleetPresence(stateDir) !== "absent" };
 }

@@ -15,16 +15,16 @@ export function addConfirmOption(command: Command): Command {
  * @param sentences the consequences to print before the prompt
  * @throws CliError REFUSED unless the operator answers yes
  */
-export async function confirmAct(
+export async function confirmAction(
   sentences: readonly string[],
   { yes }: ConfirmOptions,
   session: Session,
 ): Promise<void> {
   const { terminal } = session;
-  if (terminal.person === undefined) return;
+  if (terminal.prompter === undefined) return;
   for (const sentence of sentences) session.note(sentence);
   if (yes === true) return;
-  const answer = await terminal.person.ask("Go on? [y/N] ");
+  const answer = await terminal.prompter.ask("Go on? [y/N] ");
   if (/^\s*(y|yes)\s*$/i.test(answer ?? "")) return;
   throw new CliError("REFUSED", "not confirmed: nothing was done");
 }
@@ -40,15 +40,15 @@ export async function confirmOrProceed(
   options: ConfirmOptions,
   session: Session,
 ): Promise<void> {
-  const { person } = session.terminal;
+  const { prompter: person } = session.terminal;
   if (person === undefined) return;
   for (const sentence of sentences) session.note(sentence);
-  if (options.yes !== true && (await person.countDown(countdownSeconds))) await confirmAct([], options, session);
+  if (options.yes !== true && (await person.countDown(countdownSeconds))) await confirmAction([], options, session);
 }
 
 /** Formats an abbreviated list, such as `web1, web2 and 3 more`. */
-export function someOf(names: readonly string[], most = 8): string {
-  return names.length <= most ? names.join(", ") : `${names.slice(0, most).join(", ")} and ${names.length - most} more`;
+export function abbreviateList(names: readonly string[], max = 8): string {
+  return names.length <= max ? names.join(", ") : `${names.slice(0, max).join(", ")} and ${names.length - max} more`;
 }
 
 /**

@@ -1,10 +1,10 @@
 /** Looks up the fleet's resource names for "did you mean" suggestions. */
 import type { AgentClient } from "@berth/agent/api/client";
 import { CliError } from "./cli-error.ts";
-import type { ThingKind } from "./resource-name.ts";
+import type { ResourceKind } from "./resource-name.ts";
 
 /** Returns the names of one kind of resource, as seen by this host. */
-export async function knownNames(client: AgentClient, kind: ThingKind): Promise<readonly string[]> {
+export async function knownNames(client: AgentClient, kind: ResourceKind): Promise<readonly string[]> {
   const { items } = await client.list(`${kind}s`);
   return items.map(({ name }) => name);
 }
@@ -17,7 +17,7 @@ export async function knownNames(client: AgentClient, kind: ThingKind): Promise<
 export async function withKnownNames<T>(
   work: Promise<T>,
   client: AgentClient,
-  { kind, name }: { readonly kind: ThingKind; readonly name: string },
+  { kind, name }: { readonly kind: ResourceKind; readonly name: string },
 ): Promise<T> {
   try {
     return await work;

@@ -40,12 +40,12 @@ function secondsIn(text: string): number | undefined {
  *
  * @throws CliError USAGE
  */
-export function parseMoment(option: string, text: string, nowMs: number): number {
+export function parseTime(option: string, text: string, nowMs: number): number {
   const words = text.trim().toLowerCase();
   const seconds = secondsIn(words.replace(/^-/, "").replace(/\s+ago$/, ""));
   if (seconds !== undefined) return nowMs - seconds * 1_000;
-  const moment = namedMoment(words, nowMs) ?? dateAndTime(text.trim(), nowMs);
-  if (moment !== undefined) return moment;
+  const timeMs = namedTime(words, nowMs) ?? dateAndTime(text.trim(), nowMs);
+  if (timeMs !== undefined) return timeMs;
   throw new CliError(
     "USAGE",
     `${option}: "${text}" is not a time such as 10m, 2d, yesterday, 14:30, 2026-12-01 or "2026-12-01 14:30"`,
@@ -60,12 +60,12 @@ export function parseMoment(option: string, text: string, nowMs: number): number
 export function parseEnd(option: string, text: string, nowMs: number): number {
   const tomorrow = new Date(nowMs);
   tomorrow.setDate(tomorrow.getDate() + 1);
-  const moment = [nowMs, tomorrow.getTime()].map((day) => dateAndTime(text.trim(), day) ?? 0).find((ms) => ms > nowMs);
-  if (moment !== undefined) return moment;
+  const timeMs = [nowMs, tomorrow.getTime()].map((day) => dateAndTime(text.trim(), day) ?? 0).find((ms) => ms > nowMs);
+  if (timeMs !== undefined) return timeMs;
   throw new CliError("USAGE", `${option}: "${text}" is not a future time such as 04:00 or "2026-12-01 04:00"`);
 }
 
-function namedMoment(words: string, nowMs: number): number | undefined {
+function namedTime(words: string, nowMs: number): number | undefined {
   if (words === "now") return nowMs;
   const midnight = new Date(nowMs);
   midnight.setHours(0, 0, 0, 0);

@@ -1,10 +1,10 @@
 import { CliError } from "./cli-error.ts";
 
-export const thingKinds = ["guest", "host", "network"] as const;
-export type ThingKind = (typeof thingKinds)[number];
+export const resourceKinds = ["guest", "host", "network"] as const;
+export type ResourceKind = (typeof resourceKinds)[number];
 
-export interface ThingName {
-  readonly kind: ThingKind;
+export interface ResourceName {
+  readonly kind: ResourceKind;
   readonly name: string;
 }
 
@@ -13,14 +13,14 @@ export interface ThingName {
  *
  * @throws CliError USAGE for an unknown kind
  */
-export function parseResource(text: string): ThingName {
+export function parseResource(text: string): ResourceName {
   const split = text.indexOf("/");
   if (split === -1) return { kind: "guest", name: text };
-  const kind = thingKinds.find((one) => one === text.slice(0, split));
+  const kind = resourceKinds.find((one) => one === text.slice(0, split));
   const name = text.slice(split + 1);
   if (kind !== undefined && name !== "") return { kind, name };
   throw new CliError("USAGE", `"${text}" is not guest/NAME, host/NAME or network/NAME`, {
-    unknown: { word: text.slice(0, split), known: thingKinds },
+    unknown: { word: text.slice(0, split), known: resourceKinds },
   });
 }
 

@@ -46,7 +46,7 @@ export class Session {
   }
 
   /** Maximum table width in characters; undefined if stdout is not a terminal. */
-  get room(): number | undefined {
+  get maxWidth(): number | undefined {
     const { isTerminal, columns } = this.terminal.stdout;
     return isTerminal ? columns || 100 : undefined;
   }
@@ -71,7 +71,7 @@ export class Session {
       format,
       headers,
       paint: this.paint,
-      room: this.room,
+      maxWidth: this.maxWidth,
       asSeenBy: this.host,
       ...rest,
     });
@@ -79,7 +79,7 @@ export class Session {
 
   /** Writes rows as a table only, for commands whose JSON output has a different shape. */
   table<T>(columns: readonly Column<T>[], rows: readonly T[], { output, headers }: OutputChoice): void {
-    this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, room: this.room }));
+    this.data(renderTable(columns, rows, { wide: output === "wide", headers, paint: this.paint, maxWidth: this.maxWidth }));
   }
 
   private wantsColourOn(sink: TextSink): boolean {

@@ -14,10 +14,10 @@ export interface Terminal {
    */
   interruptSignal(): AbortSignal;
   /** Prompts the operator; absent in a script or a pipe. */
-  readonly person?: Person;
+  readonly prompter?: Prompter;
 }
 
-export interface Person {
+export interface Prompter {
   /**
    * Reads one line, without echo if `hidden` is set. Returns undefined if the operator cancels with Ctrl-C or Ctrl-D.
    */
@@ -45,7 +45,7 @@ export function processTerminal(): Terminal {
     interruptSignal,
     // Avoids `process.stdin`: once it has been accessed, a synchronous read from a pipe fails instead of blocking.
     ...(process.stderr.isTTY && process.getBuiltinModule("node:tty").isatty(0) && !isAskedByScript()
-      ? { person: { ask: askOnTerminal, countDown: countDownOnTerminal } }
+      ? { prompter: { ask: askOnTerminal, countDown: countDownOnTerminal } }
       : {}),
   };
 }

@@ -7,7 +7,7 @@ const periodMs = 500;
 export type Progress = { readonly done: true } | { readonly done: false; readonly left: string };
 
 export interface Wait {
-  readonly look: () => Promise<Progress>;
+  readonly poll: () => Promise<Progress>;
   readonly timeoutSeconds: number;
   /** Names the operation for error messages, such as `the drain`. */
   readonly what: string;
@@ -23,15 +23,15 @@ export interface Wait {
  *
  * @throws CliError NOT_DONE_YET on timeout or SIGINT; the operation itself continues
  */
-export async function waitUntil({ look, timeoutSeconds, what, quiet }: Wait, session: Session): Promise<void> {
+export async function waitUntil({ poll, timeoutSeconds, what, quiet }: Wait, session: Session): Promise<void> {
   const signal = session.terminal.interruptSignal();
   const endMs = performance.now() + timeoutSeconds * 1000;
-  let told = "";
+  let lastReported = "";
   for (;;) {
-    const progress = await look();
+    const progress = await poll();
     if (progress.done) return;
-    if (progress.left !== told && quiet !== true) session.note(progress.left);
-    told = progress.left;
+    if (progress.left !== lastReported && quiet !== true) session.note(progress.left);
+    lastReported = progress.left;
     if (signal.aborted) throw new CliError("NOT_DONE_YET", `stopped waiting; ${what} continues`);
     if (performance.now() >= endMs) {
       throw new CliError(

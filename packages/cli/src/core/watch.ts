@@ -26,15 +26,15 @@ export function addWatchOption(command: Command): Command {
  * becomes unreachable. On a terminal each screen replaces the previous one; in a pipe, screens are separated by an
  * empty line.
  */
-export async function show(session: Session, { watch }: WatchOptions, look: () => Promise<Screen>): Promise<void> {
+export async function show(session: Session, { watch }: WatchOptions, render: () => Promise<Screen>): Promise<void> {
   if (watch !== true) {
-    print(session, await look());
+    print(session, await render());
     return;
   }
   const signal = session.terminal.interruptSignal();
   const { isTerminal } = session.terminal.stdout;
   for (let first = true; !signal.aborted; first = false) {
-    const screen = await (first ? look() : lookOrSay(look));
+    const screen = await (first ? render() : renderOrReport(render));
     if (isTerminal) session.data(clear);
     else if (!first) session.data("\n");
     print(session, screen);
@@ -47,9 +47,9 @@ function print(session: Session, { text, notes }: Screen): void {
   for (const note of notes) session.note(note);
 }
 
-async function lookOrSay(look: () => Promise<Screen>): Promise<Screen> {
+async function renderOrReport(render: () => Promise<Screen>): Promise<Screen> {
   try {
-    return await look();
+    return await render();
   } catch (error) {
     if (!(error instanceof Error) || !("code" in error) || error.code !== "AGENT_UNREACHABLE") throw error;
     return { text: "", notes: [`${error.message}; retrying`] };

@@ -7,7 +7,7 @@ import { version } from "../version.ts";
 import { editorDiagnostics } from "./editor-diagnostics.ts";
 
 /** Delay between the last edit and the next check. */
-const pauseMs = 150;
+const debounceMs = 150;
 
 const capabilities: InitializeResult = {
   serverInfo: { name: "berth", version },
@@ -35,28 +35,28 @@ type OpenTexts = Map<string, string>;
 export function serve(connection: Connection, policies: EditedPolicies): void {
   const texts: OpenTexts = new Map();
   connection.onInitialize(() => capabilities);
-  tellFindings(connection, policies, texts);
-  answerQuestions(connection, policies, texts);
+  publishDiagnostics(connection, policies, texts);
+  handleRequests(connection, policies, texts);
   connection.listen();
 }
 
-function tellFindings(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
+function publishDiagnostics(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
   const waiting = new Map<string, NodeJS.Timeout>();
-  const told = new Map<string, ReadonlySet<string>>();
+  const published = new Map<string, ReadonlySet<string>>();
 
   const check = async (uri: string): Promise<void> => {
     const { diagnostics } = await policies.check(fileOf(uri));
     if (!texts.has(uri)) return;
     const byFile = editorDiagnostics(diagnostics, uriOf);
     const files = new Set([uri, ...byFile.keys()]);
-    for (const file of new Set([...files, ...(told.get(uri) ?? [])]))
+    for (const file of new Set([...files, ...(published.get(uri) ?? [])]))
       await connection.sendDiagnostics({ uri: file, diagnostics: byFile.get(file) ?? [] });
-    told.set(uri, files);
+    published.set(uri, files);
   };
   const checkSoon = (uri: string, afterMs: number): void => {
     clearTimeout(waiting.get(uri));
-    const late = () => void check(uri).catch((error: unknown) => connection.console.error(String(error)));
-    waiting.set(uri, setTimeout(late, afterMs));
+    const runCheck = () => void check(uri).catch((error: unknown) => connection.console.error(String(error)));
+    waiting.set(uri, setTimeout(runCheck, afterMs));
   };
   const edit = (uri: string, text: string, afterMs: number): void => {
     texts.set(uri, text);
@@ -66,7 +66,7 @@ function tellFindings(connection: Connection, policies: EditedPolicies, texts: O
   connection.onDidOpenTextDocument(({ textDocument: { uri, text } }) => edit(uri, text, 0));
   connection.onDidChangeTextDocument(({ textDocument: { uri }, contentChanges }) => {
     const text = contentChanges.at(-1)?.text;
-    if (text !== undefined) edit(uri, text, pauseMs);
+    if (text !== undefined) edit(uri, text, debounceMs);
   });
   connection.onDidSaveTextDocument(() => {
     for (const uri of texts.keys()) checkSoon(uri, 0);
@@ -75,18 +75,18 @@ function tellFindings(connection: Connection, policies: EditedPolicies, texts: O
     clearTimeout(waiting.get(uri));
     texts.delete(uri);
     policies.close(fileOf(uri));
-    for (const file of told.get(uri) ?? []) void connection.sendDiagnostics({ uri: file, diagnostics: [] });
-    told.delete(uri);
+    for (const file of published.get(uri) ?? []) void connection.sendDiagnostics({ uri: file, diagnostics: [] });
+    published.delete(uri);
   });
 }
 
-function answerQuestions(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
-  const asked = ({ textDocument: { uri }, position }: TextDocumentPositionParams): [string, number] => {
+function handleRequests(connection: Connection, policies: EditedPolicies, texts: OpenTexts): void {
+  const locate = ({ textDocument: { uri }, position }: TextDocumentPositionParams): [string, number] => {
     return [fileOf(uri), offsetAt(texts.get(uri) ?? "", position)];
   };
 
   connection.onCompletion(async (params) => {
-    const suggestions = await policies.suggestionsAt(...asked(params));
+    const suggestions = await policies.suggestionsAt(...locate(params));
     return suggestions.map(({ label, kind, detail, doc, text }) => ({
       label,
       kind: itemKinds[kind],
@@ -96,7 +96,7 @@ function answerQuestions(connection: Connection, policies: EditedPolicies, texts
     }));
   });
   connection.onHover(async (params) => {
-    const meaning = await policies.meaningAt(...asked(params));
+    const meaning = await policies.meaningAt(...locate(params));
     if (meaning === undefined) return null;
     const text = texts.get(params.textDocument.uri) ?? "";
     const { wordStart, word } = meaning.place;
@@ -106,7 +106,7 @@ function answerQuestions(connection: Connection, policies: EditedPolicies, texts
     };
   });
   connection.onDefinition(async (params) => {
-    const found = await policies.definitionsAt(...asked(params));
+    const found = await policies.definitionsAt(...locate(params));
     return found.map(({ name, position: { file, line, column } }) => {
       const start = { line: line - 1, character: column - 1 };
       return { uri: uriOf(file), range: { start, end: { ...start, character: start.character + name.length } } };

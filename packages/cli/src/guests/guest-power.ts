@@ -44,12 +44,12 @@ export async function awaitGuest(
   session: Session,
 ): Promise<readonly GuestItem[]> {
   let copies: readonly GuestItem[] = [];
-  const look = async (): Promise<Progress> => {
+  const poll = async (): Promise<Progress> => {
     copies = await copiesOf(guest, client);
     if (isDone(copies)) return { done: true };
     const states = copies.map(({ state, host }) => (host === null ? state : `${state} on ${host}`));
     return { done: false, left: `${guest} is ${states.join(", ") || "nowhere"}` };
   };
-  await waitUntil({ ...wait, look }, session);
+  await waitUntil({ ...wait, poll }, session);
   return copies;
 }

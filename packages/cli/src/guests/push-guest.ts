@@ -5,13 +5,13 @@ import { type NewGuest, newGuestPolicy, writtenPaths } from "@berth/agent/conver
 import { loadPolicy } from "@berth/agent/policy/policy-load";
 import type { PolicyLoad } from "@berth/agent/policy/policy-load-types";
 import { ownFiles, type PolicyContent, withAppended } from "@berth/agent/policy/rollout/policy-bundle";
-import { keptNumbers, newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
+import { storedNumbers, newestDocument, readDocument } from "@berth/agent/policy/rollout/policy-history";
 import { requirePusher } from "@berth/agent/policy/rollout/policy-push";
 import { withUnpacked } from "@berth/agent/policy/rollout/unpacked-check";
 import type { GuestPromise } from "@berth/model";
 import { parsePolicy } from "@berth/policy";
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
-import { packed, type SignOptions, sign } from "../commands/policy.ts";
+import { loadAndPack, type SignOptions, sign } from "../commands/policy.ts";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { parsePeriod } from "../core/period.ts";
@@ -81,8 +81,8 @@ export async function pushGuest(
   requirePromised([...(before?.promises ?? []).map(({ name }) => name), guest.name], after);
   announce();
   // Wait for the rollout, so that the next push from any host extends this policy.
-  const typed = { act: "policy push", options: { ...options, wait: true } } as const;
-  await sign(typed, { ...content, extending: { signature: newest?.signature } }, session);
+  const invocation = { act: "policy push", options: { ...options, wait: true } } as const;
+  await sign(invocation, { ...content, extending: { signature: newest?.signature } }, session);
   if (options.dryRun === true) return;
   if (readDocument(config.stateDir, (newest?.number ?? 0) + 1)?.digest !== content.digest)
     throw new CliError("REFUSED", `another host pushed a policy at the same moment, which lacks ${guest.name}`, {
@@ -108,18 +108,18 @@ async function noteInactiveNetwork(guest: NewGuest, { promises }: PolicyLoad, op
 
 /** Waits until this host has the newest policy, because extending an outdated one would drop a peer's later push. */
 async function catchUp({ stateDir }: BerthConfig, options: SignOptions, session: Session): Promise<void> {
-  const look = async (): Promise<Progress> => {
+  const poll = async (): Promise<Progress> => {
     const { rollout, peers, self } = await (await connect(options, session)).snapshot();
     const others = peers.filter(({ member }) => member.hostId !== self && member.role !== "observer");
     const reachable = others.filter(({ state }) => state === "up");
     if (reachable.length * 2 < others.length - 1 || (others.length > 1 && reachable.length === 0))
       return { done: false, left: "most hosts are unreachable, and may have a newer policy" };
-    const [own = 0] = keptNumbers(stateDir);
+    const [own = 0] = storedNumbers(stateDir);
     const ahead = reachable.find(({ member }) => (rollout?.hosts.get(member.hostId)?.newest ?? 0) > own);
     return ahead === undefined ? { done: true } : { done: false, left: `${ahead.member.hostId} has a newer policy` };
   };
   await waitUntil(
-    { look, timeoutSeconds: parsePeriod("--timeout", options.timeout), what: "fetching the newest policy" },
+    { poll, timeoutSeconds: parsePeriod("--timeout", options.timeout), what: "fetching the newest policy" },
     session,
   );
 }
@@ -138,7 +138,7 @@ async function ownPolicy(config: BerthConfig, options: SignOptions, session: Ses
   }
   session.note(`No pushed policy is in force, so this host's ${policyPath} becomes the policy of every host.`);
   const path = basename(policyPath) === "promises.cf" ? dirname(policyPath) : policyPath;
-  const { content, requireSame } = await packed(path, options, session);
+  const { content, requireSame } = await loadAndPack(path, options, session);
   await requireSame(stateDir);
   return content;
 }

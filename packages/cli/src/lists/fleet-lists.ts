@@ -39,7 +39,7 @@ export interface FleetListRequest {
  *
  * @throws CliError NOT_FOUND for a name that no host reports
  */
-export async function lookAtFleet(request: FleetListRequest, client: AgentClient, session: Session): Promise<Screen> {
+export async function renderFleetList(request: FleetListRequest, client: AgentClient, session: Session): Promise<Screen> {
   const { kind } = request;
   // These views are loaded on demand, to keep the common lists fast to start.
   if (kind === "holds") {
@@ -97,8 +97,8 @@ function missingNotes(
 
 function duplicateNotes(kind: Kinds, items: readonly object[]): string[] {
   if (kind !== "guests") return [];
-  const twice = (items as readonly ListItems["guests"][]).filter(({ duplicate }) => duplicate);
-  return [...Map.groupBy(twice, ({ uuid }) => uuid).values()].map((copies) => {
+  const duplicates = (items as readonly ListItems["guests"][]).filter(({ duplicate }) => duplicate);
+  return [...Map.groupBy(duplicates, ({ uuid }) => uuid).values()].map((copies) => {
     const where = copies.map(({ host, age_seconds }) => `${host} (${formatDuration(age_seconds)} ago)`).join(" and ");
     return `${copies[0]?.name} RUNS TWICE: on ${where}.`;
   });

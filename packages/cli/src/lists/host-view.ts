@@ -49,30 +49,30 @@ export async function readHostView(
   session: Session,
 ): Promise<HostView> {
   const { BerthHost } = await import("@berth/agent/converge/converge");
-  const { typesToAsk } = await import("@berth/runtime/config/berth-config");
+  const { typesToQuery } = await import("@berth/runtime/config/berth-config");
   const config = await readHostConfig(options, session);
   const hasPolicy = files.length > 0 || existsSync(config.policyPath);
   const promises = hasPolicy ? (await readPolicy(files, options, session)).promises : [];
   const promised = new Set(promises.map(({ type }) => hypervisorOf(type)));
   await using host = new BerthHost({ config });
-  const answers = byUri(await host.observations(typesToAsk(config, promised)));
+  const groups = byUri(await host.observations(typesToQuery(config, promised)));
   const seenAtMs = session.terminal.nowMs();
   const time = (): Time => ({
     seenAt: new Date(seenAtMs).toISOString(),
     ageSeconds: Math.floor((session.terminal.nowMs() - seenAtMs) / 1000),
   });
   return {
-    guests: answers.flatMap((answer) => rows(answer, domainsOf(answer), served(answer, promises, "guest"), time())),
-    networks: answers.flatMap((answer) =>
-      rows(answer, networksOf(answer), served(answer, promises, "network"), time()),
+    guests: groups.flatMap((group) => rows(group, domainsOf(group), served(group, promises, "guest"), time())),
+    networks: groups.flatMap((group) =>
+      rows(group, networksOf(group), served(group, promises, "network"), time()),
     ),
-    unreachable: answers.flatMap((answer) => unreachable(answer, session.host)),
+    unreachable: groups.flatMap((group) => unreachable(group, session.host)),
   };
 }
 
 type Time = Pick<HostRow<unknown>, "seenAt" | "ageSeconds">;
 
-interface Answer {
+interface ObservationGroup {
   readonly types: readonly GuestType[];
   readonly observed: HostObservation;
 }
@@ -81,7 +81,7 @@ interface Answer {
  * Groups observations by URI. Types with the same URI share their guests, so the first observation represents the
  * group.
  */
-function byUri(observations: readonly HostObservation[]): Answer[] {
+function byUri(observations: readonly HostObservation[]): ObservationGroup[] {
   const groups = Map.groupBy(observations, (observed) => observed.uri ?? observed.type);
   return [...groups.values()].flatMap((group) => {
     const [first] = group;
@@ -89,26 +89,26 @@ function byUri(observations: readonly HostObservation[]): Answer[] {
   });
 }
 
-function served({ types }: Answer, promises: readonly EnvironmentPromise[], kind: EnvironmentPromise["kind"]) {
+function served({ types }: ObservationGroup, promises: readonly EnvironmentPromise[], kind: EnvironmentPromise["kind"]) {
   return promises.filter((promise) => promise.kind === kind && types.includes(hypervisorOf(promise.type)));
 }
 
-function domainsOf({ observed }: Answer): readonly ObservedDomain[] {
+function domainsOf({ observed }: ObservationGroup): readonly ObservedDomain[] {
   return "observation" in observed ? observed.observation.domains : [];
 }
 
-function networksOf({ observed }: Answer): readonly ObservedNetwork[] {
+function networksOf({ observed }: ObservationGroup): readonly ObservedNetwork[] {
   return "observation" in observed ? observed.observation.networks : [];
 }
 
-function unreachable({ types, observed }: Answer, host: string): Unreachable[] {
+function unreachable({ types, observed }: ObservationGroup, host: string): Unreachable[] {
   if (!("error" in observed)) return [];
   const { uri, error } = observed;
   return [{ host, type: types.join(", "), ...(uri === undefined ? {} : { uri }), reason: error.message }];
 }
 
 function rows<Observed extends { readonly name: string }>(
-  { types, observed }: Answer,
+  { types, observed }: ObservationGroup,
   found: readonly Observed[],
   promises: readonly EnvironmentPromise[],
   time: Time,

@@ -11,9 +11,9 @@ import { addFleetOptions, collect, type FleetOptions, stateDirOf } from "./fleet
 import { givenToken, tokenSources } from "./given-token.ts";
 import { recordDone } from "./preconditions.ts";
 import { profileNames } from "./profile-command.ts";
-import { type MadeToken, noteTokens, tokenDetails } from "./token-text.ts";
+import { type CreatedToken, noteTokens, tokenDetails } from "./token-text.ts";
 
-interface PlaceOptions extends FleetOptions, OutcomeOptions {
+interface EntryOptions extends FleetOptions, OutcomeOptions {
   readonly host?: string;
   readonly witness?: true;
   readonly listen?: readonly string[];
@@ -21,7 +21,7 @@ interface PlaceOptions extends FleetOptions, OutcomeOptions {
   readonly joinListen?: readonly string[];
 }
 
-interface InitOptions extends PlaceOptions {
+interface InitOptions extends EntryOptions {
   readonly fleet?: string;
   readonly profile: string;
   readonly tokens: number;
@@ -29,14 +29,14 @@ interface InitOptions extends PlaceOptions {
   readonly networkKey?: true;
 }
 
-export interface JoinOptions extends PlaceOptions {
+export interface JoinOptions extends EntryOptions {
   readonly observer?: true;
   readonly member?: true;
   readonly wait: string;
 }
 
 export function defineEntryCommands(fleet: Command, session: Session): void {
-  addPlaceOptions(fleet.command("init"))
+  addEntryOptions(fleet.command("init"))
     .summary("create a fleet with this host as its first member")
     .description("Creates a fleet: this host gets the fleet key and is the first voter.")
     .option("--fleet <name>", "name of the fleet, part of every protocol name (default: a random name)")
@@ -52,7 +52,7 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
     .option("--network-key", "also create a private-network key, without which no connection can be opened")
     .addHelpText("after", initHelp)
     .action((options: InitOptions) => initFleet(options, session));
-  addPlaceOptions(fleet.command("join").argument("[token]", tokenSources))
+  addEntryOptions(fleet.command("join").argument("[token]", tokenSources))
     .summary("join this host to a fleet")
     .description("Joins this host to a fleet. It contacts only the host that created the token.")
     .option("--observer", "join as an observer: read-only, no guests, no vote")
@@ -63,7 +63,7 @@ export function defineEntryCommands(fleet: Command, session: Session): void {
 
 const tokensMax = 64;
 
-function addPlaceOptions(command: Command): Command {
+function addEntryOptions(command: Command): Command {
   return addAddressOptions(addOutcomeOption(command)).option(
     "--witness",
     "join without a hypervisor: this agent only votes",
@@ -92,7 +92,7 @@ function tokenCount(text: string): number {
   throw new CliError("USAGE", `--tokens: "${text}" is not a number from 0 to ${tokensMax}`);
 }
 
-async function placeOf(options: PlaceOptions): Promise<{
+async function addressesOf(options: EntryOptions): Promise<{
   readonly listen: readonly string[] | undefined;
   readonly advertise: readonly string[] | undefined;
   readonly joinListen: readonly string[] | undefined;
@@ -104,19 +104,19 @@ async function placeOf(options: PlaceOptions): Promise<{
 async function initFleet(options: InitOptions, session: Session): Promise<void> {
   const stateDir = await stateDirOf(options, session);
   const ttlMs = parsePeriod("--ttl", options.ttl) * 1_000;
-  const { foundFleet } = await import("@berth/agent/membership/fleet-home");
+  const { createFleet } = await import("@berth/agent/membership/fleet-home");
   const { shortHostname } = await import("@berth/agent/membership/join-fleet");
   const { profiles } = await import("@berth/claims");
   const profile = Object.values(profiles).find(({ name }) => name === options.profile);
   const { fleet, host = shortHostname(), witness, networkKey } = options;
-  const home = await foundFleet(stateDir, {
-    ...(await placeOf(options)),
+  const home = await createFleet(stateDir, {
+    ...(await addressesOf(options)),
     ...{ fleet, host, profile, hypervisor: witness !== true, networkKey: networkKey === true },
   });
   await recordDone(`fleet init ${home.fleet}`, {}, options, session);
   session.note(`Fleet ${home.fleet} created: ${home.self} has its key and is its first voter. Files: ${stateDir}.`);
   session.note(`Peers reach it at ${addressesText(home.members.members[0]?.addresses ?? [])}.`);
-  const made: MadeToken[] = [];
+  const made: CreatedToken[] = [];
   if (options.tokens > 0) {
     const { invite } = await import("@berth/agent/membership/invite");
     const nowMs = session.terminal.nowMs();
@@ -128,8 +128,8 @@ async function initFleet(options: InitOptions, session: Session): Promise<void> 
   const agent = startAgentUnit(stateDir, session);
   session.note(nextSteps);
   const details = { host: home.self, state_dir: stateDir, agent, tokens: made.map(tokenDetails) };
-  const act = { act: "fleet init", target: `fleet/${home.fleet}`, outcome: "done", details } as const;
-  await printOutcomes([act], options, session, home.self);
+  const outcome = { act: "fleet init", target: `fleet/${home.fleet}`, outcome: "done", details } as const;
+  await printOutcomes([outcome], options, session, home.self);
 }
 
 /**
@@ -142,16 +142,16 @@ export async function enterFleet(typed: string | undefined, options: JoinOptions
   const stateDir = await stateDirOf(options, session);
   const agent = await import("@berth/agent/membership/join-fleet");
   const wanted = options.observer === true ? "observer" : options.member === true ? "member" : undefined;
-  let told = "";
+  let lastReason = "";
   const { self, fleet, members } = await agent.joinFleet(stateDir, {
-    ...(await placeOf(options)),
+    ...(await addressesOf(options)),
     ...{ token, role: wanted, release: version, host: options.host },
     hypervisor: options.witness !== true && wanted !== "observer",
     waitMs: parsePeriod("--wait", options.wait) * 1_000,
     nowMs: session.terminal.nowMs,
     onWaiting: (reason) => {
-      if (reason !== told) session.note(`Waiting for the host that created the token: ${reason}`);
-      told = reason;
+      if (reason !== lastReason) session.note(`Waiting for the host that created the token: ${reason}`);
+      lastReason = reason;
     },
   });
   const role = members.members.find(({ hostId }) => hostId === self)?.role;
@@ -166,13 +166,13 @@ async function joinFleet(token: string | undefined, options: JoinOptions, sessio
   const { self, fleet, role, stateDir } = await enterFleet(token, options, session);
   const details = { host: self, role, witness: options.witness === true, state_dir: stateDir };
   const unit = startAgentUnit(stateDir, session);
-  const act = {
+  const outcome = {
     act: "fleet join",
     target: `fleet/${fleet}`,
     outcome: "done",
     details: { ...details, agent: unit },
   } as const;
-  await printOutcomes([act], options, session, self);
+  await printOutcomes([outcome], options, session, self);
 }
 
 function addressesText(addresses: readonly string[]): string {

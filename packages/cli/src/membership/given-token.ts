@@ -12,11 +12,11 @@ export const tokenSources =
  * @throws CliError USAGE if there is no token
  */
 export async function givenToken(typed: string | undefined, { terminal }: Session): Promise<string> {
-  const said =
+  const provided =
     typed === "-"
       ? decodeSecret(readBytes("/dev/stdin", "secret", { allowPipe: true }))
       : (typed ?? terminal.environment.BERTH_TOKEN);
-  const token = (said ?? (await terminal.person?.ask("Token: ", true)))?.trim();
+  const token = (provided ?? (await terminal.prompter?.ask("Token: ", true)))?.trim();
   if (token) return token;
   throw new CliError("USAGE", "a token is needed: in BERTH_TOKEN, on stdin with `-`, or as the argument", {
     remedy: "Create one with `berth token create` on the host with the fleet key.",

@@ -3,18 +3,18 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
-import { addConfirmOption, type ConfirmOptions, confirmAct, someOf } from "../core/confirm.ts";
-import { fleetSign } from "../core/fleet-sign.ts";
+import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
+import { fleetPresence } from "../core/fleet-sign.ts";
 import { operatorName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { waitUntil } from "../core/wait-until.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
 import { addFleetOptions, type FleetOptions, stateDirOf } from "./fleet-options.ts";
-import { type ForceOptions, recordDone, recordInsistence } from "./preconditions.ts";
+import { type ForceOptions, recordDone, recordForced } from "./preconditions.ts";
 
 type LeaveOptions = FleetOptions & OutcomeOptions & ConfirmOptions & ForceOptions;
 
-interface Leaver {
+interface LeavingHost {
   readonly stateDir: string;
   readonly self: string;
   readonly fleet: string;
@@ -41,10 +41,10 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
   const { openFleetHome } = await import("@berth/agent/membership/fleet-home");
   const { self, fleet, members } = openFleetHome(stateDir);
   const isListed = members.members.some(({ hostId }) => hostId === self);
-  const leaver = { stateDir, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
-  const directory = await leaveByFiles(leaver, options, session).catch((error: unknown) => {
+  const leaving = { stateDir, self, fleet, isListed, isLast: isListed && members.members.length === 1 };
+  const directory = await leaveByFiles(leaving, options, session).catch((error: unknown) => {
     if (!isLocked(error)) throw error;
-    if (leaver.isLast) return leaveWithGuests(leaver, options, session);
+    if (leaving.isLast) return leaveWithGuests(leaving, options, session);
     throw new CliError("AGENT_RUNS", `the agent of ${self} is running`, {
       cause: error,
       remedy: "Stop it first: systemctl stop berth-agent",
@@ -64,19 +64,19 @@ async function leave(options: LeaveOptions, session: Session): Promise<void> {
  * @returns the directory that the fleet's files were moved to
  * @throws AgentError STORE_LOCKED while the agent runs
  */
-async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Session): Promise<string> {
-  const { stateDir, self, fleet, isListed, isLast } = leaver;
+async function leaveByFiles(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<string> {
+  const { stateDir, self, fleet, isListed, isLast } = leaving;
   const { leaveFleet, readDiskView } = await import("@berth/agent/membership/leave-fleet");
   const { owned } = await readDiskView(stateDir);
   if (options.force === true) {
     const guests =
-      owned.length === 0 ? "" : ` It owns ${someOf(owned)}: guests that still run here may be started elsewhere too.`;
-    await confirmAct(
+      owned.length === 0 ? "" : ` It owns ${abbreviateList(owned)}: guests that still run here may be started elsewhere too.`;
+    await confirmAction(
       [`${self} will leave fleet ${fleet}, and discard its vote and its claims.${guests}`],
       options,
       session,
     );
-    await recordInsistence(`leave ${fleet}`, options, options, session);
+    await recordForced(`leave ${fleet}`, options, options, session);
   } else if (owned.length > 0 && !isListed) {
     throw new CliError("REFUSED", `${self} owned ${owned.join(", ")} when it was removed from fleet ${fleet}`, {
       remedy: "Check with `virsh list` that none of them is active here, then add --force --reason TEXT.",
@@ -100,16 +100,16 @@ async function leaveByFiles(leaver: Leaver, options: LeaveOptions, session: Sess
  * On the last host, the agent moves the files aside itself just before it exits, so that the lease cannot expire in
  * between.
  */
-async function leaveWithGuests(leaver: Leaver, options: LeaveOptions, session: Session): Promise<string> {
-  const { stateDir, self, fleet } = leaver;
-  if (options.force === true) await recordInsistence(`leave ${fleet}`, options, options, session);
+async function leaveWithGuests(leaving: LeavingHost, options: LeaveOptions, session: Session): Promise<string> {
+  const { stateDir, self, fleet } = leaving;
+  if (options.force === true) await recordForced(`leave ${fleet}`, options, options, session);
   await (await connect(options, session)).leave(operatorName(options.operator, session));
   session.note(`${self} is the last host of ${fleet}: its agent will stop, and its guests keep running.`);
-  const look = async () =>
-    fleetSign(stateDir) === "absent"
+  const poll = async () =>
+    fleetPresence(stateDir) === "absent"
       ? ({ done: true } as const)
       : ({ done: false, left: "the agent is stopping" } as const);
-  await waitUntil({ look, timeoutSeconds: leaveSeconds, what: "leaving the fleet" }, session);
+  await waitUntil({ poll, timeoutSeconds: leaveSeconds, what: "leaving the fleet" }, session);
   // The agent holds this lock until it has moved the last file.
   const { lockFleetFiles } = await import("@berth/agent/membership/fleet-files");
   (await lockFleetFiles(stateDir)).release();

@@ -28,9 +28,9 @@ export async function newPassphrase(options: PassphraseOptions, session: Session
   const given = fromFile(options)?.[0];
   if (given === "") throw emptyFile(options);
   if (given !== undefined || options.passphrase !== true) return given;
-  const typed = await asked("Passphrase: ", session);
+  const typed = await promptHidden("Passphrase: ", session);
   if (typed === "") throw new CliError("USAGE", "the passphrase must not be empty");
-  if ((await asked("Repeat the passphrase: ", session)) === typed) return typed;
+  if ((await promptHidden("Repeat the passphrase: ", session)) === typed) return typed;
   throw new CliError("USAGE", "the two passphrases differ: nothing was written");
 }
 
@@ -40,9 +40,9 @@ export async function newPassphrase(options: PassphraseOptions, session: Session
  * @throws CliError USAGE
  */
 export async function oldPassphrase(options: PassphraseOptions, session: Session): Promise<readonly string[]> {
-  const readings = fromFile(options)?.filter((reading) => reading !== "");
-  if (readings?.length === 0) throw emptyFile(options);
-  return readings ?? [await asked("Passphrase: ", session)];
+  const candidates = fromFile(options)?.filter((candidate) => candidate !== "");
+  if (candidates?.length === 0) throw emptyFile(options);
+  return candidates ?? [await promptHidden("Passphrase: ", session)];
 }
 
 /**
@@ -64,13 +64,13 @@ function emptyFile({ passphraseFile }: PassphraseOptions): CliError {
   return new CliError("USAGE", `--passphrase-file: the first line of ${passphraseFile} is empty`);
 }
 
-async function asked(question: string, { terminal }: Session): Promise<string> {
-  if (terminal.person === undefined) {
+async function promptHidden(question: string, { terminal }: Session): Promise<string> {
+  if (terminal.prompter === undefined) {
     throw new CliError("USAGE", "there is no terminal to ask for the passphrase", {
       remedy: "Specify a file that contains it: --passphrase-file FILE",
     });
   }
-  const answer = await terminal.person.ask(question, true);
+  const answer = await terminal.prompter.ask(question, true);
   if (answer !== undefined) return answer;
   throw new CliError("USAGE", "no passphrase was entered: nothing was done");
 }

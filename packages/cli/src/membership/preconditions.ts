@@ -10,7 +10,7 @@ import { operatorName, prepare, requesterName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { type FleetOptions, stateDirOf } from "./fleet-options.ts";
 
-export interface VotersKnown {
+export interface KnownVoters {
   readonly config: DiskView["config"];
   /** Data from the store may be stale, because nothing has updated it since the agent stopped. */
   readonly from: "agent" | "store";
@@ -18,7 +18,7 @@ export interface VotersKnown {
   readonly signs: (host: string) => boolean | undefined;
 }
 
-export async function votersKnown(options: FleetOptions, session: Session): Promise<VotersKnown> {
+export async function knownVoters(options: FleetOptions, session: Session): Promise<KnownVoters> {
   try {
     const { claims, troubles } = await (await connect(options, session)).snapshot();
     return { config: claims.config, from: "agent", signs: (host) => troubles?.get(host)?.signs };
@@ -80,17 +80,17 @@ export interface ForceOptions {
  *
  * @throws CliError REFUSED, USAGE; AgentError AGENT_UNREACHABLE
  */
-export async function refuseWhileTied(
+export async function refuseIfBlocked(
   what: { readonly host: string; readonly act: string; readonly remedy: string },
-  insistence: ForceOptions,
+  forceOptions: ForceOptions,
   options: FleetOptions,
   session: Session,
 ): Promise<void> {
   const { host, act, remedy } = what;
-  if (insistence.force === true) return recordInsistence(act, insistence, options, session);
-  const ties = await removalBlockers(host, options, session);
-  if (ties.length === 0) return;
-  throw new CliError("REFUSED", `${act}: refused, because ${ties.join(" and ")}`, { remedy });
+  if (forceOptions.force === true) return recordForced(act, forceOptions, options, session);
+  const blockers = await removalBlockers(host, options, session);
+  if (blockers.length === 0) return;
+  throw new CliError("REFUSED", `${act}: refused, because ${blockers.join(" and ")}`, { remedy });
 }
 
 /**
@@ -98,7 +98,7 @@ export async function refuseWhileTied(
  *
  * @throws CliError USAGE without a reason
  */
-export async function recordInsistence(
+export async function recordForced(
   act: string,
   { reason, operator }: ForceOptions,
   options: FleetOptions,

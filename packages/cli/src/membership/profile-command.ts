@@ -82,8 +82,8 @@ async function change(profile: ProfileName, options: Options, session: Session):
   if (!unchanged) {
     const sinceId = (await client.events()).items.at(-1)?.id ?? 0;
     await send();
-    const look = () => progress(client, profile, sinceId);
-    await waitUntil({ look, timeoutSeconds, what: "the change", quiet: true }, session);
+    const poll = () => progress(client, profile, sinceId);
+    await waitUntil({ poll, timeoutSeconds, what: "the change", quiet: true }, session);
   }
   session.note(unchanged ? `The profile is already ${profile}.` : `The profile is now ${profile}; it was ${previous}.`);
   if (left_out.length > 0) session.note(`Unreachable hosts follow when they return: ${left_out.join(", ")}.`);

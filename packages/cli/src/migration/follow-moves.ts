@@ -2,7 +2,7 @@ import type { AgentClient } from "@berth/agent/api/client";
 import type { MoveItem, MovePlan } from "@berth/agent/migration/calls";
 import type { GuestItem } from "@berth/agent/status/items/status-items";
 import { CliError } from "../core/cli-error.ts";
-import { someOf } from "../core/confirm.ts";
+import { abbreviateList } from "../core/confirm.ts";
 import type { Session } from "../core/session.ts";
 import { type Progress, waitUntil } from "../core/wait-until.ts";
 import type { MoveOptions } from "./move-options.ts";
@@ -23,8 +23,8 @@ export async function followMoves(
 ): Promise<readonly MoveItem[]> {
   const progress = new MoveProgress(client, session, format);
   let items: readonly MoveItem[] = [];
-  const look = async (): Promise<Progress> => {
-    items = await progress.look(plans);
+  const poll = async (): Promise<Progress> => {
+    items = await progress.poll(plans);
     const copies = (await client.list("guests")).items;
     const open = plans.filter((plan) => {
       const phase = items.find(({ guest }) => guest === plan.guest)?.phase;
@@ -33,11 +33,11 @@ export async function followMoves(
           remedy,
         });
       if (phase !== undefined && phase !== "arrived" && phase !== "boot") return phase !== "failed";
-      return !copies.some((copy) => isThere(plan, copy));
+      return !copies.some((copy) => hasArrived(plan, copy));
     });
     return open.length === 0 ? { done: true } : { done: false, left: `still moving: ${names(open)}` };
   };
-  await waitUntil({ look, timeoutSeconds, what: "the move", quiet: true }, session);
+  await waitUntil({ poll, timeoutSeconds, what: "the move", quiet: true }, session);
   const failed = items.filter(({ phase }) => phase === "failed");
   if (failed.length === 0) return items;
   throw new CliError("MOVE_FAILED", `${names(failed)} did not move`, {
@@ -46,11 +46,11 @@ export async function followMoves(
 }
 
 /** Whether the guest has arrived. `paused` counts too, because a paused guest stays paused after a live migration. */
-function isThere({ guest, from, how }: MovePlan, { name, host, owner, state, promised }: GuestItem): boolean {
-  const mayRest = how === "live" || promised === "suspended";
-  return name === guest && host !== from && host === owner && (state === "running" || (state === "paused" && mayRest));
+function hasArrived({ guest, from, how }: MovePlan, { name, host, owner, state, promised }: GuestItem): boolean {
+  const mayBePaused = how === "live" || promised === "suspended";
+  return name === guest && host !== from && host === owner && (state === "running" || (state === "paused" && mayBePaused));
 }
 
 function names(moves: readonly { readonly guest: string }[]): string {
-  return someOf(moves.map(({ guest }) => guest));
+  return abbreviateList(moves.map(({ guest }) => guest));
 }

@@ -42,7 +42,7 @@ export function tuningOf({ bandwidth, maxPause, autoConverge, postCopyAfter }: M
   };
 }
 
-function wholeNumber(option: string, text: string, least: number, most: number): number {
-  if (/^\d+$/.test(text) && Number(text) >= least && Number(text) <= most) return Number(text);
-  throw new CliError("USAGE", `${option}: "${text}" is not a whole number from ${least} to ${most}`);
+function wholeNumber(option: string, text: string, min: number, max: number): number {
+  if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
+  throw new CliError("USAGE", `${option}: "${text}" is not a whole number from ${min} to ${max}`);
 }

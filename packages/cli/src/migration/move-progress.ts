@@ -4,8 +4,8 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Session } from "../core/session.ts";
 import { printable } from "../output/printable.ts";
 import type { MoveOptions } from "./move-options.ts";
-import { isFlowing, moveDetails } from "./move-views.ts";
-import { unlessOlder } from "./plan-moves.ts";
+import { isTransferring, moveDetails } from "./move-views.ts";
+import { ifSupported } from "./plan-moves.ts";
 
 /** Interval between progress lines when stderr is not a terminal. */
 const logMs = 5_000;
@@ -15,7 +15,7 @@ export class MoveProgress {
   readonly #client: AgentClient;
   readonly #session: Session;
   readonly #format: MoveOptions["progress"];
-  readonly #told = new Map<string, string>();
+  readonly #lastShown = new Map<string, string>();
   #drawn = 0;
   #loggedMs = performance.now();
 
@@ -26,9 +26,9 @@ export class MoveProgress {
   }
 
   /** Fetches the migrations from their source hosts and displays any changes. */
-  async look(plans: readonly MovePlan[]): Promise<readonly MoveItem[]> {
+  async poll(plans: readonly MovePlan[]): Promise<readonly MoveItem[]> {
     const owners = [...new Set(plans.map(({ from }) => from))];
-    const lists = await Promise.all(owners.map((from) => unlessOlder(this.#client.move(from, "list", {}))));
+    const lists = await Promise.all(owners.map((from) => ifSupported(this.#client.move(from, "list", {}))));
     const planned = new Map(plans.map(({ guest, from }) => [guest, from]));
     const items = lists.flatMap((list) => list?.items ?? []).filter(({ guest, from }) => planned.get(guest) === from);
     if (this.#format === "text") this.#show(items);
@@ -44,7 +44,7 @@ export class MoveProgress {
    */
   async isSending(plans: readonly MovePlan[]): Promise<boolean> {
     try {
-      return (await this.look(plans)).some((item) => isFlowing(item) || item.phase === "preparing");
+      return (await this.poll(plans)).some((item) => isTransferring(item) || item.phase === "preparing");
     } catch (error) {
       if (error instanceof AgentError && error.code === "AGENT_UNREACHABLE") return false;
       throw error;
@@ -58,7 +58,7 @@ export class MoveProgress {
       const text = endText(item);
       if (text !== undefined && this.#isNew(item, text)) this.#session.note(text);
     }
-    const lines = items.filter(isFlowing).map((item) => printable(`${item.guest} -> ${item.to}: ${moveDetails(item)}`));
+    const lines = items.filter(isTransferring).map((item) => printable(`${item.guest} -> ${item.to}: ${moveDetails(item)}`));
     if (stderr.isTerminal) {
       for (const line of lines) this.#session.note(line.slice(0, (stderr.columns || 80) - 1));
       this.#drawn = lines.length;
@@ -69,8 +69,8 @@ export class MoveProgress {
   }
 
   #isNew({ guest }: MoveItem, text: string): boolean {
-    const before = this.#told.get(guest);
-    this.#told.set(guest, text);
+    const before = this.#lastShown.get(guest);
+    this.#lastShown.set(guest, text);
     return before !== text;
   }
 }

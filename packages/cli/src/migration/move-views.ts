@@ -49,14 +49,14 @@ function planDetails({ how, reason, remedy, memory_bytes, disk_bytes, transport 
   return parts.filter((text) => text !== false).join(", ");
 }
 
-export function isFlowing({ phase }: MoveItem): boolean {
+export function isTransferring({ phase }: MoveItem): boolean {
   return phase === "disks" || phase === "memory" || phase === "post-copy";
 }
 
 export function moveDetails(item: MoveItem): string {
   if (item.phase === "arrived" && item.stale_disks.length > 0)
     return `${item.from} keeps the old disks until you remove them: rm ${item.stale_disks.join(" ")}`;
-  if (!isFlowing(item)) return item.reason ?? "";
+  if (!isTransferring(item)) return item.reason ?? "";
   const part = (total: number, left: number) =>
     `${Math.floor((100 * (total - left)) / Math.max(1, total))}% of ${formatBytes(total)}`;
   const parts = [

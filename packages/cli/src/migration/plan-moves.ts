@@ -17,10 +17,10 @@ export interface WantedMove {
 }
 
 /** Limits concurrent planning requests, because each one queries libvirtd on two hosts. */
-const plansAtOnce = 4;
+const concurrentPlansMax = 4;
 
 /** Returns undefined if the local or the remote agent runs a release without live migration. */
-export async function unlessOlder<Result>(call: Promise<Result>): Promise<Result | undefined> {
+export async function ifSupported<Result>(call: Promise<Result>): Promise<Result | undefined> {
   try {
     return await call;
   } catch (error) {
@@ -32,19 +32,19 @@ export async function unlessOlder<Result>(call: Promise<Result>): Promise<Result
 /** Collects current and past outgoing migrations from every reachable host. */
 export async function listMoves(client: AgentClient) {
   const { items: hosts, asSeenBy, unreachable } = await client.list("hosts");
-  const asked = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
-  const lists = await Promise.all(asked.map(({ name }) => unlessOlder(client.move(name, "list", {}))));
-  return { items: lists.flatMap((answer) => answer?.items ?? []), asSeenBy, unreachable };
+  const queried = hosts.filter(({ state, hypervisor }) => state === "up" && hypervisor);
+  const lists = await Promise.all(queried.map(({ name }) => ifSupported(client.move(name, "list", {}))));
+  return { items: lists.flatMap((response) => response?.items ?? []), asSeenBy, unreachable };
 }
 
 /** Asks each guest's owner how the guest would move, without changing anything. */
 export function planMoves(client: AgentClient, wanted: readonly WantedMove[]): Promise<MovePlan[]> {
   const among = wanted.filter(({ to }) => to === undefined).map(({ guest }) => guest);
-  const turn = new Semaphore(plansAtOnce);
+  const limiter = new Semaphore(concurrentPlansMax);
   const plan = async ({ guest, from, to }: WantedMove): Promise<MovePlan> =>
-    (await unlessOlder(client.move(from, "plan", { guest, to, among }))) ??
+    (await ifSupported(client.move(from, "plan", { guest, to, among }))) ??
     bootPlan({ guest, from, to }, `the release on ${from} does not support live migration`, `upgrade Berth on ${from}`);
-  return Promise.all(wanted.map((move) => turn.run(() => plan(move))));
+  return Promise.all(wanted.map((move) => limiter.run(() => plan(move))));
 }
 
 /** Builds a plan that restarts the guest on another host, without asking its owner. */
@@ -79,7 +79,7 @@ export async function startMoves(
       ...(to !== null && how !== "stay" && { to }),
       boots: how !== "live",
     }));
-    const taken = await unlessOlder(client.move(from, "start", { ...terms, moves }));
+    const taken = await ifSupported(client.move(from, "start", { ...terms, moves }));
     if (taken !== undefined || terms.drain === true) continue;
     for (const { boots: _, ...move } of moves)
       await client.operate({ host: from, command: { kind: "release", ...move }, operator: terms.operator });

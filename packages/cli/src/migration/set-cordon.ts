@@ -1,5 +1,5 @@
 import { type AgentOptions, connect } from "../core/agent-session.ts";
-import { someOf } from "../core/confirm.ts";
+import { abbreviateList } from "../core/confirm.ts";
 import { prepare, requesterName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { type OutcomeOptions, printOutcomes } from "../output/outcomes.ts";
@@ -29,7 +29,7 @@ export async function setCordon(
         ? `${host} is cordoned: it keeps its guests and accepts no new ones until \`berth uncordon ${host}\`.`
         : `${host} is not cordoned. It accepts guests unless it is drained.`,
     );
-    if (guests.length > 0) session.note(`warning: no failover host is left for ${someOf(guests)}.`, "yellow");
+    if (guests.length > 0) session.note(`warning: no failover host is left for ${abbreviateList(guests)}.`, "yellow");
   }
   const details = { operator: unchanged || host === asSeenBy ? null : operator };
   const outcome = unchanged ? "unchanged" : "done";

@@ -25,7 +25,7 @@ export interface ListOptions {
   readonly format: OutputFormat;
   readonly headers: boolean;
   readonly paint: Painter;
-  readonly room?: number | undefined;
+  readonly maxWidth?: number | undefined;
   /** The host whose view of the fleet is shown. */
   readonly asSeenBy: string;
   readonly unreachable?: readonly Unreachable[];
@@ -41,21 +41,21 @@ export async function renderList<T>(view: ListView<T>, items: readonly T[], opti
         wide: options.format === "wide",
         headers: options.headers,
         paint: options.paint,
-        room: options.room,
+        maxWidth: options.maxWidth,
       });
     case "name":
       return items.map((item) => `${view.name(item)}\n`).join("");
     case "json":
-      return `${JSON.stringify(answer(view, items, options), undefined, 2)}\n`;
+      return `${JSON.stringify(envelopeOf(view, items, options), undefined, 2)}\n`;
     case "yaml": {
       const { stringify } = await import("yaml");
-      return stringify(answer(view, items, options), { lineWidth: 0 });
+      return stringify(envelopeOf(view, items, options), { lineWidth: 0 });
     }
   }
 }
 
-function answer<T>(view: ListView<T>, items: readonly T[], options: ListOptions): object {
+function envelopeOf<T>(view: ListView<T>, items: readonly T[], options: ListOptions): object {
   const frame = envelope(view.kind, options.asSeenBy, items.map(view.json), options.unreachable);
-  const whole = { ...frame, ...options.extra };
-  return view.revealsSecrets ? whole : JSON.parse(redactJson(JSON.stringify(whole)));
+  const output = { ...frame, ...options.extra };
+  return view.revealsSecrets ? output : JSON.parse(redactJson(JSON.stringify(output)));
 }

@@ -30,7 +30,7 @@ export interface CommandOutcome {
   readonly details?: Readonly<Record<string, unknown>>;
 }
 
-const actView: ListView<CommandOutcome> = {
+const outcomeView: ListView<CommandOutcome> = {
   kind: "ActList",
   revealsSecrets: true,
   columns: [],
@@ -54,12 +54,12 @@ export function wantsData({ output }: OutcomeOptions): boolean {
 
 /** Prints the outcomes if `-o` selects structured output. `asSeenBy` defaults to this machine. */
 export async function printOutcomes(
-  acts: readonly CommandOutcome[],
+  outcomes: readonly CommandOutcome[],
   options: OutcomeOptions,
   session: Session,
   asSeenBy?: string,
 ): Promise<void> {
   if (!wantsData(options)) return;
   const choice = { output: options.output, headers: true };
-  await session.list(actView, acts, choice, asSeenBy === undefined ? {} : { asSeenBy });
+  await session.list(outcomeView, outcomes, choice, asSeenBy === undefined ? {} : { asSeenBy });
 }

@@ -29,7 +29,7 @@ export interface TableOptions {
    * Terminal width at which long cells wrap.
    * @default no wrapping, so that `grep` sees one line per row
    */
-  readonly room?: number | undefined;
+  readonly maxWidth?: number | undefined;
 }
 
 /** @returns the table with a line feed after each line, or an empty string if there are no items */
@@ -37,11 +37,11 @@ export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[
   if (items.length === 0) return "";
   const shown = columns.filter((column) => options.wide || column.wide !== true);
   const rows = items.map((item) => shown.map((column) => printable(column.cell(item))));
-  const whole = shown.map((column, index) =>
+  const fullWidths = shown.map((column, index) =>
     rows.reduce((widest, row) => Math.max(widest, width(row[index] ?? "")), options.headers ? width(column.title) : 0),
   );
   const titles = shown.map((column) => column.title);
-  const widths = options.room === undefined ? whole : narrowed(whole, titles, rows, options.room);
+  const widths = options.maxWidth === undefined ? fullWidths : narrowed(fullWidths, titles, rows, options.maxWidth);
   const line = (cells: readonly string[], paintCell: (text: string, index: number) => string): string =>
     cells
       .map((cell, index) => {
@@ -50,7 +50,7 @@ export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[
       })
       .join("")
       .trimEnd();
-  const lines = (widths === whole ? rows : rows.flatMap((row) => folded(row, widths))).map((row) =>
+  const lines = (widths === fullWidths ? rows : rows.flatMap((row) => folded(row, widths))).map((row) =>
     line(row, (text, index) => options.paint(shown[index]?.coloured === true ? colourOf(text) : undefined, text)),
   );
   if (options.headers) lines.unshift(line(titles, (text) => options.paint("bold", text)));
@@ -59,21 +59,21 @@ export function renderTable<T>(columns: readonly Column<T>[], items: readonly T[
 
 /** Narrows the widest columns until the table fits. Words are never split, so that names stay intact. */
 function narrowed(
-  whole: readonly number[],
+  fullWidths: readonly number[],
   titles: readonly string[],
   rows: readonly string[][],
-  room: number,
+  maxWidth: number,
 ): readonly number[] {
-  let over = whole.reduce((sum, one) => sum + one + 2, -2) - room;
-  if (over <= 0) return whole;
-  const columns = whole.map((now, index) => {
+  let over = fullWidths.reduce((sum, one) => sum + one + 2, -2) - maxWidth;
+  if (over <= 0) return fullWidths;
+  const columns = fullWidths.map((now, index) => {
     const words = rows.flatMap((row) => row[index]?.split(" ") ?? []);
-    return { now, least: words.reduce((most, word) => Math.max(most, width(word)), width(titles[index] ?? "")) };
+    return { now, least: words.reduce((longest, word) => Math.max(longest, width(word)), width(titles[index] ?? "")) };
   });
   for (; over > 0; over -= 1) {
     const [widest] = columns.filter(({ now, least }) => now > least).sort((a, b) => b.now - a.now);
     // The table cannot fit, so leave the wrapping to the terminal.
-    if (widest === undefined) return whole;
+    if (widest === undefined) return fullWidths;
     widest.now -= 1;
   }
   return columns.map(({ now }) => now);

@@ -9,7 +9,7 @@ export function countOf(diagnostics: readonly Diagnostic[], severity: Severity):
   return diagnostics.filter((diagnostic) => diagnostic.severity === severity).length;
 }
 
-export async function renderFindings(
+export async function renderDiagnostics(
   diagnostics: readonly Diagnostic[],
   sources: ReadonlyMap<string, string> = readSources(diagnostics),
 ): Promise<string> {
@@ -48,10 +48,10 @@ export async function refuseErrors(
   diagnostics: readonly Diagnostic[],
   sources: ReadonlyMap<string, string> | undefined,
   session: Session,
-  least: "info" | "warning" = "warning",
+  minSeverity: "info" | "warning" = "warning",
 ): Promise<void> {
-  const told = diagnostics.filter(({ severity }) => severity !== "info" || least === "info");
-  if (told.length > 0) session.note((await renderFindings(told, sources)).trimEnd());
+  const printed = diagnostics.filter(({ severity }) => severity !== "info" || minSeverity === "info");
+  if (printed.length > 0) session.note((await renderDiagnostics(printed, sources)).trimEnd());
   // An error that is confined to one promise (`harms`) fails only that promise.
   const errors = countOf(
     diagnostics.filter(({ harms }) => harms === undefined),

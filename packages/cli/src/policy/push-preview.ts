@@ -46,7 +46,7 @@ export async function showPush(candidate: Candidate, options: PreviewOptions, se
  * @throws CliError REFUSED
  */
 export async function confirmPush(candidate: Candidate, options: PreviewOptions, session: Session): Promise<void> {
-  if (session.terminal.person === undefined) return;
+  if (session.terminal.prompter === undefined) return;
   // A push must remain possible while the agent is down, because the new policy may be the fix.
   const lines = await preview(candidate, options, session).then(
     ({ effects }) =>
@@ -75,6 +75,6 @@ async function preview(candidate: Candidate, options: PreviewOptions, session: S
   const next = await evaluateForFleet(candidate, config, snapshot, books);
   return {
     self,
-    effects: pushEffects({ self, first: candidate.first, next, current: policy.promises, guests, books }),
+    effects: pushEffects({ self, first: candidate.first, next, current: policy.promises, guests, placement: books }),
   };
 }

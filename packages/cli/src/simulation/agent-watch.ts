@@ -3,9 +3,9 @@
 import type { AgentClient } from "@berth/agent/api/client";
 import { monotonicMs } from "@berth/drivers/embedded/index";
 import { AgentError } from "@berth/runtime/agent-error";
-import type { AgentWord } from "./simulation-status.ts";
+import type { AgentReport } from "./simulation-status.ts";
 
-export interface AgentTold {
+export interface AgentEvent {
   readonly at: string;
   readonly level: string;
   readonly code: string;
@@ -18,43 +18,43 @@ const runs: ReadonlySet<string> = new Set(["create", "running"]);
 
 export class AgentWatch {
   readonly #client: AgentClient;
-  readonly #onEvent: (event: AgentTold) => void;
-  #word: (Omit<AgentWord, "ageMs"> & { readonly atMs: number }) | undefined;
-  #asking = false;
+  readonly #onEvent: (event: AgentEvent) => void;
+  #report: (Omit<AgentReport, "ageMs"> & { readonly atMs: number }) | undefined;
+  #isPolling = false;
   #lastId = 0;
 
-  constructor(components: { readonly client: AgentClient; readonly onEvent: (event: AgentTold) => void }) {
-    this.#client = components.client;
-    this.#onEvent = components.onEvent;
+  constructor(deps: { readonly client: AgentClient; readonly onEvent: (event: AgentEvent) => void }) {
+    this.#client = deps.client;
+    this.#onEvent = deps.onEvent;
   }
 
   /** Starts a poll, unless the previous one is still in progress. */
-  ask(): void {
-    if (this.#asking) return;
-    this.#asking = true;
-    void this.#ask().finally(() => {
-      this.#asking = false;
+  poll(): void {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    void this.#poll().finally(() => {
+      this.#isPolling = false;
     });
   }
 
   /** The agent's last report. Its remaining lease time keeps counting down while the agent is unresponsive. */
-  get word(): AgentWord | undefined {
-    if (this.#word === undefined) return undefined;
-    const { atMs, ...word } = this.#word;
+  get report(): AgentReport | undefined {
+    if (this.#report === undefined) return undefined;
+    const { atMs, ...report } = this.#report;
     const ageMs = monotonicMs() - atMs;
-    return { ...word, ageMs, leaseRemainingMs: Math.max(0, word.leaseRemainingMs - ageMs) };
+    return { ...report, ageMs, leaseRemainingMs: Math.max(0, report.leaseRemainingMs - ageMs) };
   }
 
   /** Discards the last report, which is invalid after a power cut. */
   forget(): void {
-    this.#word = undefined;
+    this.#report = undefined;
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     try {
       const { claims, peers, degraded, self, policy } = await this.#client.snapshot();
       const guests = policy.promises.filter(({ kind }) => kind === "guest");
-      this.#word = {
+      this.#report = {
         atMs: monotonicMs(),
         leaseRemainingMs: claims.leaseRemainingMs,
         voter: claims.config.voters.some(({ host }) => host === self),
@@ -64,14 +64,14 @@ export class AgentWatch {
         promised: guests.map(({ name }) => name),
         wanted: guests.filter(({ state, hostHolds }) => hostHolds && runs.has(state)).map(({ name }) => name),
       };
-      await this.#askEvents();
+      await this.#pollEvents();
     } catch (error) {
       if (!(error instanceof AgentError)) throw error;
     }
   }
 
   /** Fetches new events. Event ids keep increasing across agent restarts. */
-  async #askEvents(): Promise<void> {
+  async #pollEvents(): Promise<void> {
     const { items } = await this.#client.events({ sinceId: this.#lastId });
     for (const event of items) {
       this.#lastId = Math.max(this.#lastId, event.id);

@@ -20,7 +20,7 @@ export type ControlRequest =
   | { readonly kind: "start"; readonly host: string }
   | { readonly kind: "down" };
 
-export type ControlAnswer =
+export type ControlResponse =
   | { readonly kind: "status"; readonly status: SimulationStatus }
   | { readonly kind: "done"; readonly did: string; readonly look: string }
   | { readonly kind: "refused"; readonly why: string; readonly known?: readonly string[]; readonly word?: string };
@@ -29,7 +29,7 @@ export class ControlServer {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
 
-  constructor(components: { readonly answer: (request: ControlRequest) => Promise<ControlAnswer> }) {
+  constructor(deps: { readonly answer: (request: ControlRequest) => Promise<ControlResponse> }) {
     this.#server = createServer((socket) => {
       this.#sockets.add(socket);
       socket.on("close", () => this.#sockets.delete(socket));
@@ -37,7 +37,7 @@ export class ControlServer {
       createInterface({ input: socket }).once("line", (line) => {
         const request = requestIn(line);
         if (request === undefined) socket.destroy();
-        else void components.answer(request).then((answer) => socket.end(`${JSON.stringify(answer)}\n`));
+        else void deps.answer(request).then((response) => socket.end(`${JSON.stringify(response)}\n`));
       });
     });
   }
@@ -66,14 +66,14 @@ function requestIn(line: string): ControlRequest | undefined {
 }
 
 /** @throws CliError SIMULATION_ABSENT, SIMULATION_REFUSED */
-export async function askSimulation(socketPath: string, request: ControlRequest): Promise<ControlAnswer> {
+export async function requestSimulation(socketPath: string, request: ControlRequest): Promise<ControlResponse> {
   const socket = connect(socketPath);
   try {
     await once(socket, "connect");
     socket.write(`${JSON.stringify(request)}\n`);
     let text = "";
     for await (const chunk of socket.setEncoding("utf8")) text += chunk;
-    return JSON.parse(text) as ControlAnswer;
+    return JSON.parse(text) as ControlResponse;
   } catch (cause) {
     throw new CliError("SIMULATION_ABSENT", "the simulation is not responding", {
       cause,

@@ -1,35 +1,35 @@
 /** Injects faults into a simulated fleet and undoes them: network cuts, power cuts, and killed or frozen processes. */
 import { CliError } from "../core/cli-error.ts";
 import type { AgentWatch } from "./agent-watch.ts";
-import type { ControlAnswer, ControlRequest } from "./control.ts";
+import type { ControlResponse, ControlRequest } from "./control.ts";
 import type { Role, SimulatedHost } from "./simulated-host.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
 
-export interface ActDependencies {
+export interface FaultInjectorDependencies {
   readonly plan: SimulationPlan;
   readonly network: SimulatedNetwork;
   readonly hosts: readonly SimulatedHost[];
   readonly watches: ReadonlyMap<string, AgentWatch>;
-  readonly story: Timeline;
+  readonly timeline: Timeline;
 }
 
-export type ActRequest = Exclude<ControlRequest, { readonly kind: "status" | "down" }>;
+export type FaultRequest = Exclude<ControlRequest, { readonly kind: "status" | "down" }>;
 
 export class FaultInjector {
-  readonly #deps: ActDependencies;
+  readonly #deps: FaultInjectorDependencies;
 
-  constructor(deps: ActDependencies) {
+  constructor(deps: FaultInjectorDependencies) {
     this.#deps = deps;
   }
 
   /** Executes one request. Refuses it if it names an unknown host or does not apply in the current state. */
-  async carryOut(request: ActRequest): Promise<ControlAnswer> {
+  async execute(request: FaultRequest): Promise<ControlResponse> {
     const known = this.#deps.plan.hosts;
-    const stranger = hostsIn(request).find((name) => !known.includes(name));
-    if (stranger !== undefined) {
-      return { kind: "refused", why: `no host "${stranger}" in this simulation`, word: stranger, known };
+    const unknownHost = hostsIn(request).find((name) => !known.includes(name));
+    if (unknownHost !== undefined) {
+      return { kind: "refused", why: `no host "${unknownHost}" in this simulation`, word: unknownHost, known };
     }
     switch (request.kind) {
       case "partition":
@@ -55,7 +55,7 @@ export class FaultInjector {
   }
 
   /** Cuts a host's power. Its network is cut first, because a host without power cannot close its connections. */
-  async loseEverything(host: SimulatedHost): Promise<void> {
+  async powerOff(host: SimulatedHost): Promise<void> {
     this.#deps.network.power(host.name, false);
     await host.powerCut();
     this.#deps.watches.get(host.name)?.forget();
@@ -66,14 +66,14 @@ export class FaultInjector {
     await host.powerOn();
   }
 
-  #changeNetwork(request: Extract<ControlRequest, { kind: "partition" | "cut" | "heal" }>): ControlAnswer {
+  #changeNetwork(request: Extract<ControlRequest, { kind: "partition" | "cut" | "heal" }>): ControlResponse {
     const { network } = this.#deps;
     switch (request.kind) {
       case "partition": {
         network.partition(request.groups);
         const groups = request.groups.map((group) => group.join(",")).join(" | ");
-        const look = "LEASE of the minority expires and its guests pause; then the majority starts them";
-        return this.#done(`partition ${groups}`, look);
+        const hint = "LEASE of the minority expires and its guests pause; then the majority starts them";
+        return this.#done(`partition ${groups}`, hint);
       }
       case "cut": {
         const { from, to, oneWay } = request;
@@ -89,19 +89,19 @@ export class FaultInjector {
     }
   }
 
-  async #kill(host: SimulatedHost, what: "power" | Role): Promise<ControlAnswer> {
+  async #kill(host: SimulatedHost, what: "power" | Role): Promise<ControlResponse> {
     if (!host.powered) return { kind: "refused", why: `${host.name} is already powered off` };
     if (what !== "power") {
-      this.#deps.story.command(`kill -9 of the ${what} on ${host.name}`);
+      this.#deps.timeline.command(`kill -9 of the ${what} on ${host.name}`);
       await host.crash(what);
-      return this.#answer(
+      return this.#response(
         `kill -9 of the ${what} on ${host.name}`,
         "its guests keep running, unless the lease expires before the process is back",
       );
     }
-    this.#deps.story.command(`power cut on ${host.name}`);
-    await this.loseEverything(host);
-    return this.#answer(
+    this.#deps.timeline.command(`power cut on ${host.name}`);
+    await this.powerOff(host);
+    return this.#response(
       `${host.name} lost power: its agent, dead-man and guests have stopped`,
       `its guests fail over; \`berth sim start ${host.name}\` brings it back`,
     );
@@ -110,7 +110,7 @@ export class FaultInjector {
   #freeze(
     host: SimulatedHost,
     { all, forSeconds }: { readonly all: boolean; readonly forSeconds?: number },
-  ): ControlAnswer {
+  ): ControlResponse {
     const roles: readonly Role[] = all ? ["agent", "dead-man"] : ["agent"];
     const frozen = roles.filter((role) => host.freeze(role));
     if (frozen.length === 0) return { kind: "refused", why: `nothing runs on ${host.name} that could be frozen` };
@@ -125,7 +125,7 @@ export class FaultInjector {
     return "without a watchdog device its guests are not stopped: the overlap is measured, and shown";
   }
 
-  #thaw(host: SimulatedHost): ControlAnswer {
+  #thaw(host: SimulatedHost): ControlResponse {
     for (const role of ["agent", "dead-man"] as const) host.thaw(role);
     return this.#done(
       `thawed ${host.name}`,
@@ -133,24 +133,24 @@ export class FaultInjector {
     );
   }
 
-  async #start(host: SimulatedHost): Promise<ControlAnswer> {
+  async #start(host: SimulatedHost): Promise<ControlResponse> {
     if (host.powered) return { kind: "refused", why: `${host.name} is already powered on` };
-    this.#deps.story.command(`power on ${host.name}`);
+    this.#deps.timeline.command(`power on ${host.name}`);
     await this.powerOn(host);
-    return this.#answer(`${host.name} boots`, "it gets a lease; guests stay where they run now");
+    return this.#response(`${host.name} boots`, "it gets a lease; guests stay where they run now");
   }
 
-  #done(did: string, look: string): ControlAnswer {
-    this.#deps.story.command(did);
-    return this.#answer(did, look);
+  #done(did: string, hint: string): ControlResponse {
+    this.#deps.timeline.command(did);
+    return this.#response(did, hint);
   }
 
-  #answer(did: string, look: string): ControlAnswer {
-    return { kind: "done", did, look };
+  #response(did: string, hint: string): ControlResponse {
+    return { kind: "done", did, look: hint };
   }
 }
 
-function hostsIn(request: ActRequest): readonly string[] {
+function hostsIn(request: FaultRequest): readonly string[] {
   if (request.kind === "partition") return request.groups.flat();
   if (request.kind === "cut") return [request.from, request.to];
   return "host" in request ? [request.host] : [];

@@ -7,8 +7,8 @@ import { renderIncidents } from "./incident-report.ts";
 import { isUp } from "./run-simulation.ts";
 import { Simulation } from "./simulation.ts";
 import { guestsPolicy, hostNames } from "./simulation-plan.ts";
-import { executingOn, executingOnce, type SimulationStatus, type StoryLine } from "./simulation-status.ts";
-import { renderSimulation, storyText } from "./simulation-view.ts";
+import { executingOn, executingOnce, type SimulationStatus, type TimelineEntry } from "./simulation-status.ts";
+import { renderSimulation, timelineText } from "./simulation-view.ts";
 
 /** Three voters tolerate the loss of one host. */
 const hostCount = 3;
@@ -16,13 +16,13 @@ const guestCount = 3;
 /** Simulated start delay, matching a small real guest. */
 const startMs = 300;
 /** How long the total partition lasts after every guest is paused. */
-const darkMs = 3_000;
+const isolationMs = 3_000;
 /** Timeout for each step. Steps normally take seconds, but much longer on a slow machine. */
-const patienceMs = 60_000;
+const stepTimeoutMs = 60_000;
 
 export function startDemonstrationFleet(directory: string, session: Session): Promise<Simulation> {
-  const onLine = (line: StoryLine) => {
-    if (line.weight !== "detail") session.data(`${storyText(line, session.paint)}\n`);
+  const onLine = (line: TimelineEntry) => {
+    if (line.weight !== "detail") session.data(`${timelineText(line, session.paint)}\n`);
   };
   const plan = {
     hosts: hostNames(hostCount),
@@ -42,9 +42,9 @@ export function startDemonstrationFleet(directory: string, session: Session): Pr
 export async function demonstrateFleet(simulation: Simulation, session: Session): Promise<void> {
   const show = (status: SimulationStatus) =>
     session.data(
-      `\n${renderSimulation(status, { paint: session.paint, degraded: false, storyLines: 0, columns: 200 })}`,
+      `\n${renderSimulation(status, { paint: session.paint, degraded: false, timelineLines: 0, columns: 200 })}`,
     );
-  show(await simulation.until("every guest runs on one host", isUp, patienceMs));
+  show(await simulation.until("every guest runs on one host", isUp, stepTimeoutMs));
   await losePower(simulation, session, show);
   await partitionOne(simulation, session, show);
   await partitionAll(simulation, session, show);
@@ -59,10 +59,10 @@ type Show = (status: SimulationStatus) => void;
 async function losePower(simulation: Simulation, session: Session, show: Show): Promise<void> {
   const victim = busiestHost(simulation.status());
   title(session, `${victim} loses power: its guests fail over`);
-  await order(simulation, { kind: "kill", host: victim, what: "power" });
-  show(await simulation.until("each guest runs again", everyGuestOnce, patienceMs));
-  await order(simulation, { kind: "start", host: victim });
-  await simulation.until(`${victim} is back`, isUp, patienceMs);
+  await inject(simulation, { kind: "kill", host: victim, what: "power" });
+  show(await simulation.until("each guest runs again", everyGuestOnce, stepTimeoutMs));
+  await inject(simulation, { kind: "start", host: victim });
+  await simulation.until(`${victim} is back`, isUp, stepTimeoutMs);
 }
 
 async function partitionOne(simulation: Simulation, session: Session, show: Show): Promise<void> {
@@ -70,29 +70,29 @@ async function partitionOne(simulation: Simulation, session: Session, show: Show
   const alone = busiestHost(before);
   const others = before.hosts.map(({ name }) => name).filter((name) => name !== alone);
   title(session, `${alone} is partitioned: it pauses its guests, then the hosts with quorum start them`);
-  await order(simulation, { kind: "partition", groups: [[alone], others] });
+  await inject(simulation, { kind: "partition", groups: [[alone], others] });
   const moved = (status: SimulationStatus) => everyGuestOnce(status) && runningOn(status, alone).length === 0;
-  show(await simulation.until(`the guests of ${alone} run elsewhere`, moved, patienceMs));
+  show(await simulation.until(`the guests of ${alone} run elsewhere`, moved, stepTimeoutMs));
   title(session, "The partition heals: the paused copies are destroyed");
-  await order(simulation, { kind: "heal" });
+  await inject(simulation, { kind: "heal" });
   const settled = (status: SimulationStatus) => isUp(status) && copiesPaused(status) === 0;
-  show(await simulation.until("no copy is left", settled, patienceMs));
+  show(await simulation.until("no copy is left", settled, stepTimeoutMs));
 }
 
 async function partitionAll(simulation: Simulation, session: Session, show: Show): Promise<void> {
   const before = simulation.status();
   title(session, "Every host is isolated: there is no quorum, so every guest is paused and none is started twice");
-  await order(simulation, { kind: "partition", groups: before.hosts.map(({ name }) => [name]) });
+  await inject(simulation, { kind: "partition", groups: before.hosts.map(({ name }) => [name]) });
   const paused = (status: SimulationStatus) => copiesPaused(status) === status.guests.length;
-  show(await simulation.until("every guest is paused", paused, patienceMs));
+  show(await simulation.until("every guest is paused", paused, stepTimeoutMs));
   // Wait long enough to show that the guests stay paused.
-  await delay(darkMs);
+  await delay(isolationMs);
   const still = simulation.status();
   if (!paused(still)) throw new CliError("DEMO_FAILED", "a guest was started without quorum");
   title(session, "The partition heals: each guest resumes where it was");
-  await order(simulation, { kind: "heal" });
+  await inject(simulation, { kind: "heal" });
   const settled = (status: SimulationStatus) => isUp(status) && copiesPaused(status) === 0;
-  const after = await simulation.until("every guest is resumed", settled, patienceMs);
+  const after = await simulation.until("every guest is resumed", settled, stepTimeoutMs);
   show(after);
   const moved = after.guests.filter((guest, index) => hostOf(guest) !== hostOf(before.guests[index]));
   if (moved.length > 0) throw new CliError("DEMO_FAILED", `${moved.map(({ name }) => name).join(", ")} was moved`);
@@ -103,9 +103,9 @@ function title(session: Session, text: string): void {
   session.note(`# ${text}`, "bold");
 }
 
-async function order(simulation: Simulation, request: ControlRequest): Promise<void> {
-  const answer = await simulation.answer(request);
-  if (answer.kind === "refused") throw new CliError("SIMULATION_REFUSED", answer.why);
+async function inject(simulation: Simulation, request: ControlRequest): Promise<void> {
+  const response = await simulation.handle(request);
+  if (response.kind === "refused") throw new CliError("SIMULATION_REFUSED", response.why);
 }
 
 function everyGuestOnce(status: SimulationStatus): boolean {

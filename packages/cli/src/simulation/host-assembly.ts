@@ -4,38 +4,38 @@ import { AgentWatch } from "./agent-watch.ts";
 import type { Guardian } from "./guardian.ts";
 import { profileOf } from "./host-files.ts";
 import { type Role, SimulatedHost } from "./simulated-host.ts";
-import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
+import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** Request timeout after which an agent counts as unresponsive. */
-const answerMs = 1_000;
+const requestTimeoutMs = 1_000;
 
 export interface HostDependencies {
   readonly guardian: Guardian;
-  readonly story: Timeline;
+  readonly timeline: Timeline;
   readonly onWatchdog: (host: string) => void;
 }
 
 /** Creates a simulated host, initially powered off. */
-export function simulatedHost(plan: SimulationPlan, name: string, around: HostDependencies): SimulatedHost {
-  const { guardian, story } = around;
-  const places = placesOf(plan, name);
+export function simulatedHost(plan: SimulationPlan, name: string, deps: HostDependencies): SimulatedHost {
+  const { guardian, timeline } = deps;
+  const paths = hostPaths(plan, name);
   const onUnexpectedEnd = (role: Role, how: string) => {
-    const last = lastLine(role === "agent" ? places.agentLog : places.deadManLog);
-    story.notice(name, `${role} exited (${how}) and is restarted${last === "" ? "" : `: ${last}`}`);
+    const last = lastLine(role === "agent" ? paths.agentLog : paths.deadManLog);
+    timeline.notice(name, `${role} exited (${how}) and is restarted${last === "" ? "" : `: ${last}`}`);
   };
-  const onWatchdog = () => around.onWatchdog(name);
+  const onWatchdog = () => deps.onWatchdog(name);
   const { watchdogMs } = profileOf(plan);
-  return new SimulatedHost({ guardian, onUnexpectedEnd, onWatchdog }, { name, places, watchdogMs });
+  return new SimulatedHost({ guardian, onUnexpectedEnd, onWatchdog }, { name, places: paths, watchdogMs });
 }
 
 function lastLine(log: string): string {
   return readUtf8(log, "state").trimEnd().split("\n").at(-1)?.slice(0, 300) ?? "";
 }
 
-export function agentWatch(host: SimulatedHost, story: Timeline): AgentWatch {
+export function agentWatch(host: SimulatedHost, timeline: Timeline): AgentWatch {
   return new AgentWatch({
-    client: agentClient({ socketPath: host.places.socketPath, deadlineMs: answerMs }),
-    onEvent: (event) => story.told(host.name, event),
+    client: agentClient({ socketPath: host.places.socketPath, deadlineMs: requestTimeoutMs }),
+    onEvent: (event) => timeline.agentEvent(host.name, event),
   });
 }

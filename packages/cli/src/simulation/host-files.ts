@@ -5,7 +5,7 @@ import { profiles } from "@berth/claims";
 import { addDefaultNetwork, embeddedOptionsPath, StateStore } from "@berth/drivers/embedded/index";
 import { CliError } from "../core/cli-error.ts";
 import type { SimulatedNetwork } from "./simulated-network.ts";
-import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
+import { hostPaths, type SimulationPlan } from "./simulation-plan.ts";
 
 /**
  * Creates the fleet and writes each host's configuration and policy.
@@ -15,17 +15,17 @@ import { placesOf, type SimulationPlan } from "./simulation-plan.ts";
 export async function writeHostFiles(plan: SimulationPlan, network: SimulatedNetwork): Promise<void> {
   const profile = profileOf(plan);
   for (const host of plan.hosts) {
-    const places = placesOf(plan, host);
-    mkdirSync(places.stateDir, { recursive: true, mode: 0o700 });
-    writeFileSync(embeddedOptionsPath(places.stateFile), JSON.stringify({ startMs: plan.startMs, journal: true }));
-    if (plan.defaultNetwork === true) await addDefaultNetwork(new StateStore(places.stateFile));
-    writeFileSync(places.policyFile, plan.policy);
-    writeFileSync(places.configFile, hostConfig(plan, host, network));
+    const paths = hostPaths(plan, host);
+    mkdirSync(paths.stateDir, { recursive: true, mode: 0o700 });
+    writeFileSync(embeddedOptionsPath(paths.stateFile), JSON.stringify({ startMs: plan.startMs, journal: true }));
+    if (plan.defaultNetwork === true) await addDefaultNetwork(new StateStore(paths.stateFile));
+    writeFileSync(paths.policyFile, plan.policy);
+    writeFileSync(paths.configFile, hostConfig(plan, host, network));
   }
   await makeFleet(
     plan.hosts.map((host) => {
       const address = network.listenAddress(host);
-      return { host, stateDir: placesOf(plan, host).stateDir, listen: [address], advertise: [address] };
+      return { host, stateDir: hostPaths(plan, host).stateDir, listen: [address], advertise: [address] };
     }),
     { fleet: "simulation", profile },
   );
@@ -45,15 +45,15 @@ export function profileOf({ profile, watchdog = false }: Pick<SimulationPlan, "p
 
 /** Returns a host's configuration as JSON, which is valid YAML and avoids quoting problems. */
 function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwork): string {
-  const places = placesOf(plan, host);
+  const paths = hostPaths(plan, host);
   const others = plan.hosts.filter((other) => other !== host);
   const config = {
     // Agents stop only when the whole simulation does, so no grace period is needed.
     restart_grace: 0,
     embedded: true,
-    state_dir: places.stateDir,
-    run_dir: places.runDir,
-    policy: places.policyFile,
+    state_dir: paths.stateDir,
+    run_dir: paths.runDir,
+    policy: paths.policyFile,
     // Lets policy name a simulated host, since all of them share the machine's host name.
     classes: [host],
     peer_addresses: Object.fromEntries(others.map((to) => [to, [network.dialAddress({ from: host, to })]])),
@@ -61,7 +61,7 @@ function hostConfig(plan: SimulationPlan, host: string, network: SimulatedNetwor
     // each other.
     moves: { address: network.listenAddress(host).split("/")[2] },
     http_listen: "",
-    ...(plan.watchdog === true ? { watchdog: places.watchdog } : {}),
+    ...(plan.watchdog === true ? { watchdog: paths.watchdog } : {}),
     pass_period: 5,
     shutdown_timeout: 2,
   };

@@ -1,7 +1,7 @@
 /** Reports the effects of each injected fault and their delays, from the hypervisors' execution logs. */
 import type { Painter } from "../output/colour.ts";
 import { type Column, renderTable } from "../output/table.ts";
-import type { OverlapStatus, StoryLine } from "./simulation-status.ts";
+import type { OverlapStatus, TimelineEntry } from "./simulation-status.ts";
 
 export interface IncidentRow {
   readonly cause: string;
@@ -11,10 +11,10 @@ export interface IncidentRow {
 }
 
 /** Pairs each effect with the latest preceding cause. Effects before the first cause are omitted. */
-export function incidentRows(story: readonly StoryLine[]): readonly IncidentRow[] {
+export function incidentRows(timeline: readonly TimelineEntry[]): readonly IncidentRow[] {
   const rows: IncidentRow[] = [];
-  let cause: StoryLine | undefined;
-  for (const line of story) {
+  let cause: TimelineEntry | undefined;
+  for (const line of timeline) {
     if (line.weight === "cause") cause = line;
     if (line.weight !== "effect" || cause === undefined) continue;
     rows.push({ cause: cause.text, host: line.who, effect: line.text, afterMs: line.atMs - cause.atMs });
@@ -22,8 +22,8 @@ export function incidentRows(story: readonly StoryLine[]): readonly IncidentRow[
   return rows;
 }
 
-export function renderIncidents(story: readonly StoryLine[], overlap: OverlapStatus, paint: Painter): string {
-  const rows = incidentRows(story).map((row, index, all) => ({
+export function renderIncidents(timeline: readonly TimelineEntry[], overlap: OverlapStatus, paint: Painter): string {
+  const rows = incidentRows(timeline).map((row, index, all) => ({
     ...row,
     cause: row.cause === all[index - 1]?.cause ? "" : row.cause,
   }));

@@ -8,16 +8,16 @@ import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
 import type { Session } from "../core/session.ts";
 import { launcher } from "../launcher.ts";
-import { askSimulation } from "./control.ts";
+import { requestSimulation } from "./control.ts";
 import { Simulation, type SimulationInit } from "./simulation.ts";
-import { readMark, runningSimulation } from "./simulation-folder.ts";
-import { openScreen, renewMs, type SimulationScreen } from "./simulation-screen.ts";
+import { readMarker, runningSimulation } from "./simulation-folder.ts";
+import { openScreen, refreshMs, type SimulationScreen } from "./simulation-screen.ts";
 import { executingOn, type SimulationStatus } from "./simulation-status.ts";
 import { overlapText, renderSimulation } from "./simulation-view.ts";
 
 const footer = "berth sim partition 'h1|h2,h3'  heal  kill h1  start h1  freeze h1  thaw h1  down   (Ctrl-C ends it)";
 /** Startup timeout of the fleet, long enough for a busy machine. */
-const comeUpMs = 90_000;
+const startupTimeoutMs = 90_000;
 
 /**
  * Runs a simulation in this process with a live view, until Ctrl-C or `berth sim down`. Sets exit code 1 if a guest ran
@@ -28,12 +28,12 @@ export async function runSimulation(init: SimulationInit, session: Session): Pro
   const screen = openScreen(session, footer);
   if (!session.terminal.stdout.isTerminal) session.note(`${init.hosts.length} hosts in ${init.folder}; try: ${footer}`);
   try {
-    const simulation = await Simulation.up({ ...init, onLine: (line) => screen.tell(line) });
+    const simulation = await Simulation.up({ ...init, onLine: (line) => screen.printEvent(line) });
     interrupted.addEventListener("abort", () => void simulation.down());
     if (interrupted.aborted) void simulation.down();
     await follow(simulation, screen);
     screen.close();
-    tellOverlap(simulation, session);
+    printOverlap(simulation, session);
   } finally {
     screen.close();
   }
@@ -47,16 +47,16 @@ export async function followSimulation(simulation: Simulation, session: Session)
   } finally {
     screen.close();
   }
-  tellOverlap(simulation, session);
+  printOverlap(simulation, session);
 }
 
 async function follow(simulation: Simulation, screen: SimulationScreen): Promise<void> {
-  const renew = setInterval(() => screen.show(simulation.status()), renewMs);
+  const renew = setInterval(() => screen.show(simulation.status()), refreshMs);
   await simulation.ended;
   clearInterval(renew);
 }
 
-function tellOverlap(simulation: Simulation, session: Session): void {
+function printOverlap(simulation: Simulation, session: Session): void {
   const { overlap } = simulation.status();
   session.note(overlapText(overlap, (_colour, text) => text));
   if (overlap.totalMs > 0) session.exitCode = exitCodes.error;
@@ -73,11 +73,11 @@ export async function detachSimulation(directory: string, args: readonly string[
   });
   closeSync(output);
   child.unref();
-  const status = await comeUp(directory, () => {
+  const status = await waitForStartup(directory, () => {
     if (child.exitCode === null && child.signalCode === null && child.pid !== undefined) return;
     throw new CliError("SIMULATION_FAILED", `the simulation did not start:\n${readUtf8(log, "state").trim()}`);
   });
-  session.data(renderSimulation(status, { paint: session.paint, degraded: true, storyLines: 0, columns: 200 }));
+  session.data(renderSimulation(status, { paint: session.paint, degraded: true, timelineLines: 0, columns: 200 }));
   session.note(
     `It runs in the background, and logs to ${log}. \`berth sim watch\` shows it, \`berth sim down\` ends it.`,
   );
@@ -89,15 +89,15 @@ export function isUp({ hosts, guests }: SimulationStatus): boolean {
   return leased && guests.every((guest) => !guest.wanted || executingOn(guest).length === 1);
 }
 
-async function comeUp(directory: string, check: () => void): Promise<SimulationStatus> {
-  const end = performance.now() + comeUpMs;
+async function waitForStartup(directory: string, check: () => void): Promise<SimulationStatus> {
+  const end = performance.now() + startupTimeoutMs;
   while (performance.now() < end) {
     check();
     await delay(200);
     const status = await statusOf(directory).catch(() => undefined);
     if (status !== undefined && isUp(status)) return status;
   }
-  throw new CliError("SIMULATION_FAILED", `after ${comeUpMs / 1000} s not every guest runs`, {
+  throw new CliError("SIMULATION_FAILED", `after ${startupTimeoutMs / 1000} s not every guest runs`, {
     remedy: "`berth sim status` shows its progress, and `berth sim down` ends it.",
   });
 }
@@ -108,11 +108,11 @@ async function comeUp(directory: string, check: () => void): Promise<SimulationS
  * @throws CliError SIMULATION_ABSENT
  */
 export async function statusOf(directory: string): Promise<SimulationStatus> {
-  const answer = await askSimulation(runningSimulation(directory).controlSocket, { kind: "status" });
-  if (answer.kind === "status") return answer.status;
+  const response = await requestSimulation(runningSimulation(directory).controlSocket, { kind: "status" });
+  if (response.kind === "status") return response.status;
   throw new CliError(
     "SIMULATION_REFUSED",
-    answer.kind === "refused" ? answer.why : "the simulation returned no status",
+    response.kind === "refused" ? response.why : "the simulation returned no status",
   );
 }
 
@@ -123,7 +123,7 @@ export async function waitForEnd(directory: string): Promise<void> {
     } catch {
       return;
     }
-    if (readMark(directory) === undefined) return;
+    if (readMarker(directory) === undefined) return;
     await delay(50);
   }
 }

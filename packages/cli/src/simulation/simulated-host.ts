@@ -7,7 +7,7 @@ import { bootNetworks, cutPower, StateStore } from "@berth/drivers/embedded/inde
 import { launcher } from "../launcher.ts";
 import type { Guardian } from "./guardian.ts";
 import { SimulatedWatchdog } from "./simulated-watchdog.ts";
-import type { HostPlaces } from "./simulation-plan.ts";
+import type { HostPaths } from "./simulation-plan.ts";
 
 export type Role = "agent" | "dead-man";
 
@@ -27,11 +27,11 @@ export interface HostDependencies {
 /** Delay before an exited process is restarted, as in the systemd units. */
 const restartMs = 1_000;
 /** Time allowed for a graceful shutdown before the process is killed. */
-const patienceMs = 3_000;
+const shutdownTimeoutMs = 3_000;
 
 export class SimulatedHost {
   readonly name: string;
-  readonly places: HostPlaces;
+  readonly places: HostPaths;
   readonly #deps: HostDependencies;
   readonly #processes = new Map<Role, ChildProcess>();
   readonly #frozen = new Set<Role>();
@@ -44,7 +44,7 @@ export class SimulatedHost {
   /** @param init `watchdogMs` is the watchdog device's timeout, or 0 if the host has none */
   constructor(
     deps: HostDependencies,
-    init: { readonly name: string; readonly places: HostPlaces; readonly watchdogMs: number },
+    init: { readonly name: string; readonly places: HostPaths; readonly watchdogMs: number },
   ) {
     this.#watchdogMs = init.watchdogMs;
     this.name = init.name;
@@ -116,7 +116,7 @@ export class SimulatedHost {
       if (child === undefined) continue;
       this.#ending.add(child);
       child.kill("SIGTERM");
-      await Promise.race([once(child, "exit"), delay(patienceMs, undefined, { ref: false })]);
+      await Promise.race([once(child, "exit"), delay(shutdownTimeoutMs, undefined, { ref: false })]);
       await this.#kill(role);
     }
   }

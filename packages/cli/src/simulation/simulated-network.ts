@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { CliError } from "../core/cli-error.ts";
 import { SimulatedLink } from "./simulated-link.ts";
 
-export interface Way {
+export interface Route {
   readonly from: string;
   readonly to: string;
 }
@@ -20,7 +20,7 @@ const linkPort = 8000;
 /** Number of random subnets to try, because another simulation may be using one. */
 const attempts = 20;
 
-interface Link extends Way {
+interface Link extends Route {
   readonly link: SimulatedLink;
 }
 
@@ -28,8 +28,8 @@ export class SimulatedNetwork {
   readonly #hosts: readonly string[];
   readonly #subnet: string;
   readonly #links: readonly Link[];
-  readonly #cut = new Map<string, Way>();
-  readonly #dark = new Set<string>();
+  readonly #cut = new Map<string, Route>();
+  readonly #poweredOff = new Set<string>();
 
   private constructor(init: { hosts: readonly string[]; subnet: string; links: readonly Link[] }) {
     this.#hosts = init.hosts;
@@ -59,16 +59,16 @@ export class SimulatedNetwork {
     return `/ip4/${addressOf(this.#subnet, this.#index(host))}/tcp/${peerPort}`;
   }
 
-  dialAddress({ from, to }: Way): string {
+  dialAddress({ from, to }: Route): string {
     return `/ip4/${addressOf(this.#subnet, this.#index(from))}/tcp/${linkPort + this.#index(to)}`;
   }
 
-  get cuts(): readonly Way[] {
+  get cuts(): readonly Route[] {
     return [...this.#cut.values()].toSorted((left, right) => nameOf(left).localeCompare(nameOf(right)));
   }
 
-  cut(...ways: readonly Way[]): void {
-    for (const way of ways) this.#cut.set(nameOf(way), way);
+  cut(...routes: readonly Route[]): void {
+    for (const route of routes) this.#cut.set(nameOf(route), route);
     this.#apply();
   }
 
@@ -92,9 +92,9 @@ export class SimulatedNetwork {
   power(host: string, on: boolean): void {
     if (on) {
       for (const { from, to, link } of this.#links) if (from === host || to === host) link.reset();
-      this.#dark.delete(host);
+      this.#poweredOff.delete(host);
     } else {
-      this.#dark.add(host);
+      this.#poweredOff.add(host);
     }
     this.#apply();
   }
@@ -109,8 +109,8 @@ export class SimulatedNetwork {
     }
   }
 
-  #passes(way: Way): boolean {
-    return !this.#cut.has(nameOf(way)) && !this.#dark.has(way.from) && !this.#dark.has(way.to);
+  #passes(route: Route): boolean {
+    return !this.#cut.has(nameOf(route)) && !this.#poweredOff.has(route.from) && !this.#poweredOff.has(route.to);
   }
 
   #index(host: string): number {
@@ -118,7 +118,7 @@ export class SimulatedNetwork {
   }
 }
 
-function nameOf({ from, to }: Way): string {
+function nameOf({ from, to }: Route): string {
   return `${from}>${to}`;
 }
 

@@ -16,7 +16,7 @@ export interface WatchdogInit {
 }
 
 /** Interval at which expiry is checked. */
-const lookMs = 50;
+const checkIntervalMs = 50;
 
 /**
  * Reading end of the watchdog pipe. Like a kernel device, it is armed by the first write and disarmed by the letter V.
@@ -46,7 +46,7 @@ export class SimulatedWatchdog {
       this.#fedMs = bytes.includes("V") ? undefined : performance.now();
     });
     this.#pipe.on("error", () => {});
-    this.#timer = setInterval(() => this.#look(), lookMs);
+    this.#timer = setInterval(() => this.#check(), checkIntervalMs);
   }
 
   close(): void {
@@ -54,7 +54,7 @@ export class SimulatedWatchdog {
     this.#pipe.destroy();
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#fedMs === undefined || performance.now() - this.#fedMs < this.#init.timeoutMs) return;
     this.close();
     this.#init.onExpired();

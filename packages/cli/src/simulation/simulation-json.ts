@@ -4,7 +4,7 @@ import type { SimulationStatus } from "./simulation-status.ts";
 
 export function simulationJson(status: SimulationStatus): string {
   const { upMs, profile, folder, hosts, guests, cuts, story, overlap } = status;
-  const answer = {
+  const output = {
     apiVersion,
     kind: "Simulation",
     up_seconds: seconds(upMs),
@@ -27,7 +27,7 @@ export function simulationJson(status: SimulationStatus): string {
     compared_runs: overlap.intervals,
     story: story.map(({ atMs, who, text, weight }) => ({ at_seconds: seconds(atMs), who, text, weight })),
   };
-  return `${JSON.stringify(answer, undefined, 2)}\n`;
+  return `${JSON.stringify(output, undefined, 2)}\n`;
 }
 
 function seconds(ms: number): number {

@@ -17,8 +17,8 @@ export interface SimulationPlan {
   readonly defaultNetwork?: boolean;
 }
 
-export interface HostPlaces {
-  readonly folder: string;
+export interface HostPaths {
+  readonly directory: string;
   readonly stateDir: string;
   readonly stateFile: string;
   readonly configFile: string;
@@ -31,11 +31,11 @@ export interface HostPlaces {
   readonly watchdog: string;
 }
 
-export function placesOf(plan: SimulationPlan, host: string): HostPlaces {
+export function hostPaths(plan: SimulationPlan, host: string): HostPaths {
   const directory = `${plan.folder}/${host}`;
   const runDir = `${plan.runFolder}/${host}`;
   return {
-    folder: directory,
+    directory,
     stateDir: `${directory}/state`,
     stateFile: `${directory}/state/embedded.json`,
     configFile: `${directory}/config.yaml`,

@@ -1,15 +1,15 @@
 /** Display of a running simulation: a live view on a terminal, and otherwise one line per event. */
 import type { Session } from "../core/session.ts";
-import type { SimulationStatus, StoryLine } from "./simulation-status.ts";
-import { overlapText, renderSimulation, storyText } from "./simulation-view.ts";
+import type { SimulationStatus, TimelineEntry } from "./simulation-status.ts";
+import { overlapText, renderSimulation, timelineText } from "./simulation-view.ts";
 
 export interface SimulationScreen {
-  tell(line: StoryLine): void;
+  printEvent(line: TimelineEntry): void;
   show(status: SimulationStatus): void;
   close(): void;
 }
 
-export const renewMs = 250;
+export const refreshMs = 250;
 
 export function openScreen(session: Session, footer: string): SimulationScreen {
   return session.terminal.stdout.isTerminal ? new LiveScreen(session, footer) : new PlainScreen(session);
@@ -31,7 +31,7 @@ class LiveScreen implements SimulationScreen {
     session.terminal.stdout.write(enter);
   }
 
-  tell(): void {
+  printEvent(): void {
     // The live view already includes the timeline.
   }
 
@@ -39,8 +39,8 @@ class LiveScreen implements SimulationScreen {
     const { stdout } = this.#session.terminal;
     const { paint } = this.#session;
     const rows = process.stdout.rows ?? 30;
-    const storyLines = Math.max(3, rows - status.hosts.length - 12);
-    const text = renderSimulation(status, { paint, degraded: true, columns: stdout.columns ?? 100, storyLines });
+    const timelineLines = Math.max(3, rows - status.hosts.length - 12);
+    const text = renderSimulation(status, { paint, degraded: true, columns: stdout.columns ?? 100, timelineLines });
     const lines = `${text}\n${paint("dim", this.#footer)}`.split("\n").map((line) => `${line}${control}K`);
     stdout.write(`${control}H${lines.join("\n")}${control}J`);
   }
@@ -59,8 +59,8 @@ class PlainScreen implements SimulationScreen {
     this.#session = session;
   }
 
-  tell(line: StoryLine): void {
-    if (line.weight !== "detail") this.#session.data(`${storyText(line, this.#session.paint)}\n`);
+  printEvent(line: TimelineEntry): void {
+    if (line.weight !== "detail") this.#session.data(`${timelineText(line, this.#session.paint)}\n`);
   }
 
   /** Prints only when the measured overlap grows, which means split brain. */

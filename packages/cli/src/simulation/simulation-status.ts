@@ -1,5 +1,5 @@
 import type { ProcessState } from "./simulated-host.ts";
-import type { Way } from "./simulated-network.ts";
+import type { Route } from "./simulated-network.ts";
 
 /** A guest's state on one host's hypervisor. `undefined-there` means that the guest is not defined on that host. */
 export type GuestState = "running" | "paused" | "off" | "undefined-there";
@@ -10,11 +10,11 @@ export interface HostStatus {
   readonly agent: ProcessState;
   readonly deadMan: ProcessState;
   /** The agent's last report; absent before its first response and while the host is powered off. */
-  readonly said?: AgentWord;
+  readonly said?: AgentReport;
 }
 
 /** An agent's own view of its state, and the age of that view. Sent over the control socket. */
-export interface AgentWord {
+export interface AgentReport {
   readonly ageMs: number;
   /** Remaining lease time as reported, minus the report's age; 0 if there is no lease. */
   readonly leaseRemainingMs: number;
@@ -36,7 +36,7 @@ export interface GuestStatus {
   readonly states: Readonly<Record<string, GuestState>>;
 }
 
-export interface StoryLine {
+export interface TimelineEntry {
   /** Time since the simulation started. */
   readonly atMs: number;
   /** Source of the event: `you`, a host name, or `guest`. */
@@ -59,9 +59,9 @@ export interface SimulationStatus {
   readonly folder: string;
   readonly hosts: readonly HostStatus[];
   readonly guests: readonly GuestStatus[];
-  readonly cuts: readonly Way[];
+  readonly cuts: readonly Route[];
   /** The timeline, oldest event first. */
-  readonly story: readonly StoryLine[];
+  readonly story: readonly TimelineEntry[];
   readonly overlap: OverlapStatus;
 }
 

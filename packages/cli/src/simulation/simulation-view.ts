@@ -3,11 +3,11 @@ import type { Painter } from "../output/colour.ts";
 import { printable } from "../output/printable.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
 import type { ProcessState } from "./simulated-host.ts";
-import type { GuestState, HostStatus, OverlapStatus, SimulationStatus, StoryLine } from "./simulation-status.ts";
+import type { GuestState, HostStatus, OverlapStatus, SimulationStatus, TimelineEntry } from "./simulation-status.ts";
 
 export interface ViewOptions {
   readonly paint: Painter;
-  readonly storyLines: number;
+  readonly timelineLines: number;
   /** Whether to show the reasons why split-brain protection is degraded. */
   readonly degraded: boolean;
   readonly columns: number;
@@ -33,9 +33,9 @@ const processColours: Readonly<Record<ProcessState, Cell["colour"]>> = {
 };
 
 export function renderSimulation(status: SimulationStatus, options: ViewOptions): string {
-  const { paint, storyLines, columns } = options;
-  const story = (storyLines === 0 ? [] : status.story.slice(-storyLines)).map((line) =>
-    storyText(line, paint, columns),
+  const { paint, timelineLines: storyLines, columns } = options;
+  const timeline = (storyLines === 0 ? [] : status.story.slice(-storyLines)).map((line) =>
+    timelineText(line, paint, columns),
   );
   const lines = [
     heading(status, paint),
@@ -44,7 +44,7 @@ export function renderSimulation(status: SimulationStatus, options: ViewOptions)
     "",
     cutsText(status, paint),
     ...(options.degraded ? degradedTexts(status, paint) : []),
-    ...(story.length > 0 ? ["", ...story] : []),
+    ...(timeline.length > 0 ? ["", ...timeline] : []),
   ];
   return `${lines.join("\n")}\n`;
 }
@@ -174,7 +174,7 @@ function degradedTexts({ hosts }: SimulationStatus, paint: Painter): string[] {
 }
 
 /** Formats a timeline entry: `+12.345s  h3    claims web1`. */
-export function storyText({ atMs, who, text, weight }: StoryLine, paint: Painter, columns = 200): string {
+export function timelineText({ atMs, who, text, weight }: TimelineEntry, paint: Painter, columns = 200): string {
   const colours = { cause: "bold", effect: undefined, detail: "dim", alarm: "red" } as const;
   const time = `+${(atMs / 1000).toFixed(3)}s`.padStart(10);
   const line = `${time}  ${who.padEnd(5)} ${printable(text)}`;

@@ -5,8 +5,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { CliError } from "../core/cli-error.ts";
-import { type ControlAnswer, type ControlRequest, ControlServer } from "./control.ts";
-import { type ActDependencies, FaultInjector } from "./fault-injector.ts";
+import { type ControlResponse, type ControlRequest, ControlServer } from "./control.ts";
+import { type FaultInjectorDependencies, FaultInjector } from "./fault-injector.ts";
 import { Guardian } from "./guardian.ts";
 import { agentWatch, simulatedHost } from "./host-assembly.ts";
 import { profileOf, writeHostFiles } from "./host-files.ts";
@@ -15,20 +15,20 @@ import type { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { takeDirectory } from "./simulation-folder.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
-import type { AgentWord, GuestState, GuestStatus, SimulationStatus, StoryLine } from "./simulation-status.ts";
+import type { AgentReport, GuestState, GuestStatus, SimulationStatus, TimelineEntry } from "./simulation-status.ts";
 import { Timeline } from "./timeline.ts";
 
 export interface SimulationInit extends Omit<SimulationPlan, "runFolder"> {
-  readonly onLine?: (line: StoryLine) => void;
+  readonly onLine?: (line: TimelineEntry) => void;
 }
 
-const lookMs = 200;
+const tickMs = 200;
 /** Time that a host takes to boot after a watchdog reset. */
 const bootMs = 2_000;
 /** Interval at which each agent is polled. The displayed lease time is extrapolated between polls. */
-const askMs = 500;
+const pollMs = 500;
 
-interface Dependencies extends ActDependencies {
+interface Dependencies extends FaultInjectorDependencies {
   readonly guardian: Guardian;
   readonly recorder: Recorder;
 }
@@ -36,18 +36,18 @@ interface Dependencies extends ActDependencies {
 /** A running simulation, created by {@link Simulation.up} and stopped by {@link Simulation.down}. */
 export class Simulation {
   readonly #deps: Dependencies;
-  readonly #acts: FaultInjector;
+  readonly #faults: FaultInjector;
   readonly #control: ControlServer;
   readonly #timer: NodeJS.Timeout;
   readonly #ended = Promise.withResolvers<void>();
   #ending: Promise<void> | undefined;
-  #nextAskMs = 0;
+  #nextPollMs = 0;
 
   private constructor(deps: Dependencies) {
     this.#deps = deps;
-    this.#acts = new FaultInjector(deps);
-    this.#control = new ControlServer({ answer: (request) => this.answer(request) });
-    this.#timer = setInterval(() => this.#look(), lookMs);
+    this.#faults = new FaultInjector(deps);
+    this.#control = new ControlServer({ answer: (request) => this.handle(request) });
+    this.#timer = setInterval(() => this.#tick(), tickMs);
   }
 
   /** Starts the simulation. Resolves once all processes are spawned, without waiting for them to respond. */
@@ -57,11 +57,11 @@ export class Simulation {
     const plan: SimulationPlan = { ...rest, runFolder };
     const story = new Timeline({ onLine });
     const guardian = new Guardian();
-    guardian.watchFolder(runFolder);
+    guardian.watchDirectory(runFolder);
     const network = await SimulatedNetwork.open(plan.hosts);
     await writeHostFiles(plan, network);
     const onWatchdog = (name: string) => void simulation?.resetByWatchdog(name);
-    const hosts = plan.hosts.map((name) => simulatedHost(plan, name, { guardian, story, onWatchdog }));
+    const hosts = plan.hosts.map((name) => simulatedHost(plan, name, { guardian, timeline: story, onWatchdog }));
     const watches = new Map(hosts.map((host) => [host.name, agentWatch(host, story)]));
     const simulation: Simulation = new Simulation({
       plan,
@@ -70,7 +70,7 @@ export class Simulation {
       hosts,
       watches,
       recorder: new Recorder(hosts),
-      story,
+      timeline: story,
     });
     try {
       for (const host of hosts) await host.powerOn();
@@ -87,21 +87,21 @@ export class Simulation {
   }
 
   status(): SimulationStatus {
-    const { plan, hosts, network, watches, recorder, story } = this.#deps;
-    this.#look();
-    const words = [...watches.values()].flatMap(({ word }) => word ?? []);
-    const [newest] = words.flatMap(({ config }) => config ?? []).sort((a, b) => b.number - a.number);
+    const { plan, hosts, network, watches, recorder, timeline: story } = this.#deps;
+    this.#tick();
+    const reports = [...watches.values()].flatMap(({ report: word }) => word ?? []);
+    const [newest] = reports.flatMap(({ config }) => config ?? []).sort((a, b) => b.number - a.number);
     return {
       upMs: story.upMs,
       profile: newest?.profile ?? profileOf(plan).name,
       folder: plan.folder,
       hosts: hosts.map((host) => {
-        const said = host.powered ? watches.get(host.name)?.word : undefined;
+        const said = host.powered ? watches.get(host.name)?.report : undefined;
         const { name, powered } = host;
         const processes = { agent: host.stateOf("agent"), deadMan: host.stateOf("dead-man") };
         return { name, powered, ...processes, ...(said === undefined ? {} : { said }) };
       }),
-      guests: guestsOf(hosts, words),
+      guests: guestsOf(hosts, reports),
       cuts: network.cuts,
       story: story.lines,
       overlap: recorder.overlap(),
@@ -110,12 +110,12 @@ export class Simulation {
 
   /** Simulates an expired watchdog device: the host loses all volatile state and reboots. */
   async resetByWatchdog(name: string): Promise<void> {
-    const host = this.#acts.host(name);
-    this.#deps.story.notice(name, "the watchdog device resets the host", "cause");
-    await this.#acts.loseEverything(host);
+    const host = this.#faults.host(name);
+    this.#deps.timeline.notice(name, "the watchdog device resets the host", "cause");
+    await this.#faults.powerOff(host);
     await delay(bootMs);
     if (this.#ending !== undefined || host.powered) return;
-    await this.#acts.powerOn(host);
+    await this.#faults.powerOn(host);
   }
 
   /**
@@ -143,9 +143,9 @@ export class Simulation {
   }
 
   /** Executes one control request. Never rejects: errors become `refused` responses. */
-  async answer(request: ControlRequest): Promise<ControlAnswer> {
+  async handle(request: ControlRequest): Promise<ControlResponse> {
     try {
-      return await this.#carryOut(request);
+      return await this.#execute(request);
     } catch (error) {
       return { kind: "refused", why: reasonOf(error) };
     }
@@ -167,16 +167,16 @@ export class Simulation {
     this.#ended.resolve();
   }
 
-  #look(): void {
-    const { hosts, watches, recorder, story } = this.#deps;
+  #tick(): void {
+    const { hosts, watches, recorder, timeline: story } = this.#deps;
     const powered = new Set(hosts.filter((host) => host.powered).map(({ name }) => name));
     for (const entry of recorder.take()) story.recorded(entry, powered.has(entry.host));
-    if (performance.now() < this.#nextAskMs) return;
-    this.#nextAskMs = performance.now() + askMs;
-    for (const [name, watch] of watches) if (powered.has(name)) watch.ask();
+    if (performance.now() < this.#nextPollMs) return;
+    this.#nextPollMs = performance.now() + pollMs;
+    for (const [name, watch] of watches) if (powered.has(name)) watch.poll();
   }
 
-  async #carryOut(request: ControlRequest): Promise<ControlAnswer> {
+  async #execute(request: ControlRequest): Promise<ControlResponse> {
     switch (request.kind) {
       case "status":
         return { kind: "status", status: this.status() };
@@ -185,18 +185,18 @@ export class Simulation {
         setImmediate(() => void this.down());
         return { kind: "done", did: "the simulation ends", look: "its processes are stopped and cleaned up" };
       default:
-        return await this.#acts.carryOut(request);
+        return await this.#faults.execute(request);
     }
   }
 }
 
 /** Returns every guest that a hypervisor has or a policy promises, sorted by name. */
-function guestsOf(hosts: readonly SimulatedHost[], words: readonly AgentWord[]): readonly GuestStatus[] {
+function guestsOf(hosts: readonly SimulatedHost[], reports: readonly AgentReport[]): readonly GuestStatus[] {
   const states = hosts.map((host) => ({ host: host.name, domains: host.hypervisor.read().domains }));
   const names = [
-    ...new Set([...words.flatMap(({ promised }) => promised), ...states.flatMap(({ domains }) => [...domains.keys()])]),
+    ...new Set([...reports.flatMap(({ promised }) => promised), ...states.flatMap(({ domains }) => [...domains.keys()])]),
   ].sort();
-  const wanted = new Set(words.flatMap((word) => word.wanted));
+  const wanted = new Set(reports.flatMap((word) => word.wanted));
   return names.map((name) => ({
     name,
     wanted: wanted.has(name),

@@ -1,23 +1,23 @@
 /** Merges commands, hypervisor state changes and agent events into one timeline. */
 import { monotonicMs } from "@berth/drivers/embedded/index";
-import type { AgentTold } from "./agent-watch.ts";
+import type { AgentEvent } from "./agent-watch.ts";
 import type { Recorded } from "./recorder.ts";
-import type { StoryLine } from "./simulation-status.ts";
+import type { TimelineEntry } from "./simulation-status.ts";
 
 const linesMax = 2_000;
 
 /** Agent events that are omitted, because the execution logs or the command itself record them more precisely. */
-const toldBetter: ReadonlySet<string> = new Set(["GUEST_STARTED", "GUEST_RESUMED", "OPERATOR"]);
+const redundantCodes: ReadonlySet<string> = new Set(["GUEST_STARTED", "GUEST_RESUMED", "OPERATOR"]);
 
 export class Timeline {
   readonly #beganMs = monotonicMs();
   readonly #wallOffsetMs = Date.now() - monotonicMs();
-  readonly #listener: (line: StoryLine) => void;
-  readonly #lines: StoryLine[] = [];
+  readonly #listener: (line: TimelineEntry) => void;
+  readonly #lines: TimelineEntry[] = [];
   readonly #seenRuns = new Set<string>();
 
-  constructor(components: { readonly onLine: (line: StoryLine) => void }) {
-    this.#listener = components.onLine;
+  constructor(deps: { readonly onLine: (line: TimelineEntry) => void }) {
+    this.#listener = deps.onLine;
   }
 
   get upMs(): number {
@@ -25,7 +25,7 @@ export class Timeline {
   }
 
   /** The entries in chronological order. */
-  get lines(): readonly StoryLine[] {
+  get lines(): readonly TimelineEntry[] {
     return this.#lines.toSorted((left, right) => left.atMs - right.atMs);
   }
 
@@ -33,7 +33,7 @@ export class Timeline {
     this.#add({ atMs: this.upMs, who: "you", text, weight: "cause" });
   }
 
-  notice(who: string, text: string, weight: StoryLine["weight"] = "alarm"): void {
+  notice(who: string, text: string, weight: TimelineEntry["weight"] = "alarm"): void {
     this.#add({ atMs: this.upMs, who, text, weight });
   }
 
@@ -42,20 +42,20 @@ export class Timeline {
     this.#add({
       atMs: ms - this.#beganMs,
       who: host,
-      text: `${guest} ${this.#words(entry, powered)}`,
+      text: `${guest} ${this.#describe(entry, powered)}`,
       weight: "effect",
     });
   }
 
-  told(host: string, { at, level, code, text, guest }: AgentTold): void {
-    if (toldBetter.has(code)) return;
+  agentEvent(host: string, { at, level, code, text, guest }: AgentEvent): void {
+    if (redundantCodes.has(code)) return;
     const atMs = Date.parse(at) - this.#wallOffsetMs - this.#beganMs;
     const about = guest === undefined || text.includes(guest) ? text : `${guest}: ${text}`;
     const weight = level === "alarm" ? "alarm" : "detail";
     this.#add({ atMs, who: host, text: `${about} [${code}]`, weight });
   }
 
-  #words({ run, change }: Recorded, powered: boolean): string {
+  #describe({ run, change }: Recorded, powered: boolean): string {
     switch (change) {
       case "executes": {
         const before = this.#seenRuns.has(run);
@@ -71,7 +71,7 @@ export class Timeline {
     }
   }
 
-  #add(line: StoryLine): void {
+  #add(line: TimelineEntry): void {
     this.#lines.push(line);
     if (this.#lines.length > linesMax) this.#lines.shift();
     this.#listener(line);

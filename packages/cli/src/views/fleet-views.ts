@@ -58,12 +58,12 @@ export const fleetHostView: ListView<HostItem> = {
     { title: "NAME", cell: ({ name }) => name },
     { title: "ROLE", cell: ({ role, hypervisor }) => (hypervisor ? role : `${role}, witness`) },
     { title: "STATE", cell: hostState, coloured: true },
-    { title: "LEASE", cell: ({ leased }) => word(leased, "held", "none"), coloured: true },
+    { title: "LEASE", cell: ({ leased }) => booleanCell(leased, "held", "none"), coloured: true },
     { title: "GUESTS", cell: ({ guests }) => cell(guests) },
     { title: "FREE", cell: ({ memory_free_bytes: free }) => (free === null ? "-" : formatBytes(free)) },
     { title: "VERSION", cell: ({ release }) => release ?? "-" },
     { title: "POLICY", cell: ({ policy_digest }) => policy_digest?.slice(0, 8) || "-" },
-    { title: "HYPERVISOR", cell: ({ hypervisor_up }) => word(hypervisor_up, "up", "down"), wide: true },
+    { title: "HYPERVISOR", cell: ({ hypervisor_up }) => booleanCell(hypervisor_up, "up", "down"), wide: true },
     { title: "CPUS", cell: ({ cpus }) => cell(cpus), wide: true },
     {
       title: "MEMORY",
@@ -118,8 +118,8 @@ export const fleetNetworkView: ListView<NetworkItem> = {
     { title: "HOST", cell: ({ host }) => host },
     { title: "STATE", cell: ({ state }) => state, coloured: true },
     { title: "PROMISED", cell: ({ promised }) => promised ?? "-" },
-    { title: "AUTOSTART", cell: ({ autostart }) => word(autostart, "yes", "no") },
-    { title: "PERSISTENT", cell: ({ persistent }) => word(persistent, "yes", "no"), wide: true },
+    { title: "AUTOSTART", cell: ({ autostart }) => booleanCell(autostart, "yes", "no") },
+    { title: "PERSISTENT", cell: ({ persistent }) => booleanCell(persistent, "yes", "no"), wide: true },
     { title: "UUID", cell: ({ uuid }) => uuid ?? "-", wide: true },
     age(({ age_seconds }) => age_seconds),
   ],
@@ -161,7 +161,7 @@ export const peerView: ListView<PeerItem> = {
     { title: "RTT", cell: ({ round_trip_seconds: trip }) => (trip === null ? "-" : `${milliseconds(trip)}ms`) },
     { title: "VERSION", cell: ({ release }) => release ?? "-" },
     { title: "CLOCK", cell: ({ clock_offset_seconds }) => offset(clock_offset_seconds) },
-    { title: "HEARS", cell: hears },
+    { title: "HEARS", cell: reachableCell },
     { title: "QUEUED", cell: ({ queued_bytes }) => formatBytes(queued_bytes), wide: true },
     { title: "FEATURES", cell: ({ features }) => features.join(",") || "-", wide: true },
     { title: "ADDRESSES", cell: ({ addresses }) => addresses.join(",") || "-", wide: true },
@@ -171,11 +171,11 @@ export const peerView: ListView<PeerItem> = {
   json: (item) => item,
 };
 
-function hears({ hears: told }: PeerItem): string {
-  if (told.length === 0) return "-";
-  const deaf = told.filter(({ up }) => !up).map(({ host }) => host);
-  if (deaf.length === told.length) return "none";
-  return deaf.length === 0 ? "all" : `all but ${deaf.join(" ")}`;
+function reachableCell({ hears: peers }: PeerItem): string {
+  if (peers.length === 0) return "-";
+  const unreachable = peers.filter(({ up }) => !up).map(({ host }) => host);
+  if (unreachable.length === peers.length) return "none";
+  return unreachable.length === 0 ? "all" : `all but ${unreachable.join(" ")}`;
 }
 
 function age<T>(seconds: (item: T) => number | null): Column<T> {
@@ -192,7 +192,7 @@ function cell(value: number | null): string {
   return value === null ? "-" : String(value);
 }
 
-function word(value: boolean | null, yes: string, no: string): string {
+function booleanCell(value: boolean | null, yes: string, no: string): string {
   if (value === null) return "-";
   return value ? yes : no;
 }

@@ -11,18 +11,18 @@ import { renderTable } from "../output/table.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
 import { fleetHostView } from "./fleet-views.ts";
 
-export interface JudgedScreen {
+export interface StatusWithFindings {
   readonly status: StatusItem;
   readonly findings: readonly FindingItem[];
 }
 
 /** @returns the rendered screen, with untrusted strings escaped */
-export function statusScreen({ status, findings }: JudgedScreen, paint: Painter, room?: number): string {
-  const wide = { wide: false, headers: true, paint, room };
-  const [pressing, quiet] = [true, false].map((needed) => findings.filter(({ needs_look }) => needs_look === needed));
+export function statusScreen({ status, findings }: StatusWithFindings, paint: Painter, maxWidth?: number): string {
+  const wide = { wide: false, headers: true, paint, maxWidth };
+  const [urgent, quiet] = [true, false].map((needed) => findings.filter(({ needs_look }) => needs_look === needed));
   return [
-    `${headline(status, pressing?.length ?? 0, paint)}\n`,
-    ...[...(pressing ?? []), ...(quiet ?? [])].map((finding) => section(finding, paint)),
+    `${headline(status, urgent?.length ?? 0, paint)}\n`,
+    ...[...(urgent ?? []), ...(quiet ?? [])].map((finding) => section(finding, paint)),
     `\n${facts(status)
       .map(([name, text]) => `${name.padEnd(11)}${printable(text)}\n`)
       .join("")}`,
@@ -31,9 +31,9 @@ export function statusScreen({ status, findings }: JudgedScreen, paint: Painter,
 }
 
 function section({ title, lines, what_to_do: remedy, manual }: FindingItem, paint: Painter): string {
-  const told = lines.map((line) => `  ${printable(line)}\n`).join("");
+  const body = lines.map((line) => `  ${printable(line)}\n`).join("");
   const pointer = manual === undefined ? "" : `    ${paint("dim", `See ${printable(manual)}`)}\n`;
-  return `\n${paint("bold", title)}\n${told}  > ${printable(remedy)}\n${pointer}`;
+  return `\n${paint("bold", title)}\n${body}  > ${printable(remedy)}\n${pointer}`;
 }
 
 function headline({ fleet, host }: StatusItem, count: number, paint: Painter): string {
@@ -67,7 +67,7 @@ function facts(status: StatusItem): readonly (readonly [string, string])[] {
     ["Guests", guestsText(status)],
   ];
   if (status.replication !== undefined) rows.push(["Replicas", replicationText(status.replication)]);
-  if (status.acts.length > 0) rows.push(["In progress", actsText(status)]);
+  if (status.acts.length > 0) rows.push(["In progress", actionsText(status)]);
   return rows;
 }
 
@@ -112,7 +112,7 @@ function replicationText(items: readonly ReplicationItem[]): string {
   return `${inSync.length} of ${formatCount(items.length, "DRBD resource")} in sync`;
 }
 
-function actsText({ acts }: StatusItem): string {
+function actionsText({ acts }: StatusItem): string {
   const shown = acts
     .slice(0, 3)
     .map(({ kind, guest, age_seconds }) => `${kind} ${guest} for ${formatDuration(age_seconds)}`);

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { showFleet } from "../support/shown-agent.ts";
+import { startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 async function offered(line: string, socket: string): Promise<string> {
@@ -34,12 +34,12 @@ it.each([
   ["get hosts h1 w", "w"],
   ["describe host/w", "host/w"],
 ])("completes `berth %s` with: %s", async (line, words) => {
-  const { agent } = await showFleet();
+  const { agent } = await startFakeFleet();
   expect(await offered(line, agent.socketPath)).toBe(words);
 });
 
 it("offers no names and prints no error if the agent is unreachable", async () => {
-  const { folder } = await showFleet();
+  const { directory: folder } = await startFakeFleet();
   expect(await offered("explain we", `${folder}/gone.sock`)).toBe("");
 });
 

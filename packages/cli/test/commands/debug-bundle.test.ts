@@ -3,13 +3,13 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { ShownAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
-useFleetFiles((shown) => {
-  ({ folder: directory, agent } = shown);
+let agent: FakeAgent;
+useFleetFiles((fixture) => {
+  ({ directory, agent } = fixture);
 });
 
 describe("berth debug bundle", () => {

@@ -3,17 +3,17 @@
 import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ agent } = await showFleet());
-  agent.show(fleetSnapshot({ books: books(1_000_000) }));
+  ({ agent } = await startFakeFleet());
+  agent.setSnapshot(fleetSnapshot({ books: placementSnapshot(1_000_000) }));
 });
 
 /** Builds a placement snapshot in which h1 and h2 have 8 GB free and only h2 may run batch1. */
-function books(memoryKib: number): NonNullable<AgentSnapshot["books"]> {
+function placementSnapshot(memoryKib: number): NonNullable<AgentSnapshot["books"]> {
   const open = {
     weight: 1,
     capacityKib: Number.POSITIVE_INFINITY,
@@ -44,9 +44,9 @@ describe("the failover plan", () => {
     const { gossip } = fleetSnapshot();
     const batch = structuredClone(gossip.find(({ what }) => what.key === "guest/web2")) as (typeof gossip)[number];
     const copy = { ...batch.what, key: "guest/batch1", body: { ...batch.what.body, guest: "batch1", uuid: "u" } };
-    agent.show(
+    agent.setSnapshot(
       fleetSnapshot({
-        books: books(1_000_000),
+        books: placementSnapshot(1_000_000),
         gossip: [...gossip, { ...batch, what: copy } as (typeof gossip)[number]],
       }),
     );
@@ -71,7 +71,7 @@ describe("the failover plan", () => {
   });
 
   it("accounts for capacity used by guests placed earlier in the plan", async () => {
-    agent.show(fleetSnapshot({ books: books(6_000_000) }));
+    agent.setSnapshot(fleetSnapshot({ books: placementSnapshot(6_000_000) }));
     const { stdout } = await plan("--without h1 -o json");
     const next = Object.values(rows(stdout));
     expect(next.filter((host) => host === "h2")).toHaveLength(1);

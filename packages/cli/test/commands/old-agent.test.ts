@@ -5,14 +5,14 @@
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { showFleet } from "../support/shown-agent.ts";
+import { startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover)"/;
 
 /** Runs a command through a proxy that handles operator commands as 0.2.0 does and forwards all other requests. */
 async function withOldAgent(line: string) {
-  const { agent, folder } = await showFleet();
+  const { agent, directory: folder } = await startFakeFleet();
   const executed: unknown[] = [];
   const server = createServer(async (incoming, response) => {
     const { url: path, method } = incoming;

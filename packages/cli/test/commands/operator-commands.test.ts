@@ -3,12 +3,12 @@
  */
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ agent } = await showFleet());
+  ({ agent } = await startFakeFleet());
 });
 
 function berth(line: string, environment: Readonly<Record<string, string>> = {}): Promise<Run> {
@@ -16,16 +16,16 @@ function berth(line: string, environment: Readonly<Record<string, string>> = {})
 }
 
 /** Makes all hosts reachable, including h3. */
-function allAnswer(): void {
+function allReachable(): void {
   const { peers } = fleetSnapshot();
-  agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })) }));
+  agent.setSnapshot(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "up" as const, heardAgeMs: 100 })) }));
 }
 
 /** Simulates loss of quorum: only the witness remains reachable. */
 function majorityLost(votersOn: readonly string[] = ["h1", "h2", "h3"]): void {
   const { peers, claims } = fleetSnapshot();
   const voters = votersOn.map((host) => ({ voter: `disk-${host}`, host }));
-  agent.show(
+  agent.setSnapshot(
     fleetSnapshot({
       peers: peers.map((peer) => ({
         ...peer,
@@ -58,20 +58,20 @@ it("shows the agent's release next to the command's, or the reason why it is unk
 
 it("lists holds like other resources", async () => {
   const orders = (["host/h2", "guest/web1"] as const).map((subject) => ({ subject, serial: 1, remainingMs: 60_000 }));
-  agent.show(fleetSnapshot({ claims: { ...fleetSnapshot().claims, holds: { orders, isSettled: true } } }));
+  agent.setSnapshot(fleetSnapshot({ claims: { ...fleetSnapshot().claims, holds: { orders, isSettled: true } } }));
   expect((await berth("get holds h2 -o name")).stdout).toBe("host/h2\n");
   expect(JSON.parse((await berth("get holds -o json")).stdout)).toMatchObject({ kind: "HoldList", items: [{}, {}] });
 });
 
 it("does not suggest running a new command on a host that is too old for it", async () => {
-  agent.answerOrders({ kind: "too-old" });
+  agent.setRemoteOutcome({ kind: "too-old" });
   const stderr = expect.stringContaining("upgrade Berth on h2");
   expect(await berth("cordon h2 --anyway")).toMatchObject({ exitCode: 1, stderr });
 });
 
 it("lists the migrations of reachable hosts, and names the unreachable ones", async () => {
   expect(await berth("get moves")).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("No moves") });
-  agent.answerMoves((from) => ({ items: [{ guest: `of-${from}`, from, to: "h9", phase: "waiting" }] }));
+  agent.setMoveHandler((from) => ({ items: [{ guest: `of-${from}`, from, to: "h9", phase: "waiting" }] }));
   expect(await berth("get moves -o name")).toEqual({
     exitCode: 0,
     stdout: "guest/of-h1\nguest/of-h2\n",
@@ -107,9 +107,9 @@ describe("valid operator commands", () => {
     ["undrain h2 --operator ann", ["h2", { kind: "undrain" }, "ann"]],
     ["release web2 --operator ann", ["h2", { kind: "release", guest: "web2" }, "ann"]],
     ["release guest/web2 --to h1 --operator ann", ["h2", { kind: "release", guest: "web2", to: "h1" }, "ann"]],
-  ])("%s is forwarded to the target host", async (line, order) => {
+  ])("%s is forwarded to the target host", async (line, remoteCommand) => {
     expect(await berth(line)).toMatchObject({ exitCode: 0, stdout: "" });
-    expect(agent).toMatchObject({ operated: [], ordered: [order] });
+    expect(agent).toMatchObject({ operated: [], ordered: [remoteCommand] });
   });
 
   it("sends the login name as the operator, or the uid if there is none", async () => {
@@ -124,8 +124,8 @@ describe("valid operator commands", () => {
       onOutput: (text) => {
         if (!text.includes("still owns")) return;
         const guests = claims.guests.filter(({ claim }) => claim?.owner !== "h2");
-        const heard = gossip.filter(({ what: { key, origin } }) => key === "host" || origin !== "h2");
-        agent.show(fleetSnapshot({ claims: { ...claims, guests }, gossip: heard }));
+        const remaining = gossip.filter(({ what: { key, origin } }) => key === "host" || origin !== "h2");
+        agent.setSnapshot(fleetSnapshot({ claims: { ...claims, guests }, gossip: remaining }));
       },
     });
     expect(exitCode).toBe(0);
@@ -169,7 +169,7 @@ describe("valid operator commands", () => {
     const { claims } = fleetSnapshot();
     const { exitCode, stderr } = await run(["drain", "--wait", "--socket", agent.socketPath], {
       onOutput: (text) => {
-        if (text.includes("still owns")) agent.show(fleetSnapshot({ claims: { ...claims, guests: [] } }));
+        if (text.includes("still owns")) agent.setSnapshot(fleetSnapshot({ claims: { ...claims, guests: [] } }));
       },
     });
     expect(exitCode).toBe(0);
@@ -188,7 +188,7 @@ describe("commands refused for safety with exit code 6", () => {
   it.each<[string, () => void, RegExp]>([
     ["confirm-dead h2 --i-have-fenced h2 --operator ann", () => {}, /h2 is reachable: it is not dead/],
     ["confirm-dead h1 --i-have-fenced h1 --operator ann", () => {}, /h1 is this host/],
-    ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", allAnswer, /h3 is reachable/],
+    ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", allReachable, /h3 is reachable/],
     ["takeover web2 --from h3 --i-have-fenced h3 --operator ann", () => {}, /h2 owns web2, not h3/],
     [
       "confirm-dead h3 --i-have-fenced h3 --operator ann",
@@ -198,13 +198,13 @@ describe("commands refused for safety with exit code 6", () => {
     ["takeover web3 --from h3 --i-have-fenced h3 --operator ann", () => majorityLost(["h2", "h3", "w"]), /run on w: /],
     [
       "takeover web3 --from h3 --i-have-fenced h3 --operator ann",
-      () => agent.show(fleetSnapshot({ hypervisorProblem: "gone" })),
+      () => agent.setSnapshot(fleetSnapshot({ hypervisorProblem: "gone" })),
       /h1 would not start web3/,
     ],
     ["release batch1", () => {}, /no host owns batch1/],
     [
       "release web1",
-      () => agent.show(fleetSnapshot({ policy: { ...fleetSnapshot().policy, promises: [] } })),
+      () => agent.setSnapshot(fleetSnapshot({ policy: { ...fleetSnapshot().policy, promises: [] } })),
       /it would stay off: the policy of h1 does not promise web1/,
     ],
     ["release web1", () => majorityLost(), /no other host would take web1, so it would stay off: h2: /],
@@ -230,11 +230,11 @@ describe("commands refused for safety with exit code 6", () => {
       () => majorityLost(),
       /nothing was confirmed/,
     ],
-  ])("%s", async (line, prepare, told) => {
+  ])("%s", async (line, prepare, expected) => {
     prepare();
     const { exitCode, stdout, stderr } = await berth(line);
     expect({ stdout, operated: agent.operated }).toEqual({ stdout: "", operated: [] });
-    expect(stderr).toMatch(told);
+    expect(stderr).toMatch(expected);
     expect(exitCode).toBe(6);
   });
 
@@ -243,19 +243,19 @@ describe("commands refused for safety with exit code 6", () => {
     const gone = peers.map((peer) => (peer.member.hostId === "w" ? { ...peer, state: "down" as const } : peer));
     const promises = policy.promises.map((one) => (one.name === "web2" ? { ...one, hostHolds: false } : one));
     const { gossip } = fleetSnapshot();
-    const alone = gossip.map((word) =>
-      word.what.body?.kind === "host" && word.what.origin === "h1"
-        ? { ...word, what: { ...word.what, body: { ...word.what.body, matches: [] } } }
-        : word,
+    const alone = gossip.map((entry) =>
+      entry.what.body?.kind === "host" && entry.what.origin === "h1"
+        ? { ...entry, what: { ...entry.what, body: { ...entry.what.body, matches: [] } } }
+        : entry,
     );
-    agent.show(fleetSnapshot({ peers: gone, policy: { ...policy, promises }, gossip: alone }));
+    agent.setSnapshot(fleetSnapshot({ peers: gone, policy: { ...policy, promises }, gossip: alone }));
     expect(await berth("drain h2")).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("draining h2") });
     expect(agent.ordered).toEqual([]);
   });
 
   it("a drain that would strand a guest, unless --anyway is given", async () => {
     const { peers } = fleetSnapshot();
-    agent.show(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
+    agent.setSnapshot(fleetSnapshot({ peers: peers.map((peer) => ({ ...peer, state: "down" as const })) }));
     expect(await berth("drain")).toMatchObject({
       exitCode: 6,
       stderr: expect.stringContaining("would take db1, web1"),
@@ -281,7 +281,7 @@ describe("commands that lack a required confirmation exit with 64", () => {
 
 describe("a witness", () => {
   it("refuses a takeover and says where to run it", async () => {
-    agent.show(witnessSnapshot());
+    agent.setSnapshot(witnessSnapshot());
     const { exitCode, stderr } = await berth("takeover web3 --from h3 --i-have-fenced h3 --operator ann");
     expect(exitCode).toBe(1);
     expect(stderr).toContain("Run it on a host that can run web3");
@@ -308,7 +308,7 @@ describe("reload", () => {
     const { policy } = fleetSnapshot();
     const position = { file: "site.cf", line: 3, column: 5 };
     const diagnostics = [{ severity: "error" as const, code: "SYNTAX", message: "a semicolon is missing", position }];
-    agent.show(fleetSnapshot({ policy: { ...policy, bad: true, diagnostics } as typeof policy }));
+    agent.setSnapshot(fleetSnapshot({ policy: { ...policy, bad: true, diagnostics } as typeof policy }));
     const { exitCode, stderr } = await berth("reload");
     expect(exitCode).toBe(1);
     expect(stderr).toContain("site.cf:3:5: error: a semicolon is missing [SYNTAX]\n");
@@ -320,7 +320,7 @@ describe("reload", () => {
 });
 
 describe("a failed remote command", () => {
-  type Outcome = Parameters<ShownAgent["answerOrders"]>[0];
+  type Outcome = Parameters<FakeAgent["setRemoteOutcome"]>[0];
   it.each<[Outcome, number, RegExp]>([
     [{ kind: "refused", reason: "it does not own web2" }, 1, /h2 refused: it does not own web2/],
     [{ kind: "unknown-host" }, 4, /the fleet of h1 has no member "h2"[\s\S]*the members are h1, h2, h3, w/],
@@ -333,10 +333,10 @@ describe("a failed remote command", () => {
     [{ kind: "too-old" }, 1, /too old for this remote command[\s\S]*ssh h2 berth/],
     [{ kind: "not-recorded", reason: "ENOSPC" }, 1, /nothing was sent to h2: ENOSPC/],
     [{ kind: "unanswered", afterMs: 3_000 }, 3, /did not reply within 3 s: it may or may not have accepted/],
-  ])("is reported with its reason and exit code: %j", async (outcome, exitCode, told) => {
-    agent.answerOrders(outcome);
+  ])("is reported with its reason and exit code: %j", async (outcome, exitCode, expected) => {
+    agent.setRemoteOutcome(outcome);
     const result = await berth("release web2");
-    expect(result.stderr).toMatch(told);
+    expect(result.stderr).toMatch(expected);
     expect(result).toMatchObject({ exitCode, stdout: "" });
   });
 

@@ -2,12 +2,12 @@
 import { execFileSync } from "node:child_process";
 import { beforeEach, describe, expect, it } from "vitest";
 import { includesScript } from "../../src/core/asked-by-script.ts";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ agent } = await showFleet());
+  ({ agent } = await startFakeFleet());
 });
 
 const berth = (line: string, answers?: readonly string[]) =>
@@ -25,10 +25,10 @@ describe("a command that stops guests", () => {
       "takeover web3 --from h3 --i-have-fenced h3",
       /^web3 of h3 starts on h1\. If h3 is still running, it runs on two hosts\./,
     ],
-  ])("%s prints the consequences and does nothing unless the operator confirms", async (line, told) => {
+  ])("%s prints the consequences and does nothing unless the operator confirms", async (line, expected) => {
     const refused = await berth(line, ["n"]);
     expect(refused.exitCode).toBe(6);
-    expect(refused.stderr).toMatch(told);
+    expect(refused.stderr).toMatch(expected);
     expect(refused.stderr).toContain("nothing was done");
     expect((await berth(line, [])).exitCode).toBe(6);
     expect(agent.operated).toEqual([]);

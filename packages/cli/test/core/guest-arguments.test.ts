@@ -5,7 +5,7 @@ import { Session } from "../../src/core/session.ts";
 import { outputTerminal } from "../../src/core/terminal.ts";
 import { buildProgram } from "../../src/program.ts";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import { showFleet } from "../support/shown-agent.ts";
+import { startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 const [stored, typed] = ["l\u00e4den", "la\u0308den"];
@@ -17,10 +17,10 @@ it.each([
   "retry NAME -o name",
   "release guest/NAME -o name",
 ])("berth %s finds a guest typed in another Unicode form", async (line) => {
-  const { agent } = await showFleet();
+  const { agent } = await startFakeFleet();
   const { claims } = fleetSnapshot();
   const web1 = claims.guests.filter(({ guest }) => guest === "web1");
-  agent.show(
+  agent.setSnapshot(
     fleetSnapshot({
       claims: { ...claims, guests: [...claims.guests, ...web1.map((view) => ({ ...view, guest: stored }))] },
     }),

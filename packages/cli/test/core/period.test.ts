@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseEnd, parseMoment, parsePeriod } from "../../src/core/period.ts";
+import { parseEnd, parseTime, parsePeriod } from "../../src/core/period.ts";
 
 test("parseEnd picks the next occurrence of a time of day, and rejects a past date", () => {
   const at = (day: number, hour: number) => new Date(2026, 4, day, hour).getTime();
@@ -39,13 +39,13 @@ test.each([
   ["2026-12-01T14:30:05Z", new Date(Date.UTC(2026, 11, 1, 14, 30, 5))],
   ["2026-12-01T14:30+02:00", new Date(Date.UTC(2026, 11, 1, 12, 30))],
   ["@1000", new Date(1_000_000)],
-])("parses %s as a time", (text, moment) => {
-  expect(new Date(parseMoment("--since", text, now.getTime()))).toEqual(moment);
+])("parses %s as a time", (text, expected) => {
+  expect(new Date(parseTime("--since", text, now.getTime()))).toEqual(expected);
 });
 
 test.each(["", "2026-02-31", "2026-13-01", "25:00", "last week", "01/12/2026"])(
   "rejects %j as a time",
   (text) => {
-    expect(() => parseMoment("--since", text, now.getTime())).toThrow(/--since: .*yesterday/);
+    expect(() => parseTime("--since", text, now.getTime())).toThrow(/--since: .*yesterday/);
   },
 );

@@ -1,11 +1,11 @@
 /** Tests the long-running commands: `events --follow` and `--watch`. */
 import { beforeEach, describe, expect, it } from "vitest";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ agent } = await showFleet());
+  ({ agent } = await startFakeFleet());
 });
 
 function berth(line: string): Promise<Run> {
@@ -24,7 +24,7 @@ describe("events", () => {
       signal: interrupt.signal,
       onOutput: (text) => {
         if (text.includes('"id":2'))
-          agent.say({ id: 3, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "NEW", text: "new" });
+          agent.emitEvent({ id: 3, life: 1, at: "2026-05-17T12:00:00.000Z", level: "info", code: "NEW", text: "new" });
         if (text.includes('"id":3')) interrupt.abort();
       },
     });

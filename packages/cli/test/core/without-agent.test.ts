@@ -1,13 +1,13 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ folder: directory, agent } = await showFleet());
+  ({ directory, agent } = await startFakeFleet());
 });
 
 function berth(line: string): Promise<Run> {

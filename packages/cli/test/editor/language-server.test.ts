@@ -17,7 +17,7 @@ import {
 } from "vscode-languageserver/node";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
-const patience = { timeout: 60_000 };
+const waitOptions = { timeout: 60_000 };
 
 const library = `body environment_resources small(kib) { env_memory => "$(kib)"; }\n`;
 const policy = `body common control { inputs => { "library.cf" }; bundlesequence => { "main" }; }
@@ -35,7 +35,7 @@ bundle agent main
 let directory: string;
 let server: ChildProcess;
 let client: ProtocolConnection;
-const told = new Map<string, readonly Diagnostic[]>();
+const published = new Map<string, readonly Diagnostic[]>();
 const uriOf = (name: string) => pathToFileURL(join(directory, name)).href;
 
 beforeAll(async () => {
@@ -48,7 +48,7 @@ beforeAll(async () => {
   if (server.stdout === null || server.stdin === null) throw new Error("the server has no streams");
   client = createProtocolConnection(new StreamMessageReader(server.stdout), new StreamMessageWriter(server.stdin));
   client.onNotification("textDocument/publishDiagnostics", ({ uri, diagnostics }) => {
-    told.set(uri, diagnostics);
+    published.set(uri, diagnostics);
   });
   client.listen();
   await client.sendRequest("initialize", { processId: process.pid, rootUri: null, capabilities: {} });
@@ -80,8 +80,8 @@ async function labelsAt(marked: string): Promise<readonly string[]> {
 }
 
 test("reports an error at its position, and clears it after an unsaved fix", async () => {
-  await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toHaveLength(1), patience);
-  expect(told.get(uriOf("site.cf"))).toMatchObject([
+  await vi.waitFor(() => expect(published.get(uriOf("site.cf"))).toHaveLength(1), waitOptions);
+  expect(published.get(uriOf("site.cf"))).toMatchObject([
     { severity: 1, code: "GUEST_UNKNOWN_OPTION", range: { start: { line: 7, character: 27 } } },
   ]);
   const change = async (version: number, text: string) => {
@@ -89,9 +89,9 @@ test("reports an error at its position, and clears it after an unsaved fix", asy
     await client.sendNotification("textDocument/didChange", { textDocument, contentChanges: [{ text }] });
   };
   await change(2, policy.replace("runing", "running"));
-  await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toEqual([]), patience);
+  await vi.waitFor(() => expect(published.get(uriOf("site.cf"))).toEqual([]), waitOptions);
   await change(3, policy);
-  await vi.waitFor(() => expect(told.get(uriOf("site.cf"))).toHaveLength(1), patience);
+  await vi.waitFor(() => expect(published.get(uriOf("site.cf"))).toHaveLength(1), waitOptions);
 });
 
 test("offers completions that fit the position", async () => {

@@ -11,7 +11,7 @@ import { type Run, run } from "../support/terminal-double.ts";
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const root = mkdtempSync(join(tmpdir(), "berth-power-"));
 const dir = join(root, "fleet");
-const patience = { timeout: 60_000, interval: 200 };
+const waitOptions = { timeout: 60_000, interval: 200 };
 
 async function sim(...argv: readonly string[]): Promise<void> {
   const { exitCode, stderr } = await run(["sim", ...argv, "--dir", dir]);
@@ -35,7 +35,7 @@ async function guestOn(host: string): Promise<GuestItem> {
 /** Waits until all hosts see the guest running, and returns it with its owner and the two other hosts. */
 async function running() {
   const hosts = ["h1", "h2", "h3"];
-  for (const host of hosts) await expect.poll(async () => (await guestOn(host)).state, patience).toBe("running");
+  for (const host of hosts) await expect.poll(async () => (await guestOn(host)).state, waitOptions).toBe("running");
   const { name, host, epoch } = await guestOn("h1");
   const [other = "", third = ""] = hosts.filter((one) => one !== host);
   return { name, owner: host ?? "", epoch, other, third };
@@ -69,7 +69,7 @@ it("keeps a stopped guest off when its owner loses power, and starts it elsewher
   expect(await itemsOf(other, `stop ${name} --for 2d --operator ann`)).toMatchObject([
     { act: "stop", outcome: "done", until: expect.any(String) },
   ]);
-  await expect.poll(() => guestOn(third), patience).toMatchObject({ state: "off", stopped: { by: "ann" } });
+  await expect.poll(() => guestOn(third), waitOptions).toMatchObject({ state: "off", stopped: { by: "ann" } });
   for (const line of ["status", "get guests", `describe guest/${name}`, `explain ${name}`, "plan --fleet"])
     expect((await berth(third, line)).stdout, line).toMatch(/stopped by ann until \d{4}-/);
   expect((await berth(third, "plan")).stdout).not.toContain(`start ${name}`);
@@ -78,7 +78,7 @@ it("keeps a stopped guest off when its owner loses power, and starts it elsewher
   expect(await berth(other, `reboot ${name}`)).toMatchObject({ exitCode: 6 });
 
   await sim("kill", owner);
-  await expect.poll(async () => (await itemsOf(third, "status"))[0].peers.up, patience).toBe(1);
+  await expect.poll(async () => (await itemsOf(third, "status"))[0].peers.up, waitOptions).toBe(1);
   for (const host of [other, third])
     expect((await guestOn(host)).here).toMatchObject({ owned: false, reason: "it is stopped by ann" });
 

@@ -11,20 +11,20 @@ import { type AgentUnit, startAgentUnit } from "../../src/membership/agent-unit.
  */
 function start(
   stateDir: string,
-  answers: Readonly<Record<string, number>> | undefined,
+  exitCodes: Readonly<Record<string, number>> | undefined,
 ): { said: string; asked: string; unit: AgentUnit } {
   const directory = mkdtempSync(join(tmpdir(), "berth-unit-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const cases = Object.entries(answers ?? {}).map(([word, status]) => `${word}) exit ${status};;`);
+  const cases = Object.entries(exitCodes ?? {}).map(([verb, status]) => `${verb}) exit ${status};;`);
   const script = `#!/bin/sh\necho "$*" >> ${directory}/asked\ncase $1 in ${cases.join(" ")} esac\nexit 9\n`;
-  if (answers !== undefined) writeFileSync(join(directory, "systemctl"), script, { mode: 0o755 });
+  if (exitCodes !== undefined) writeFileSync(join(directory, "systemctl"), script, { mode: 0o755 });
   writeFileSync(join(directory, "asked"), "");
-  let said = "";
-  const sink = { isTerminal: false, columns: 100, write: (text: string) => void said.concat(text) };
+  let output = "";
+  const sink = { isTerminal: false, columns: 100, write: (text: string) => void output.concat(text) };
   const stderr = {
     ...sink,
     write: (text: string) => {
-      said += text;
+      output += text;
     },
   };
   const session = new Session({
@@ -36,7 +36,7 @@ function start(
     wholeProgram: () => Promise.reject(new TypeError("not asked for here")),
   });
   const unit = startAgentUnit(stateDir, session);
-  return { said, unit, asked: readFileSync(join(directory, "asked"), "utf8") };
+  return { said: output, unit, asked: readFileSync(join(directory, "asked"), "utf8") };
 }
 
 it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, string, AgentUnit]>([
@@ -51,10 +51,10 @@ it.each<[string, string, Readonly<Record<string, number>> | undefined, RegExp, s
   ["is reported if it fails to start", "/var/lib/berth", { cat: 0, start: 1 }, /systemctl status/, "start", "failed"],
   ["is not started if it is not installed", "/var/lib/berth", { cat: 1 }, /Now start the agent/, "cat", "absent"],
   ["is not started for a custom state directory", "/srv/berth", { cat: 0, start: 0 }, /--state-dir \/srv\/berth/, "", "absent"],
-])("the agent's unit %s", (_title, stateDir, answers, said, lastAsked, outcome) => {
-  const { said: found, asked, unit } = start(stateDir, answers);
-  expect(found).toMatch(said);
-  expect(asked.trim().split("\n").at(-1)?.split(" ")[0]).toBe(lastAsked);
+])("the agent's unit %s", (_title, stateDir, exitCodes, output, lastVerb, outcome) => {
+  const { said: found, asked, unit } = start(stateDir, exitCodes);
+  expect(found).toMatch(output);
+  expect(asked.trim().split("\n").at(-1)?.split(" ")[0]).toBe(lastVerb);
   expect(unit).toBe(outcome);
 });
 

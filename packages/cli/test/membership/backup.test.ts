@@ -10,13 +10,13 @@ import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { ShownAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/shown-agent.ts";
 import { type Run, type RunInit, run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
-useFleetFiles((shown) => {
-  ({ folder: directory, agent } = shown);
+let agent: FakeAgent;
+useFleetFiles((fixture) => {
+  ({ directory, agent } = fixture);
 });
 
 function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {

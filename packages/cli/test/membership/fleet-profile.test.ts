@@ -2,17 +2,17 @@ import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { type Profile, profiles } from "@berth/claims";
 import { beforeEach, expect, it } from "vitest";
 import { fleetEvents, fleetSnapshot } from "../support/fleet-fixture.ts";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 const base = fleetSnapshot();
 const none = { state: "absent" } as const;
 const fed = { state: "fed", timeoutMs: 5_000 } as const;
 
-let agent: ShownAgent;
+let agent: FakeAgent;
 beforeEach(async () => {
-  ({ agent } = await showFleet());
-  agent.show(upgraded());
+  ({ agent } = await startFakeFleet());
+  agent.setSnapshot(upgraded());
 });
 
 const berth = (line: string) => run([...line.split(" "), "--socket", agent.socketPath]);
@@ -33,15 +33,15 @@ const withDevices = (devices: Record<string, object>, profile?: Profile) =>
 
 it("lists the profiles and marks the current one", async () => {
   expect((await berth("fleet profile")).stdout).toMatch(/^lan +yes +4s +5\.1s +-$/m);
-  const answer = JSON.parse((await berth("fleet profile -o json")).stdout);
-  expect(answer).toMatchObject({ kind: "ProfileList", profile: "lan" });
-  expect(answer.items).toHaveLength(Object.keys(profiles).length);
+  const response = JSON.parse((await berth("fleet profile -o json")).stdout);
+  expect(response).toMatchObject({ kind: "ProfileList", profile: "lan" });
+  expect(response.items).toHaveLength(Object.keys(profiles).length);
 });
 
 it("waits for the change, and names the hosts that missed it", async () => {
   const result = berth("fleet profile fast -o json --operator ann");
   await expect.poll(() => agent.operated).toEqual([{ kind: "change-profile", profile: profiles.fast }]);
-  agent.show(upgraded({}, profiles.fast));
+  agent.setSnapshot(upgraded({}, profiles.fast));
   expect(JSON.parse((await result).stdout).items).toMatchObject([
     { act: "fleet profile", outcome: "done", profile: "fast", previous: "lan", left_out: ["h3"], operator: "ann" },
   ]);
@@ -55,7 +55,7 @@ it("sends no command if the profile is already in force", async () => {
 it("fails if a concurrent change wins", async () => {
   const result = berth("fleet profile fast");
   await expect.poll(() => agent.operated).toHaveLength(1);
-  agent.say({ ...(fleetEvents[0] as (typeof fleetEvents)[0]), id: 999, code: "CHANGE_REFUSED", text: "came first" });
+  agent.emitEvent({ ...(fleetEvents[0] as (typeof fleetEvents)[0]), id: 999, code: "CHANGE_REFUSED", text: "came first" });
   expect(await result).toMatchObject({ exitCode: 6, stderr: expect.stringContaining("came first") });
 });
 
@@ -75,7 +75,7 @@ it.each<[string, AgentSnapshot, number, string]>([
   ["standard", withDevices({ h1: fed, h2: fed, h3: { ...fed, timeoutMs: 30_000 } }), 6, "the device of h3 waits 30 s"],
   ["lan", withDevices({ h1: none, h2: fed, h3: none }, profiles.standard), 6, "h2 has one"],
 ])("refuses profile %s (case %#)", async (name, snapshot, exitCode, reason) => {
-  agent.show(snapshot);
+  agent.setSnapshot(snapshot);
   expect(await berth(`fleet profile ${name}`)).toMatchObject({ exitCode, stderr: expect.stringContaining(reason) });
   expect(agent.operated).toEqual([]);
 });
@@ -84,7 +84,7 @@ it.each<[string, AgentSnapshot]>([
   ["standard", withDevices({ h1: fed, h2: fed, h3: fed })],
   ["standard --ignore-watchdog", upgraded()],
 ])("requests profile %s and reports a timeout", async (words, snapshot) => {
-  agent.show(snapshot);
+  agent.setSnapshot(snapshot);
   const result = await berth(`fleet profile ${words} --timeout 0s`);
   expect(result).toMatchObject({ exitCode: 1, stderr: expect.stringContaining("the change continues") });
   expect(agent.operated).toEqual([{ kind: "change-profile", profile: profiles.standard }]);

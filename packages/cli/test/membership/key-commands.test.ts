@@ -2,16 +2,16 @@
 import { chmodSync, copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openFleetHome } from "@berth/agent/membership/fleet-home";
-import { fleetKeyTrouble, readKeyCopies } from "@berth/agent/membership/key-copies";
+import { fleetKeyWarning, readKeyCopies } from "@berth/agent/membership/key-copies";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { ShownAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/shown-agent.ts";
 import { type Run, type RunInit, run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
-useFleetFiles((shown) => {
-  ({ folder: directory, agent } = shown);
+let agent: FakeAgent;
+useFleetFiles((fixture) => {
+  ({ directory, agent } = fixture);
 });
 
 function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {
@@ -20,9 +20,9 @@ function berth(line: string, host = "h1", init: RunInit = {}): Promise<Run> {
 }
 
 /** Returns the host's health condition about the fleet key, as `berth status` would report it. */
-function trouble(host: string): string | undefined {
+function keyWarning(host: string): string | undefined {
   const stateDir = join(directory, host);
-  return fleetKeyTrouble({ ...openFleetHome(stateDir), isHere: true, copies: readKeyCopies(stateDir) });
+  return fleetKeyWarning({ ...openFleetHome(stateDir), isHere: true, copies: readKeyCopies(stateDir) });
 }
 
 describe("berth fleet key", () => {
@@ -94,10 +94,10 @@ describe("berth fleet key", () => {
 describe("the warning about the fleet key", () => {
   it("persists until the current key is exported, and returns after a rotation", async () => {
     rmSync(join(directory, "h1", "fleet-key-copies.json"));
-    expect(trouble("h1")).toContain("`berth fleet key export FILE`");
+    expect(keyWarning("h1")).toContain("`berth fleet key export FILE`");
     await berth(`fleet key export ${join(directory, "copy")}`);
-    expect(trouble("h1")).toBeUndefined();
+    expect(keyWarning("h1")).toBeUndefined();
     await berth("keys rotate");
-    expect(trouble("h1")).toContain("on this disk only");
+    expect(keyWarning("h1")).toContain("on this disk only");
   });
 });

@@ -5,13 +5,13 @@ import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { ShownAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/shown-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
-useFleetFiles((shown) => {
-  ({ folder: directory, agent } = shown);
+let agent: FakeAgent;
+useFleetFiles((fixture) => {
+  ({ directory, agent } = fixture);
 });
 
 const environment = { USER: "ada" };

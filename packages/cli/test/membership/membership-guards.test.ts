@@ -4,17 +4,17 @@ import { join } from "node:path";
 import { readAudit } from "@berth/agent/membership/audit-trail";
 import { openFleetHome, saveMembers } from "@berth/agent/membership/fleet-home";
 import { KeyCopyWatch } from "@berth/agent/membership/key-copies";
-import { createToken, judgeSecret, readTokens } from "@berth/agent/membership/token-store";
+import { createToken, checkSecret, readTokens } from "@berth/agent/membership/token-store";
 import { expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import type { ShownAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
-useFleetFiles((shown) => {
-  ({ folder: directory, agent } = shown);
+let agent: FakeAgent;
+useFleetFiles((fixture) => {
+  ({ directory, agent } = fixture);
 });
 
 function berth(line: string, host = "h1") {
@@ -25,7 +25,7 @@ function berth(line: string, host = "h1") {
 it("a token that was open at the backup is refused after the restore", async () => {
   const { secret } = await createToken(join(directory, "h1"), { ttlMs: 3_600_000, role: "voter", nowMs: Date.now() });
   const judge = (host: string) =>
-    judgeSecret(readTokens(join(directory, host)), secret, { host: "h9", peerId: "p", role: "voter" }, 0);
+    checkSecret(readTokens(join(directory, host)), secret, { host: "h9", peerId: "p", role: "voter" }, 0);
   await berth(`fleet backup ${directory}/backup`);
   expect(await berth(`fleet restore ${directory}/backup`, "restored")).toMatchObject({ exitCode: 0 });
   expect(judge("h1").kind).toBe("granted");
@@ -34,7 +34,7 @@ it("a token that was open at the backup is refused after the restore", async () 
 
 it("recommends a key rotation after removing a host that has the fleet key, or revoking any host", async () => {
   const troubles = new Map([["h4", { kind: "troubles" as const, host: [], guests: [], signs: true }]]);
-  agent.show({ ...fleetSnapshot(), troubles });
+  agent.setSnapshot({ ...fleetSnapshot(), troubles });
   expect((await berth("fleet remove h4")).stderr).toMatch(/h4 has the fleet key.*berth keys rotate/);
   expect((await berth("keys revoke h3 --reason stolen")).stderr).toMatch(/If h3 ever had.*berth keys rotate/);
   expect((await berth("fleet remove w --force --reason lost")).stderr).not.toContain("rotate");

@@ -9,10 +9,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { ownLoopback } from "../../../../test/support/loopback.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
-const patiently = { timeout: 40_000, interval: 200 };
+const waitOptions = { timeout: 40_000, interval: 200 };
 
 /** A temporary directory and the agents started in it, which `end` cleans up. */
-class Ground {
+class FleetFixture {
   readonly root = mkdtempSync(join(tmpdir(), "berth-three-"));
   readonly #agents = new Map<string, ChildProcess>();
 
@@ -72,37 +72,37 @@ class Ground {
 }
 
 it("three commands create a fleet of two hosts and a witness, and all three vote even after one loses its store", async () => {
-  const ground = new Ground();
-  onTestFinished(() => ground.end());
+  const fixture = new FleetFixture();
+  onTestFinished(() => fixture.end());
   const listen = () => ["--listen", `/ip4/${ownLoopback()}/tcp/7946`];
-  const doorAt = ["--join-listen", `/ip4/${ownLoopback()}/tcp/7947`];
-  const founded = await ground.berth("h1", "fleet", "init", "--host", "h1", "--tokens", "2", ...listen(), ...doorAt);
-  expect(founded).toMatchObject({ exitCode: 0 });
-  const [first = "", second = ""] = founded.stdout.trim().split("\n");
-  ground.startAgent("h1");
-  expect(await ground.berth("h2", "fleet", "join", first, "--host", "h2", ...listen())).toMatchObject({
+  const joinListen = ["--join-listen", `/ip4/${ownLoopback()}/tcp/7947`];
+  const created = await fixture.berth("h1", "fleet", "init", "--host", "h1", "--tokens", "2", ...listen(), ...joinListen);
+  expect(created).toMatchObject({ exitCode: 0 });
+  const [first = "", second = ""] = created.stdout.trim().split("\n");
+  fixture.startAgent("h1");
+  expect(await fixture.berth("h2", "fleet", "join", first, "--host", "h2", ...listen())).toMatchObject({
     exitCode: 0,
   });
-  ground.startAgent("h2");
-  const witness = await ground.berth("w", "fleet", "join", second, "--witness", "--host", "w", ...listen());
+  fixture.startAgent("h2");
+  const witness = await fixture.berth("w", "fleet", "join", second, "--witness", "--host", "w", ...listen());
   expect(witness).toMatchObject({ exitCode: 0, stderr: expect.stringContaining("as witness, with h1, h2") });
-  ground.startAgent("w");
+  fixture.startAgent("w");
   const votersSeenBy = async (host: string) => {
-    const { claims } = await ground.client(host).snapshot();
+    const { claims } = await fixture.client(host).snapshot();
     return { voters: claims.config.voters.map((voter) => voter.host).sort(), heard: claims.votersHeard };
   };
   for (const host of ["h1", "h2"]) {
-    await expect.poll(() => votersSeenBy(host), patiently).toEqual({ voters: ["h1", "h2", "w"], heard: 3 });
+    await expect.poll(() => votersSeenBy(host), waitOptions).toEqual({ voters: ["h1", "h2", "w"], heard: 3 });
   }
   const diskOfH2 = async () =>
-    (await ground.client("h1").snapshot()).claims.config.voters.find(({ host }) => host === "h2")?.voter;
+    (await fixture.client("h1").snapshot()).claims.config.voters.find(({ host }) => host === "h2")?.voter;
   const before = await diskOfH2();
-  await ground.kill("h2");
-  rmSync(join(ground.root, "h2", "store"), { recursive: true });
-  ground.startAgent("h2");
-  await expect.poll(async () => (await diskOfH2()) !== before, patiently).toBe(true);
-  await expect.poll(() => votersSeenBy("h2"), patiently).toEqual({ voters: ["h1", "h2", "w"], heard: 3 });
-  const replay = await ground.berth("h4", "fleet", "join", first, "--host", "h4", "--wait", "5s", ...listen());
+  await fixture.kill("h2");
+  rmSync(join(fixture.root, "h2", "store"), { recursive: true });
+  fixture.startAgent("h2");
+  await expect.poll(async () => (await diskOfH2()) !== before, waitOptions).toBe(true);
+  await expect.poll(() => votersSeenBy("h2"), waitOptions).toEqual({ voters: ["h1", "h2", "w"], heard: 3 });
+  const replay = await fixture.berth("h4", "fleet", "join", first, "--host", "h4", "--wait", "5s", ...listen());
   expect(replay).toMatchObject({
     exitCode: 1,
     stderr: expect.stringMatching(/already used by h2|cannot reach the inviting host/),

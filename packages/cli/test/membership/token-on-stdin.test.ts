@@ -11,8 +11,8 @@ it("waits for a token that arrives late on stdin", async () => {
     console.error("reads");
     console.log(await givenToken("-", { terminal: {} }));`;
   const child = spawn(process.execPath, ["--input-type=module", "--eval", program]);
-  const said = text(child.stdout);
+  const output = text(child.stdout);
   await once(child.stderr, "data");
   child.stdin.end(" late\n");
-  expect(await said).toBe("late\n");
+  expect(await output).toBe("late\n");
 });

@@ -27,27 +27,27 @@ it("joins and runs the agent in one command, needs no token the second time, and
     return ["--config", join(directory, `${host}.yaml`)];
   };
   const [h1, nas] = [configOf("h1"), configOf("nas")];
-  const place = (host: string) => ["--host", host, "--listen", `/ip4/${ownLoopback()}/tcp/7946`];
+  const addressArgs = (host: string) => ["--host", host, "--listen", `/ip4/${ownLoopback()}/tcp/7946`];
   const start = (...argv: readonly string[]) => {
     const child = spawn(launcher, argv);
-    const said = child.stderr.toArray();
-    onTestFailed(async () => console.error(`berth ${argv[0]}: ${(await said).join("")}`));
+    const log = child.stderr.toArray();
+    onTestFailed(async () => console.error(`berth ${argv[0]}: ${(await log).join("")}`));
     const ended = once(child, "exit");
     const stop = async () => void (child.kill() && (await ended));
     onTestFinished(stop);
     return { child, stop };
   };
   const hosts = async () => (await run(["get", "hosts", ...nas])).stdout;
-  const heard = /^h1 +voter +up .*\nnas +voter, witness +up /m;
+  const bothUp = /^h1 +voter +up .*\nnas +voter, witness +up /m;
 
-  const founding = start("fleet", "init", "--tokens", "1", ...place("h1"), ...h1);
-  const token = (await founding.child.stdout.toArray()).join("");
+  const init = start("fleet", "init", "--tokens", "1", ...addressArgs("h1"), ...h1);
+  const token = (await init.child.stdout.toArray()).join("");
   start("agent", ...h1);
-  const first = start("witness", "-", ...place("nas"), ...nas);
+  const first = start("witness", "-", ...addressArgs("nas"), ...nas);
   first.child.stdin.end(token);
-  await expect.poll(hosts, { timeout: 60_000 }).toMatch(heard);
+  await expect.poll(hosts, { timeout: 60_000 }).toMatch(bothUp);
   await first.stop();
   start("witness", ...nas);
-  await expect.poll(hosts, { timeout: 60_000 }).toMatch(heard);
+  await expect.poll(hosts, { timeout: 60_000 }).toMatch(bothUp);
   expect((await run(["witness", ...h1])).exitCode).toBe(6);
 });

@@ -8,13 +8,13 @@ import { Session } from "../../src/core/session.ts";
 import { buildProgram } from "../../src/program.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
-import type { ShownAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/shown-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";
-let agent: ShownAgent;
-useFleetFiles((shown) => {
-  ({ folder: directory, agent } = shown);
+let agent: FakeAgent;
+useFleetFiles((fixture) => {
+  ({ directory, agent } = fixture);
 });
 
 function berth(line: string, more: readonly string[] = []): Promise<Run> {
@@ -26,7 +26,7 @@ function onHost(line: string, host = "h1"): Promise<Run> {
   return berth(line, ["--state-dir", join(directory, host)]);
 }
 
-const frame = { apiVersion: "berth/v1", kind: "ActList", asSeenBy: "h1", partial: false, unreachable: [] };
+const envelope = { apiVersion: "berth/v1", kind: "ActList", asSeenBy: "h1", partial: false, unreachable: [] };
 
 describe("-o json of an operator command", () => {
   it.each<[string, object]>([
@@ -54,7 +54,7 @@ describe("-o json of an operator command", () => {
   ])("reports the outcome of %s", async (line, item) => {
     const { exitCode, stdout, stderr } = await berth(`${line} -o json`);
     expect(exitCode).toBe(0);
-    expect(JSON.parse(stdout)).toEqual({ ...frame, items: [item] });
+    expect(JSON.parse(stdout)).toEqual({ ...envelope, items: [item] });
     expect(stderr).not.toBe("");
   });
 
@@ -64,7 +64,7 @@ describe("-o json of an operator command", () => {
       ...peer,
       state: peer.member.hostId === "w" ? ("up" as const) : ("down" as const),
     }));
-    agent.show(fleetSnapshot({ peers: silent, claims: { ...claims, leaseRemainingMs: 0, votersHeard: 1 } }));
+    agent.setSnapshot(fleetSnapshot({ peers: silent, claims: { ...claims, leaseRemainingMs: 0, votersHeard: 1 } }));
     const dead = "--dead h2 --dead h3 --i-have-fenced h2 --i-have-fenced h3";
     const { stdout } = await berth(`reset-quorum ${dead} --reason fire --confirm shop -o json`);
     expect(JSON.parse(stdout).items).toEqual([
@@ -79,23 +79,23 @@ describe("-o json of an operator command", () => {
     const { claims, gossip } = fleetSnapshot();
     const drained = await run(["drain", "--wait", "-o", "json", "--socket", agent.socketPath], {
       onOutput: (text) => {
-        if (text.includes("still owns")) agent.show(fleetSnapshot({ claims: { ...claims, guests: [] } }));
+        if (text.includes("still owns")) agent.setSnapshot(fleetSnapshot({ claims: { ...claims, guests: [] } }));
       },
     });
     expect(JSON.parse(drained.stdout).items).toMatchObject([{ target: "host/h1", outcome: "done" }]);
-    agent.show(fleetSnapshot());
+    agent.setSnapshot(fleetSnapshot());
     const released = await run(["release", "web2", "--wait", "-o", "json", "--socket", agent.socketPath], {
       onOutput: (text) => {
         if (!text.includes("web2 is running on h2")) return;
-        const moved = gossip.map((word) => {
-          const { origin, body } = word.what;
+        const moved = gossip.map((entry) => {
+          const { origin, body } = entry.what;
           if (body?.kind === "host" && origin === "w")
-            return { ...word, what: { ...word.what, body: { ...body, hypervisor: true } } };
+            return { ...entry, what: { ...entry.what, body: { ...body, hypervisor: true } } };
           return body?.kind === "guest" && body.guest === "web2"
-            ? { ...word, what: { ...word.what, origin: "w", body: { ...body, owner: "w", epoch: 9 } } }
-            : word;
+            ? { ...entry, what: { ...entry.what, origin: "w", body: { ...body, owner: "w", epoch: 9 } } }
+            : entry;
         });
-        agent.show(fleetSnapshot({ gossip: moved }));
+        agent.setSnapshot(fleetSnapshot({ gossip: moved }));
       },
     });
     expect(JSON.parse(released.stdout).items).toMatchObject([
@@ -110,7 +110,7 @@ describe("-o json of an operator command", () => {
   });
 
   it("reports the witness as the responding host", async () => {
-    agent.show(witnessSnapshot());
+    agent.setSnapshot(witnessSnapshot());
     const { stdout } = await berth("drain -o json");
     expect(JSON.parse(stdout)).toMatchObject({ asSeenBy: "w", items: [{ target: "host/w", outcome: "unchanged" }] });
   });
@@ -132,7 +132,7 @@ describe("-o json of an operator command", () => {
   ])("reports the outcome of %s", async (line, item) => {
     const { exitCode, stdout } = await onHost(`${line} -o json`);
     expect(exitCode).toBe(0);
-    expect(JSON.parse(stdout)).toEqual({ ...frame, items: [item] });
+    expect(JSON.parse(stdout)).toEqual({ ...envelope, items: [item] });
   });
 
   it("reports the new key's fingerprint after a rotation, and where fleet leave moved the files", async () => {

@@ -5,17 +5,17 @@
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
-import { keptNumbers, newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
+import { storedNumbers, newestDocument, newestForAll } from "@berth/agent/policy/rollout/policy-history";
 import type { PlacementSnapshot } from "@berth/claims";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import { type ShownAgent, showFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
-let agent: ShownAgent;
+let agent: FakeAgent;
 let directory = "";
 
-const books: PlacementSnapshot = {
+const placement: PlacementSnapshot = {
   hosts: Object.entries({ h1: ["any"], h2: ["any", "batch_host"], h3: ["any"] }).map(([host, matches]) => ({
     ...{ host, weight: 1, capacityKib: 1, freeKib: 1, closed: undefined, isHeld: false },
     ...{ matches: new Set(matches), prefers: new Set<string>() },
@@ -24,8 +24,8 @@ const books: PlacementSnapshot = {
 };
 
 beforeEach(async () => {
-  ({ agent, folder: directory } = await showFleet());
-  agent.show({ ...fleetSnapshot(), books: () => books });
+  ({ agent, directory } = await startFakeFleet());
+  agent.setSnapshot({ ...fleetSnapshot(), books: () => placement });
   const listen = ["/ip4/192.0.2.1/tcp/7946"];
   await makeFleet([
     { host: "h1", stateDir: join(directory, "h1"), listen },
@@ -70,7 +70,7 @@ const berth = (line: string, answers?: readonly string[] | "unattended", host = 
       ...(answers === undefined ? {} : { answers }),
     },
   );
-const signed = () => keptNumbers(join(directory, "h1"));
+const signed = () => storedNumbers(join(directory, "h1"));
 
 async function effectsOf(changes: Readonly<Record<string, string>>, options = ""): Promise<readonly string[]> {
   const { exitCode, stdout, stderr } = await berth(
@@ -170,7 +170,7 @@ describe("a push is refused", () => {
   it("on an observer that has the fleet key", async () => {
     copyFileSync(join(directory, "h1", "fleet.key"), join(directory, "admin", "fleet.key"));
     const { exitCode, stderr } = await berth("push", undefined, "admin");
-    expect([exitCode, keptNumbers(join(directory, "admin"))]).toEqual([5, []]);
+    expect([exitCode, storedNumbers(join(directory, "admin"))]).toEqual([5, []]);
     expect(stderr).toContain("admin is an observer");
   });
 });

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
-const patience = { timeout: 60_000, interval: 500 };
+const waitOptions = { timeout: 60_000, interval: 500 };
 
 interface Status {
   readonly profile: string;
@@ -27,18 +27,18 @@ it("changes the profile of running agents and back again without pausing a guest
   }, 60_000);
   expect(sim("up", "-n", "3", "--guests", "3", "--detach")).toMatchObject({ status: 0 });
   const status = () => JSON.parse(sim("status", "-o", "json").stdout) as Status;
-  const steady = (profile: string, [least, most]: readonly [number, number]) =>
+  const steady = (profile: string, [min, max]: readonly [number, number]) =>
     vi.waitFor(() => {
       const now = status();
       expect(now.profile).toBe(profile);
       expect(now.guests.filter(({ states }) => Object.values(states).includes("running"))).toHaveLength(3);
       for (const { lease_seconds, hears } of now.hosts) {
-        expect(lease_seconds).toBeGreaterThan(least);
-        expect(lease_seconds).toBeLessThanOrEqual(most);
+        expect(lease_seconds).toBeGreaterThan(min);
+        expect(lease_seconds).toBeLessThanOrEqual(max);
         expect(hears).toHaveLength(2);
       }
       return now;
-    }, patience);
+    }, waitOptions);
   const before = await steady("lan", [0, 4]);
   const on = (host: string, line: string) =>
     berth(...line.split(" "), "--config", join(before.folder, host, "config.yaml"));
@@ -46,7 +46,7 @@ it("changes the profile of running agents and back again without pausing a guest
   await vi.waitFor(() => {
     const refused = on("h1", "fleet profile standard");
     expect(refused).toMatchObject({ status: 6, stderr: expect.stringContaining("h3 has none") });
-  }, patience);
+  }, waitOptions);
   expect(on("h1", "fleet profile standard --ignore-watchdog")).toMatchObject({ status: 0 });
   await steady("standard", [4, 10]);
   expect(JSON.parse(on("h3", "fleet profile -o json").stdout)).toMatchObject({ profile: "standard" });

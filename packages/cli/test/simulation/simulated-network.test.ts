@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { SimulatedNetwork, type Way } from "../../src/simulation/simulated-network.ts";
+import { SimulatedNetwork, type Route } from "../../src/simulation/simulated-network.ts";
 
 /** Extracts the host and port from a multiaddr. */
 function endOf(multiaddr: string): { host: string; port: number } {
@@ -11,15 +11,15 @@ function endOf(multiaddr: string): { host: string; port: number } {
 
 let network: SimulatedNetwork;
 /** The data that h2 has received, per connection. */
-let heard: { socket: Socket; text: string; ended: boolean }[];
+let received: { socket: Socket; text: string; ended: boolean }[];
 let server: Server;
 
 beforeEach(async () => {
   network = await SimulatedNetwork.open(["h1", "h2", "h3"]);
-  heard = [];
+  received = [];
   server = createServer((socket) => {
     const entry = { socket, text: "", ended: false };
-    heard.push(entry);
+    received.push(entry);
     socket.on("error", () => {});
     socket.on("data", (bytes) => {
       entry.text += bytes;
@@ -36,8 +36,8 @@ afterEach(async () => {
   server.close();
 });
 
-async function dial(way: Way): Promise<Socket & { heard: string; gone: boolean }> {
-  const socket = Object.assign(connect(endOf(network.dialAddress(way))), { heard: "", gone: false });
+async function dial(route: Route): Promise<Socket & { heard: string; gone: boolean }> {
+  const socket = Object.assign(connect(endOf(network.dialAddress(route))), { heard: "", gone: false });
   onTestFinished(() => void socket.destroy());
   socket.on("error", () => {});
   socket.on("data", (bytes) => {
@@ -53,11 +53,11 @@ async function dial(way: Way): Promise<Socket & { heard: string; gone: boolean }
 const toH2 = { from: "h1", to: "h2" };
 
 /** Sends a message over another link, so that any blocked data would have had time to arrive. */
-async function otherWayWorks(): Promise<void> {
-  const before = heard.length;
+async function roundTripOnOtherLink(): Promise<void> {
+  const before = received.length;
   const other = await dial({ from: "h3", to: "h2" });
   other.write("ping");
-  await expect.poll(() => heard.slice(before).some(({ text }) => text === "ping")).toBe(true);
+  await expect.poll(() => received.slice(before).some(({ text }) => text === "ping")).toBe(true);
   other.destroy();
 }
 
@@ -65,65 +65,65 @@ describe("the simulated network", () => {
   it("carries bytes in both directions, with the dialing host's source address", async () => {
     const socket = await dial(toH2);
     socket.write("hello");
-    await expect.poll(() => heard[0]?.text).toBe("hello");
-    heard[0]?.socket.write("world");
+    await expect.poll(() => received[0]?.text).toBe("hello");
+    received[0]?.socket.write("world");
     await expect.poll(() => socket.heard).toBe("world");
-    expect(heard[0]?.socket.remoteAddress).toBe(endOf(network.listenAddress("h1")).host);
+    expect(received[0]?.socket.remoteAddress).toBe(endOf(network.listenAddress("h1")).host);
   });
 
   it("holds data during a partition, keeps the connection open, and delivers after the heal", async () => {
     const socket = await dial(toH2);
     socket.write("before ");
-    await expect.poll(() => heard[0]?.text).toBe("before ");
+    await expect.poll(() => received[0]?.text).toBe("before ");
     network.partition([["h1"], ["h2", "h3"]]);
     socket.write("during");
-    await otherWayWorks();
-    expect(heard[0]).toMatchObject({ text: "before ", ended: false });
+    await roundTripOnOtherLink();
+    expect(received[0]).toMatchObject({ text: "before ", ended: false });
     expect(socket.gone).toBe(false);
     network.heal();
-    await expect.poll(() => heard[0]?.text).toBe("before during");
+    await expect.poll(() => received[0]?.text).toBe("before during");
   });
 
   it("can cut a link in one direction only", async () => {
     const socket = await dial(toH2);
     socket.write("a");
-    await expect.poll(() => heard[0]?.text).toBe("a");
+    await expect.poll(() => received[0]?.text).toBe("a");
     network.cut(toH2);
     expect(network.cuts).toEqual([toH2]);
     socket.write("b");
-    heard[0]?.socket.write("back");
+    received[0]?.socket.write("back");
     await expect.poll(() => socket.heard).toBe("back");
-    expect(heard[0]?.text).toBe("a");
+    expect(received[0]?.text).toBe("a");
   });
 
   it("delays a connection opened during a partition until the heal", async () => {
     network.partition([["h1"], ["h2", "h3"]]);
     const socket = await dial(toH2);
     socket.write("late");
-    await otherWayWorks();
-    expect(heard.map(({ text }) => text)).toEqual(["ping"]);
+    await roundTripOnOtherLink();
+    expect(received.map(({ text }) => text)).toEqual(["ping"]);
     network.heal();
-    await expect.poll(() => heard.map(({ text }) => text)).toContain("late");
+    await expect.poll(() => received.map(({ text }) => text)).toContain("late");
   });
 
   it("delays a close across a cut until the heal", async () => {
     const socket = await dial(toH2);
     socket.write("x");
-    await expect.poll(() => heard[0]?.text).toBe("x");
+    await expect.poll(() => received[0]?.text).toBe("x");
     network.cut(toH2, { from: "h2", to: "h1" });
     socket.destroy();
-    await otherWayWorks();
-    expect(heard[0]?.ended).toBe(false);
+    await roundTripOnOtherLink();
+    expect(received[0]?.ended).toBe(false);
     network.heal();
-    await expect.poll(() => heard[0]?.ended).toBe(true);
+    await expect.poll(() => received[0]?.ended).toBe(true);
   });
 
   it("hides a close while a host is powered off, and resets its connections when it boots", async () => {
     const socket = await dial(toH2);
     socket.write("x");
-    await expect.poll(() => heard[0]?.text).toBe("x");
+    await expect.poll(() => received[0]?.text).toBe("x");
     network.power("h2", false);
-    heard[0]?.socket.destroy();
+    received[0]?.socket.destroy();
     await dial({ from: "h1", to: "h3" });
     expect(socket.gone).toBe(false);
     network.power("h2", true);

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Session } from "../../src/core/session.ts";
 import { detachSimulation } from "../../src/simulation/run-simulation.ts";
-import { readMark, takeDirectory } from "../../src/simulation/simulation-folder.ts";
+import { readMarker, takeDirectory } from "../../src/simulation/simulation-folder.ts";
 
 let base: string;
 let directory: string;
@@ -42,8 +42,8 @@ describe("a simulation's directory", () => {
 
   it("is reused after removing the leftovers of an ended simulation", () => {
     const left = take();
-    const mark = { ...readMark(directory), startTicks: 1 };
-    writeFileSync(join(directory, "simulation.json"), JSON.stringify(mark));
+    const marker = { ...readMarker(directory), startTicks: 1 };
+    writeFileSync(join(directory, "simulation.json"), JSON.stringify(marker));
     writeFileSync(join(directory, "left"), "");
     take();
     expect([existsSync(left), existsSync(join(directory, "left"))]).toEqual([false, false]);
@@ -61,9 +61,9 @@ describe("a simulation's directory", () => {
     mkdirSync(precious);
     mkdirSync(directory);
     chmodSync(directory, 0o777);
-    const mark = { pid: 1, startTicks: 0, controlSocket: "/x", runFolder: precious };
-    writeFileSync(join(directory, "simulation.json"), JSON.stringify(mark));
-    expect(readMark(directory)).toBeUndefined();
+    const marker = { pid: 1, startTicks: 0, controlSocket: "/x", runFolder: precious };
+    writeFileSync(join(directory, "simulation.json"), JSON.stringify(marker));
+    expect(readMarker(directory)).toBeUndefined();
     expect(take).toThrow(code("SIMULATION_FAILED"));
     chmodSync(directory, 0o700);
     take();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Session } from "../../src/core/session.ts";
 import { openScreen } from "../../src/simulation/simulation-screen.ts";
-import type { SimulationStatus, StoryLine } from "../../src/simulation/simulation-status.ts";
+import type { SimulationStatus, TimelineEntry } from "../../src/simulation/simulation-status.ts";
 
 /** Creates a session that captures its output. */
 function sessionOn(isTerminal: boolean): { readonly session: Session; readonly output: () => string } {
@@ -23,13 +23,13 @@ const status = (totalMs = 0): SimulationStatus => ({
   hosts: [{ name: "h1", powered: true, agent: "running", deadMan: "running" }],
   overlap: { totalMs, intervals: 1 },
 });
-const line = (weight: StoryLine["weight"]): StoryLine => ({ atMs: 1, who: "h1", text: `a ${weight}`, weight });
+const line = (weight: TimelineEntry["weight"]): TimelineEntry => ({ atMs: 1, who: "h1", text: `a ${weight}`, weight });
 
 describe("the screen of a simulation", () => {
   it("draws a live view on the alternate screen, and restores the terminal exactly once", () => {
     const { session, output } = sessionOn(true);
     const screen = openScreen(session, "the footer");
-    screen.tell(line("effect"));
+    screen.printEvent(line("effect"));
     screen.show(status());
     screen.close();
     screen.close();
@@ -42,7 +42,7 @@ describe("the screen of a simulation", () => {
   it("prints one line per event without escape sequences if stdout is not a terminal", () => {
     const { session, output } = sessionOn(false);
     const screen = openScreen(session, "the footer");
-    for (const weight of ["cause", "detail", "effect", "alarm"] as const) screen.tell(line(weight));
+    for (const weight of ["cause", "detail", "effect", "alarm"] as const) screen.printEvent(line(weight));
     for (const totalMs of [0, 0, 7, 7]) screen.show(status(totalMs));
     screen.close();
     expect(

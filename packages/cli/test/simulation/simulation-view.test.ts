@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
 import { painter } from "../../src/output/colour.ts";
 import { incidentRows, renderIncidents } from "../../src/simulation/incident-report.ts";
-import type { AgentWord, SimulationStatus, StoryLine } from "../../src/simulation/simulation-status.ts";
+import type { AgentReport, SimulationStatus, TimelineEntry } from "../../src/simulation/simulation-status.ts";
 import { renderSimulation } from "../../src/simulation/simulation-view.ts";
 
 const paint = painter(false);
-const word = (more: Partial<AgentWord> = {}): AgentWord => ({
+const report = (more: Partial<AgentReport> = {}): AgentReport => ({
   ...{ ageMs: 100, leaseRemainingMs: 1_840, voter: true, hears: ["h1", "h2", "h3"], degraded: ["no watchdog device"] },
   ...{ promised: ["web1", "web2"], wanted: [], ...more },
 });
 
-const story: readonly StoryLine[] = [
+const story: readonly TimelineEntry[] = [
   { atMs: 500, who: "h1", text: "web1 runs here now", weight: "effect" },
   { atMs: 1_000, who: "you", text: "power cut on h2", weight: "cause" },
   { atMs: 1_070, who: "h2", text: "web2 stopped by the power cut", weight: "effect" },
@@ -21,21 +21,21 @@ const story: readonly StoryLine[] = [
 const status: SimulationStatus = {
   ...{ upMs: 65_000, profile: "fast", folder: "/tmp/x", story },
   hosts: [
-    { name: "h1", powered: true, agent: "running", deadMan: "running", said: word({ hears: ["h3"] }) },
+    { name: "h1", powered: true, agent: "running", deadMan: "running", said: report({ hears: ["h3"] }) },
     { name: "h2", powered: false, agent: "off", deadMan: "off" },
     {
       name: "h3",
       powered: true,
       agent: "frozen",
       deadMan: "running",
-      said: word({ ageMs: 7_000, leaseRemainingMs: 0 }),
+      said: report({ ageMs: 7_000, leaseRemainingMs: 0 }),
     },
     {
       name: "h4",
       powered: true,
       agent: "ended",
       deadMan: "running",
-      said: word({ voter: false, hears: [], degraded: [] }),
+      said: report({ voter: false, hears: [], degraded: [] }),
     },
   ],
   guests: [
@@ -52,7 +52,7 @@ const status: SimulationStatus = {
 
 describe("the view of a simulation", () => {
   it("shows the grid of hosts and guests, leases, reachability, cuts and the overlap", () => {
-    expect(renderSimulation(status, { paint, storyLines: 2, columns: 80, degraded: true })).toBe(
+    expect(renderSimulation(status, { paint, timelineLines: 2, columns: 80, degraded: true })).toBe(
       `berth sim   4 hosts   profile fast   up 1m5s   overlap 0 ms (3 runs compared)
 
 HOST  AGENT     DEAD-MAN  LEASE  HEARS      web1      web2
@@ -71,8 +71,8 @@ degraded (h1 h3): no watchdog device
   });
 
   it("lists each host's guests in one column if separate columns do not fit", () => {
-    const shown = renderSimulation(status, { paint, storyLines: 0, columns: 61, degraded: false });
-    expect(shown.split("\n").slice(2, 7)).toEqual([
+    const rendered = renderSimulation(status, { paint, timelineLines: 0, columns: 61, degraded: false });
+    expect(rendered.split("\n").slice(2, 7)).toEqual([
       "HOST  AGENT     DEAD-MAN  LEASE  HEARS      GUESTS",
       "h1*   running   running   1.8s   h3         1 run, 0 paused:…",
       "h2    no power  no power  -      -          0 run, 0 paused:",
@@ -83,18 +83,18 @@ degraded (h1 h3): no watchdog device
 
   it("highlights an overlap with its guest and hosts", () => {
     const worst = { guest: "web1", hosts: ["h1", "h3"], durationMs: 12.3 } as const;
-    const shown = renderSimulation(
+    const rendered = renderSimulation(
       { ...status, overlap: { totalMs: 12.3, intervals: 3, worst } },
-      { paint, storyLines: 0, columns: 60, degraded: false },
+      { paint, timelineLines: 0, columns: 60, degraded: false },
     );
-    expect(shown.split("\n")[0]).toContain("OVERLAP 13 ms: web1 on h1 and h3");
-    expect(shown).not.toContain("degraded");
+    expect(rendered.split("\n")[0]).toContain("OVERLAP 13 ms: web1 on h1 and h3");
+    expect(rendered).not.toContain("degraded");
   });
 
   it("truncates timeline lines to the terminal's width and escapes control characters", () => {
     const evil = [{ atMs: 1, who: "h1", text: `\u001b[2J${"x".repeat(80)}`, weight: "alarm" }] as const;
-    const shown = renderSimulation({ ...status, story: evil }, { paint, storyLines: 1, columns: 40, degraded: false });
-    const line = shown.trimEnd().split("\n").at(-1) ?? "";
+    const rendered = renderSimulation({ ...status, story: evil }, { paint, timelineLines: 1, columns: 40, degraded: false });
+    const line = rendered.trimEnd().split("\n").at(-1) ?? "";
     expect(line).toHaveLength(40);
     expect(line).toContain("\\x1b[2J");
   });

@@ -7,16 +7,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { readMark } from "../../src/simulation/simulation-folder.ts";
+import { readMarker } from "../../src/simulation/simulation-folder.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-simulation-"));
 const dir = join(directory, "fleet");
 /** Environment variable that every simulation process inherits, so that leftover processes can be found. */
-const mark = `BERTH_SIMULATION_TEST=${randomUUID()}`;
-const env = { ...process.env, BERTH_SIMULATION_TEST: mark.split("=")[1] };
+const envMarker = `BERTH_SIMULATION_TEST=${randomUUID()}`;
+const env = { ...process.env, BERTH_SIMULATION_TEST: envMarker.split("=")[1] };
 /** Generous timeout for steps that take seconds on an idle machine. */
-const patience = { timeout: 40_000, interval: 200 };
+const waitOptions = { timeout: 40_000, interval: 200 };
 
 /** The fields of `berth sim status -o json` that this test uses. */
 interface Status {
@@ -61,7 +61,7 @@ function survivors(): readonly string[] {
   return readdirSync("/proc").filter((pid) => {
     if (!/^\d+$/.test(pid) || Number(pid) === process.pid) return false;
     try {
-      return readFileSync(`/proc/${pid}/environ`, "latin1").includes(mark);
+      return readFileSync(`/proc/${pid}/environ`, "latin1").includes(envMarker);
     } catch {
       return false;
     }
@@ -118,7 +118,7 @@ async function settled(): Promise<Status> {
     expect(now.hosts.flatMap(({ name }) => guestsOn(now, name, "paused"))).toEqual([]);
     expect(now.hosts.filter(({ lease_seconds }) => (lease_seconds ?? 0) === 0)).toEqual([]);
     return now;
-  }, patience);
+  }, waitOptions);
 }
 
 /** Waits until every guest runs on a host other than `host`. */
@@ -127,7 +127,7 @@ async function movedFrom(host: string): Promise<Status> {
     const now = status();
     expect(runningHosts(now).map((hosts) => hosts.filter((name) => name !== host).length)).toEqual([1, 1, 1]);
     return now;
-  }, patience);
+  }, waitOptions);
 }
 
 afterAll(async () => {
@@ -173,8 +173,8 @@ describe("a simulated fleet", () => {
     const after = await settled();
     for (const guest of after.guests.filter(({ name }) => guests.includes(name)))
       expect(on(guest, "off")).toContain(host);
-    const told = after.story.map(({ who, text }) => `${who}: ${text}`);
-    for (const guest of guests) expect(told).toContain(`${host}: ${guest} is off here`);
+    const lines = after.story.map(({ who, text }) => `${who}: ${text}`);
+    for (const guest of guests) expect(lines).toContain(`${host}: ${guest} is off here`);
   });
 
   it("pauses every guest while all hosts are isolated, and resumes each on its host", async () => {
@@ -182,7 +182,7 @@ describe("a simulated fleet", () => {
     expect(sim("partition", "h1|h2|h3").status).toBe(0);
     await vi.waitFor(
       () => expect(status().guests.map((guest) => on(guest, "paused").length)).toEqual([1, 1, 1]),
-      patience,
+      waitOptions,
     );
     expect(sim("heal").status).toBe(0);
     expect(runningHosts(await settled())).toEqual(runningHosts(before));
@@ -201,9 +201,9 @@ describe("a simulated fleet", () => {
   it("does not move guests when one direction of one link is cut", async () => {
     const before = await settled();
     expect(sim("cut", "h1", "h2", "--one-way")).toMatchObject({ status: 0, stdout: "cut h1 -x> h2\n" });
-    await vi.waitFor(() => expect(hostOf(status(), "h2")?.hears).toEqual(["h3"]), patience);
+    await vi.waitFor(() => expect(hostOf(status(), "h2")?.hears).toEqual(["h3"]), waitOptions);
     expect(sim("heal").status).toBe(0);
-    await vi.waitFor(() => expect(hostOf(status(), "h2")?.hears?.toSorted()).toEqual(["h1", "h3"]), patience);
+    await vi.waitFor(() => expect(hostOf(status(), "h2")?.hears?.toSorted()).toEqual(["h1", "h3"]), waitOptions);
     expect(runningHosts(await settled())).toEqual(runningHosts(before));
   });
 
@@ -211,32 +211,32 @@ describe("a simulated fleet", () => {
     const { host, guests } = chooseHost(await settled());
     expect(hostOf(status(), host)?.degraded?.join()).toContain("no watchdog device");
     expect(sim("freeze", host, "--all")).toMatchObject({ status: 0, stderr: expect.stringContaining("watchdog") });
-    await vi.waitFor(() => expect(sim("status").stdout).toContain("OVERLAP"), patience);
+    await vi.waitFor(() => expect(sim("status").stdout).toContain("OVERLAP"), waitOptions);
     expect(sim("thaw", host).status).toBe(0);
     const now = await vi.waitFor(() => {
       const found = statusWithOverlap();
       expect(found.guests.map((guest) => on(guest, "running").length)).toEqual([1, 1, 1]);
       return found;
-    }, patience);
+    }, waitOptions);
     expect(now.overlap_seconds).toBeGreaterThan(0);
     expect(guests).not.toEqual([]);
   });
 
   it("streams its events to `sim watch`, and leaves nothing behind after `sim down`", async () => {
-    const memory = readMark(dir)?.runFolder ?? "";
-    expect(existsSync(memory)).toBe(true);
+    const runDirectory = readMarker(dir)?.runFolder ?? "";
+    expect(existsSync(runDirectory)).toBe(true);
     const watch = spawn(process.execPath, [launcher, "sim", "watch", "--dir", dir], { env });
-    let shown = "";
+    let output = "";
     watch.stdout.on("data", (text) => {
-      shown += text;
+      output += text;
     });
-    await vi.waitFor(() => expect(shown).toMatch(/\+ *[\d.]+s {2}h\d +web1 runs here now/), patience);
+    await vi.waitFor(() => expect(output).toMatch(/\+ *[\d.]+s {2}h\d +web1 runs here now/), waitOptions);
     // Check before the shutdown, after which the status is unavailable.
     expect(statusWithOverlap().compared_runs).toBeGreaterThan(8);
     const [[code]] = await Promise.all([once(watch, "exit"), Promise.resolve(sim("down"))]);
     expect(code).toBe(0);
-    await vi.waitFor(() => expect(survivors()).toEqual([]), patience);
-    expect(existsSync(memory)).toBe(false);
+    await vi.waitFor(() => expect(survivors()).toEqual([]), waitOptions);
+    expect(existsSync(runDirectory)).toBe(false);
     expect(sim("status")).toMatchObject({ status: 3, stderr: expect.stringContaining("no simulation is running") });
   });
 });
@@ -248,7 +248,7 @@ describe("a simulation with watchdog devices", () => {
       [launcher, "sim", "up", "-n", "3", "--guests", "3", "--watchdog", "--dir", dir],
       { env, stdio: "ignore" },
     );
-    await vi.waitFor(() => expect(existsSync(readMark(dir)?.controlSocket ?? "")).toBe(true), patience);
+    await vi.waitFor(() => expect(existsSync(readMarker(dir)?.controlSocket ?? "")).toBe(true), waitOptions);
     const { host, guests } = chooseHost(await settled());
     expect(hostOf(status(), host)?.degraded?.join()).not.toContain("watchdog");
     expect(sim("freeze", host, "--all").status).toBe(0);
@@ -260,11 +260,11 @@ describe("a simulation with watchdog devices", () => {
         expect.arrayContaining([`${host}: the watchdog device resets the host`, ...ends]),
       );
       expect(runningHosts(now).map((hosts) => hosts.length)).toEqual([1, 1, 1]);
-    }, patience);
-    const memory = readMark(dir)?.runFolder ?? "";
+    }, waitOptions);
+    const runDirectory = readMarker(dir)?.runFolder ?? "";
     expect(survivors().length).toBeGreaterThanOrEqual(6);
     parent.kill("SIGKILL");
-    await vi.waitFor(() => expect(survivors()).toEqual([]), patience);
-    await vi.waitFor(() => expect(existsSync(memory)).toBe(false), patience);
+    await vi.waitFor(() => expect(survivors()).toEqual([]), waitOptions);
+    await vi.waitFor(() => expect(existsSync(runDirectory)).toBe(false), waitOptions);
   });
 });

@@ -45,7 +45,7 @@ export async function run(argv: readonly string[], init: RunInit = {}): Promise<
   const countDown = async () => init.answers !== "unattended";
   const exitCode = await main(
     argv,
-    init.answers === undefined ? terminal : { ...terminal, person: { ask, countDown } },
+    init.answers === undefined ? terminal : { ...terminal, prompter: { ask, countDown } },
   );
   return { exitCode, ...texts };
 }

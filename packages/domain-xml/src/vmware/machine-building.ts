@@ -20,7 +20,7 @@ export interface MachineRequest {
   readonly identitySeed: string;
 }
 
-export function builtMachine(request: MachineRequest): XmlElement {
+export function buildMachine(request: MachineRequest): XmlElement {
   const { name, cpus = 1, memoryKib = memoryKibDefault, diskPath, network, identitySeed } = request;
   const mac = guestMac(name, 0, identitySeed);
   return machineElement({

@@ -5,16 +5,16 @@
  * Source: https://libvirt.org/drvesx.html
  */
 import { sizeKib } from "../memory-size.ts";
-import { mistakeAt, type SpecError } from "../spec-error.ts";
+import { errorAt, type SpecError } from "../spec-error.ts";
 import { normalUuid, uuidElement } from "../uuid.ts";
 import { attributeOf, childNamed, childrenNamed, descend, elementsOf, textOf, type XmlElement } from "../xml-tree.ts";
 import {
-  type CardModel,
-  cardModels,
+  type NicModel,
+  nicModels,
   type DriveBus,
-  drivePlace,
+  driveSlot,
   type Machine,
-  type MachineCard,
+  type MachineNic,
   type MachineDrive,
   type ScsiModel,
   scsiModels,
@@ -22,7 +22,7 @@ import {
 
 export interface MachineReading {
   readonly machine: Machine;
-  readonly mistakes: readonly SpecError[];
+  readonly errors: readonly SpecError[];
 }
 
 /** Converts KiB to MiB, rounded up to the multiple of 4 MiB that vSphere requires. */
@@ -34,7 +34,7 @@ export function memoryMibOf(kib: number): number {
 export function readMachine(root: XmlElement): MachineReading {
   const reader = new MachineReader();
   const machine = reader.read(root);
-  return { machine, mistakes: reader.mistakes };
+  return { machine, errors: reader.errors };
 }
 
 /** Elements whose value is fixed for every vSphere guest, each with a check for that value. */
@@ -55,13 +55,13 @@ const deviceParts: Readonly<Record<string, readonly string[]>> = {
 };
 
 class MachineReader {
-  readonly mistakes: SpecError[] = [];
+  readonly errors: SpecError[] = [];
 
   read(root: XmlElement): Machine {
     for (const element of elementsOf(root)) this.#checkPart(element);
     const [memory, current] = [childNamed(root, "memory"), childNamed(root, "currentMemory")];
     if (memory !== undefined && current !== undefined && sizeKib(memory) !== sizeKib(current))
-      this.#lacks(current, "A vSphere guest cannot start with less than its maximum memory.");
+      this.#unsupported(current, "A vSphere guest cannot start with less than its maximum memory.");
     const devices = childNamed(root, "devices");
     const parts = devices === undefined ? [] : elementsOf(devices);
     const [uuid, vcpu] = [uuidElement(root), childNamed(root, "vcpu")];
@@ -78,34 +78,34 @@ class MachineReader {
       vcpus: vcpu === undefined ? 1 : Number(textOf(vcpu)),
       scsi: new Map(parts.flatMap((part) => (part.name === "controller" ? this.#controller(part) : []))),
       drives: parts.flatMap((part) => (part.name === "disk" ? this.#drive(part) : [])),
-      cards: parts.flatMap((part) => (part.name === "interface" ? this.#card(part) : [])),
+      cards: parts.flatMap((part) => (part.name === "interface" ? this.#nic(part) : [])),
     };
   }
 
   #checkPart(part: XmlElement): void {
     const isFixed = fixed[part.name];
     if (isFixed === undefined && !known.has(part.name))
-      this.#lacks(part, `A vSphere guest does not support <${part.name}>.`);
-    else if (isFixed?.(part) === false) this.#lacks(part, `<${part.name}> of a vSphere guest cannot be changed.`);
+      this.#unsupported(part, `A vSphere guest does not support <${part.name}>.`);
+    else if (isFixed?.(part) === false) this.#unsupported(part, `<${part.name}> of a vSphere guest cannot be changed.`);
     if (part.name === "vcpu" && attributeOf(part, "current") !== undefined)
-      this.#lacks(part, "A vSphere guest cannot start with fewer than its maximum number of vCPUs.", "<vcpu>2</vcpu>");
+      this.#unsupported(part, "A vSphere guest cannot start with fewer than its maximum number of vCPUs.", "<vcpu>2</vcpu>");
     if (part.name === "os") this.#checkSystem(part);
     if (part.name !== "devices") return;
     for (const device of elementsOf(part)) {
       const parts = deviceParts[device.name];
       if (parts === undefined)
-        this.#lacks(device, `<${device.name}> cannot be added to a vSphere guest by policy; add it in vSphere.`);
+        this.#unsupported(device, `<${device.name}> cannot be added to a vSphere guest by policy; add it in vSphere.`);
       const others = parts === undefined ? [] : elementsOf(device).filter(({ name }) => !parts.includes(name));
-      for (const other of others) this.#lacks(other, `<${other.name}> of a ${device.name} is set in vSphere.`);
+      for (const other of others) this.#unsupported(other, `<${other.name}> of a ${device.name} is set in vSphere.`);
     }
   }
 
   #checkSystem(os: XmlElement): void {
     const type = childNamed(os, "type");
     if (type !== undefined && textOf(type) !== "hvm")
-      this.#lacks(type, "vSphere supports full virtualization (hvm) only.", "<type arch='x86_64'>hvm</type>");
+      this.#unsupported(type, "vSphere supports full virtualization (hvm) only.", "<type arch='x86_64'>hvm</type>");
     for (const part of elementsOf(os)) {
-      if (part.name !== "type") this.#lacks(part, `<${part.name}> of a guest is set in vSphere.`);
+      if (part.name !== "type") this.#unsupported(part, `<${part.name}> of a guest is set in vSphere.`);
     }
   }
 
@@ -116,7 +116,7 @@ class MachineReader {
     const model = attributeOf(controller, "model") ?? "lsilogic";
     if (type !== "scsi" || !isOneOf(scsiModels, model) || !(index >= 0 && index < 4)) {
       const hint = "<controller type='scsi' index='0' model='vmpvscsi'/>";
-      return this.#lacks(controller, `vSphere has SCSI controllers 0 to 3 of model ${scsiModels.join(", ")}.`, hint);
+      return this.#unsupported(controller, `vSphere has SCSI controllers 0 to 3 of model ${scsiModels.join(", ")}.`, hint);
     }
     return [[index, model]];
   }
@@ -127,46 +127,46 @@ class MachineReader {
     const name = attributeOf(target, "dev") ?? "";
     const bus = attributeOf(target, "bus") ?? (name.startsWith("hd") ? "ide" : "scsi");
     if ((kind !== "disk" && kind !== "cdrom") || (attributeOf(disk, "type") ?? "file") !== "file")
-      return this.#lacks(disk, "A vSphere disk must be a file in a datastore.", "<disk type='file' device='disk'>");
-    const place = isOneOf(["scsi", "ide", "sata"] as const, bus) ? drivePlace(bus, name) : undefined;
-    if (place === undefined) {
+      return this.#unsupported(disk, "A vSphere disk must be a file in a datastore.", "<disk type='file' device='disk'>");
+    const slot = isOneOf(["scsi", "ide", "sata"] as const, bus) ? driveSlot(bus, name) : undefined;
+    if (slot === undefined) {
       const message = `vSphere has no drive "${name}" on bus "${bus}"; names are sda (scsi), hda (ide), sata0 (sata).`;
-      return this.#lacks(target, message, "<target dev='sda' bus='scsi'/>");
+      return this.#unsupported(target, message, "<target dev='sda' bus='scsi'/>");
     }
     const file = attributeOf(childNamed(disk, "source") ?? disk, "file");
-    if (file === undefined && kind === "cdrom") return [{ bus: bus as DriveBus, ...place, kind }];
+    if (file === undefined && kind === "cdrom") return [{ bus: bus as DriveBus, ...slot, kind }];
     if (file === undefined || !/^\[[^\]]+\] \S/.test(file)) {
       const message = `"${file ?? ""}" is not a datastore path.`;
       const at = childNamed(disk, "source") ?? disk;
-      return this.#lacks(at, message, "<source file='[datastore1] web1/web1.vmdk'/>");
+      return this.#unsupported(at, message, "<source file='[datastore1] web1/web1.vmdk'/>");
     }
-    return [{ bus: bus as DriveBus, ...place, kind, file }];
+    return [{ bus: bus as DriveBus, ...slot, kind, file }];
   }
 
-  #card(card: XmlElement): readonly MachineCard[] {
-    const source = childNamed(card, "source") ?? card;
+  #nic(nic: XmlElement): readonly MachineNic[] {
+    const source = childNamed(nic, "source") ?? nic;
     const network = attributeOf(source, "bridge");
-    if (attributeOf(card, "type") !== "bridge" || network === undefined) {
+    if (attributeOf(nic, "type") !== "bridge" || network === undefined) {
       const message = "A vSphere NIC must be connected to a port group.";
-      return this.#lacks(card, message, "<interface type='bridge'><source bridge='VM Network'/>");
+      return this.#unsupported(nic, message, "<interface type='bridge'><source bridge='VM Network'/>");
     }
-    const [modelElement, mac] = [childNamed(card, "model"), childrenNamed(card, "mac")[0]];
+    const [modelElement, mac] = [childNamed(nic, "model"), childrenNamed(nic, "mac")[0]];
     const model = modelElement === undefined ? "vmxnet3" : (attributeOf(modelElement, "type") ?? "");
-    if (!isOneOf(cardModels, model))
-      return this.#lacks(
-        modelElement ?? card,
-        `vSphere has no NIC model "${model}"; use one of ${cardModels.join(", ")}.`,
+    if (!isOneOf(nicModels, model))
+      return this.#unsupported(
+        modelElement ?? nic,
+        `vSphere has no NIC model "${model}"; use one of ${nicModels.join(", ")}.`,
       );
     const address = mac === undefined ? undefined : attributeOf(mac, "address")?.toLowerCase();
-    return [{ model: model satisfies CardModel, network, ...(address === undefined ? {} : { mac: address }) }];
+    return [{ model: model satisfies NicModel, network, ...(address === undefined ? {} : { mac: address }) }];
   }
 
-  #lacks(at: XmlElement, message: string, hint?: string): [] {
-    this.mistakes.push(mistakeAt("SPEC_NOT_IN_VSPHERE", message, at, hint));
+  #unsupported(at: XmlElement, message: string, hint?: string): [] {
+    this.errors.push(errorAt("SPEC_NOT_IN_VSPHERE", message, at, hint));
     return [];
   }
 }
 
-function isOneOf<Word extends string>(words: readonly Word[], word: string): word is Word {
-  return (words as readonly string[]).includes(word);
+function isOneOf<Value extends string>(values: readonly Value[], value: string): value is Value {
+  return (values as readonly string[]).includes(value);
 }

@@ -1,6 +1,6 @@
 /** Writes a vSphere guest as canonical `<domain type='vmware'>` XML. */
 import { newElement, type XmlElement } from "../xml-tree.ts";
-import { driveName, type Machine, type MachineCard, type MachineDrive } from "./machine.ts";
+import { driveName, type Machine, type MachineNic, type MachineDrive } from "./machine.ts";
 
 export function machineElement(machine: Machine): XmlElement {
   const memory = String(machine.memoryMib * 1024);
@@ -19,7 +19,7 @@ export function machineElement(machine: Machine): XmlElement {
       ...[...machine.scsi].map(([index, model]) =>
         newElement("controller", { type: "scsi", index: String(index), model }),
       ),
-      ...machine.cards.map(cardElement),
+      ...machine.cards.map(nicElement),
     ]),
   ]);
 }
@@ -31,7 +31,7 @@ function driveElement(drive: MachineDrive): XmlElement {
   ]);
 }
 
-function cardElement({ mac, network, model }: MachineCard): XmlElement {
+function nicElement({ mac, network, model }: MachineNic): XmlElement {
   return newElement("interface", { type: "bridge" }, [
     mac === undefined ? undefined : newElement("mac", { address: mac }),
     newElement("source", { bridge: network }),

@@ -5,8 +5,8 @@ export const scsiModels = ["lsilogic", "lsisas1068", "buslogic", "vmpvscsi"] as 
 export type ScsiModel = (typeof scsiModels)[number];
 
 /** NIC models, by libvirt's names. */
-export const cardModels = ["vmxnet3", "vmxnet2", "vlance", "e1000", "e1000e"] as const;
-export type CardModel = (typeof cardModels)[number];
+export const nicModels = ["vmxnet3", "vmxnet2", "vlance", "e1000", "e1000e"] as const;
+export type NicModel = (typeof nicModels)[number];
 
 export interface MachineDrive {
   readonly bus: DriveBus;
@@ -17,8 +17,8 @@ export interface MachineDrive {
   readonly file?: string;
 }
 
-export interface MachineCard {
-  readonly model: CardModel;
+export interface MachineNic {
+  readonly model: NicModel;
   /** The port group that the NIC is connected to. */
   readonly network: string;
   /** The MAC address in lower case. @default chosen by the host */
@@ -38,11 +38,11 @@ export interface Machine {
   /** SCSI controller models by bus number. */
   readonly scsi: ReadonlyMap<number, ScsiModel>;
   readonly drives: readonly MachineDrive[];
-  readonly cards: readonly MachineCard[];
+  readonly cards: readonly MachineNic[];
 }
 
 /** For each bus, the maximum number of drives per controller and of controllers per guest. */
-const roomOf: Readonly<Record<DriveBus, { readonly drives: number; readonly controllers: number }>> = {
+const busLimits: Readonly<Record<DriveBus, { readonly drives: number; readonly controllers: number }>> = {
   scsi: { drives: 15, controllers: 4 },
   ide: { drives: 2, controllers: 2 },
   sata: { drives: 30, controllers: 4 },
@@ -54,17 +54,17 @@ const roomOf: Readonly<Record<DriveBus, { readonly drives: number; readonly cont
  */
 export function driveName({ bus, controller, unit }: Pick<MachineDrive, "bus" | "controller" | "unit">): string {
   // Unit 7 of a SCSI bus is the controller.
-  const place = bus === "scsi" && unit > 7 ? unit - 1 : unit;
-  const index = controller * roomOf[bus].drives + place;
+  const position = bus === "scsi" && unit > 7 ? unit - 1 : unit;
+  const index = controller * busLimits[bus].drives + position;
   return bus === "sata" ? `sata${index}` : `${bus === "ide" ? "hd" : "sd"}${letters(index)}`;
 }
 
 /** Returns the controller and unit of a drive name, or undefined if the name is not valid on that bus. */
-export function drivePlace(bus: DriveBus, name: string): Pick<MachineDrive, "controller" | "unit"> | undefined {
-  const { drives, controllers } = roomOf[bus];
+export function driveSlot(bus: DriveBus, name: string): Pick<MachineDrive, "controller" | "unit"> | undefined {
+  const { drives, controllers } = busLimits[bus];
   for (let index = 0; index < drives * controllers; index += 1) {
-    const place = index % drives;
-    const unit = bus === "scsi" && place >= 7 ? place + 1 : place;
+    const position = index % drives;
+    const unit = bus === "scsi" && position >= 7 ? position + 1 : position;
     const found = { controller: Math.floor(index / drives), unit };
     if (driveName({ bus, ...found }) === name) return found;
   }

@@ -15,13 +15,13 @@ export class CallPacing {
     this.#intervalMs = intervalMs;
   }
 
-  async awaitTurn(action: string): Promise<void> {
+  async awaitSlot(action: string): Promise<void> {
     const paced = this.#paced.get(action);
     const nowMs = performance.now();
     if (paced === undefined || nowMs > paced.untilMs) return;
-    const turnMs = Math.max(nowMs, paced.nextMs);
-    paced.nextMs = turnMs + this.#intervalMs;
-    await wait(turnMs - nowMs);
+    const slotMs = Math.max(nowMs, paced.nextMs);
+    paced.nextMs = slotMs + this.#intervalMs;
+    await wait(slotMs - nowMs);
   }
 
   throttled(action: string): void {

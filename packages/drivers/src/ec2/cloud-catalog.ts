@@ -3,11 +3,11 @@ import type { Image, InstanceTypeInfo, Subnet } from "@aws-sdk/client-ec2";
 import type { CloudClient, Filters } from "./cloud-client.ts";
 import { codeOf, isUnknownCall } from "./cloud-failure.ts";
 
-const keptMs = 86_400_000;
+const cacheTtlMs = 86_400_000;
 
 export class CloudCatalog {
   readonly #client: CloudClient;
-  readonly #known = new Map<string, { readonly answer: Promise<unknown>; readonly untilMs: number }>();
+  readonly #cache = new Map<string, { readonly answer: Promise<unknown>; readonly untilMs: number }>();
 
   constructor(client: CloudClient) {
     this.#client = client;
@@ -37,7 +37,7 @@ export class CloudCatalog {
    */
   async offeredIn(zone: string | undefined): Promise<(type: string) => boolean> {
     if (zone === undefined) return () => true;
-    const offered = await this.#cached(`zone ${zone}`, () => orElse(this.#client.offerings(zone), isWithheld, []));
+    const offered = await this.#cached(`zone ${zone}`, () => orElse(this.#client.offerings(zone), isUnavailable, []));
     return (type) => offered.length === 0 || offered.includes(type);
   }
 
@@ -47,19 +47,19 @@ export class CloudCatalog {
 
   /** Returns a subnet, including its zone if the cloud reports it. */
   async subnet(SubnetId: string): Promise<Subnet> {
-    const found = await orElse(this.subnets({ "subnet-id": [SubnetId] }), isWithheld, []);
+    const found = await orElse(this.subnets({ "subnet-id": [SubnetId] }), isUnavailable, []);
     return found.find((subnet) => subnet.SubnetId === SubnetId) ?? { SubnetId };
   }
 
-  #cached<Answer>(what: string, ask: () => Promise<Answer>): Promise<Answer> {
-    const known = this.#known.get(what);
-    if (known !== undefined && performance.now() < known.untilMs) return known.answer as Promise<Answer>;
-    const answer = ask();
-    this.#known.set(what, { answer, untilMs: performance.now() + keptMs });
+  #cached<Result>(key: string, query: () => Promise<Result>): Promise<Result> {
+    const cached = this.#cache.get(key);
+    if (cached !== undefined && performance.now() < cached.untilMs) return cached.answer as Promise<Result>;
+    const result = query();
+    this.#cache.set(key, { answer: result, untilMs: performance.now() + cacheTtlMs });
     // Empty results and errors are not cached: the resource may exist by the next convergence run.
-    const forget = () => this.#known.delete(what);
-    answer.then((found) => (found === undefined || (Array.isArray(found) && found.length === 0)) && forget(), forget);
-    return answer;
+    const forget = () => this.#cache.delete(key);
+    result.then((found) => (found === undefined || (Array.isArray(found) && found.length === 0)) && forget(), forget);
+    return result;
   }
 }
 
@@ -67,13 +67,13 @@ export class CloudCatalog {
  * Whether a call is unsupported or not permitted. Accounts that were set up for an earlier release lack the permission
  * for these calls.
  */
-function isWithheld(error: unknown): boolean {
+function isUnavailable(error: unknown): boolean {
   return isUnknownCall(error) || codeOf(error) === "UnauthorizedOperation";
 }
 
-async function orElse<Answer>(answer: Promise<Answer>, applies: (error: unknown) => boolean, fallback: Answer) {
+async function orElse<Result>(result: Promise<Result>, applies: (error: unknown) => boolean, fallback: Result) {
   try {
-    return await answer;
+    return await result;
   } catch (error) {
     if (applies(error)) return fallback;
     throw error;

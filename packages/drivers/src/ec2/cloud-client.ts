@@ -162,16 +162,16 @@ export class CloudClient {
   /**
    * Sends a mutating call. Pacing and `mayBegin` run inside the SDK's retry loop, so that they apply to each attempt.
    */
-  async #change<Answer>(
+  async #change<Result>(
     action: string,
     command: { readonly middlewareStack: { add(middleware: never, options: never): void } },
     mayBegin: MayBegin,
-    send: (client: EC2Client) => Promise<Answer>,
-  ): Promise<Answer> {
-    const guard = (next: (given: unknown) => Promise<unknown>) => async (given: unknown) => {
-      await this.#pacing.awaitTurn(action);
+    send: (client: EC2Client) => Promise<Result>,
+  ): Promise<Result> {
+    const guard = (next: (args: unknown) => Promise<unknown>) => async (args: unknown) => {
+      await this.#pacing.awaitSlot(action);
       mayBegin();
-      return next(given).catch((error: unknown) => {
+      return next(args).catch((error: unknown) => {
         if (isThrottled(error)) this.#pacing.throttled(action);
         throw error;
       });
@@ -192,7 +192,7 @@ export class CloudClient {
    * Sends a call. If the credentials are rejected, retries once with reloaded credentials, since they may have been
    * rotated.
    */
-  async #call<Answer>(action: string, send: (client: EC2Client) => Promise<Answer>): Promise<Answer> {
+  async #call<Result>(action: string, send: (client: EC2Client) => Promise<Result>): Promise<Result> {
     const client = this.#client;
     try {
       return await send(client).catch((error: unknown) => {

@@ -7,7 +7,7 @@ export function codeOf(error: unknown): string {
 }
 
 /** Error codes that count as a lost connection. The next convergence run connects again. */
-const lost = /^(?:TimeoutError|NetworkingError|ServiceUnavailable|Unavailable|InternalError|InternalFailure)$/;
+const connectionLostCodes = /^(?:TimeoutError|NetworkingError|ServiceUnavailable|Unavailable|InternalError|InternalFailure)$/;
 const socketFault = /ECONNREFUSED|ECONNRESET|EPIPE|ENOTFOUND|EAI_AGAIN|ETIMEDOUT|EHOSTUNREACH|socket hang up/;
 const noCredentials =
   /^(?:CredentialsProviderError|AuthFailure|InvalidClientTokenId|SignatureDoesNotMatch|RequestExpired|ExpiredToken.*)$/;
@@ -53,7 +53,7 @@ export function cloudFailure(what: string, place: string, error: unknown): Agent
     });
   }
   const { code: fault = "" } = error as NodeJS.ErrnoException;
-  if (lost.test(code) || socketFault.test(`${fault} ${reason}`)) {
+  if (connectionLostCodes.test(code) || socketFault.test(`${fault} ${reason}`)) {
     return new AgentError("HYPERVISOR_LOST", `${place} did not answer ${what}: ${reason}`, { cause: error });
   }
   if (code === "AbortError") return new AgentError("ABORTED", `${what} was aborted`, { cause: error });

@@ -35,7 +35,7 @@ export interface CloudHypervisorInit {
   readonly tokenDirectory?: string;
 }
 
-const nothingTold: XmlResults = { texts: new Map(), refused: new Map() };
+const noXml: XmlResults = { texts: new Map(), refused: new Map() };
 
 export class CloudHypervisor implements Hypervisor {
   readonly uri: string;
@@ -52,7 +52,7 @@ export class CloudHypervisor implements Hypervisor {
   /** Memory in MiB by instance type. */
   readonly #mebibytes = new Map<string, number>();
   /** Instances by guest name at the last poll. Every convergence run begins with a poll. */
-  #seen: ReadonlyMap<string, readonly KnownInstance[]> = new Map();
+  #lastPoll: ReadonlyMap<string, readonly KnownInstance[]> = new Map();
 
   constructor({ client, drafts = new Map() }: CloudHypervisorDependencies, init: CloudHypervisorInit) {
     this.uri = init.uri;
@@ -77,11 +77,11 @@ export class CloudHypervisor implements Hypervisor {
   }
 
   async observe({ sizes = false }: PollOptions = {}): Promise<Observation> {
-    this.#seen = await this.#list.all();
-    if (sizes) await this.#learnSizes();
-    const there = [...this.#seen].map(([name, instances]) => this.#domain(name, instances));
-    const drafts = [...this.#drafts.keys()].filter((name) => !this.#seen.has(name));
-    return { domains: [...there, ...drafts.map((name) => this.#domain(name, []))], networks: [] };
+    this.#lastPoll = await this.#list.all();
+    if (sizes) await this.#loadSizes();
+    const existing = [...this.#lastPoll].map(([name, instances]) => this.#domain(name, instances));
+    const drafts = [...this.#drafts.keys()].filter((name) => !this.#lastPoll.has(name));
+    return { domains: [...existing, ...drafts.map((name) => this.#domain(name, []))], networks: [] };
   }
 
   /** Describes an instance as the request that would create it. */
@@ -89,7 +89,7 @@ export class CloudHypervisor implements Hypervisor {
     const texts = new Map<string, string>();
     const refused = new Map<string, string>();
     for (const name of names) {
-      const instances = this.#seen.get(name) ?? [];
+      const instances = this.#lastPoll.get(name) ?? [];
       const [instance] = instances;
       const unknown = whyStateUnknown(name, instances);
       const draft = this.#drafts.get(name);
@@ -133,15 +133,15 @@ export class CloudHypervisor implements Hypervisor {
     this.#client.close();
   }
 
-  networkXml = async () => nothingTold;
+  networkXml = async () => noXml;
   existingVolumes = async () => new Set<string>();
   volumeBytes = async () => new Map<string, number>();
   efiImages = async () => new Set<string>();
   capabilitiesXml = async () => "<capabilities/>";
 
   /** Looks up the memory of new instance types, because DescribeInstances reports only the type's name. */
-  async #learnSizes(): Promise<void> {
-    const names = [...this.#seen.values()].flat().flatMap(({ InstanceType }) => InstanceType ?? []);
+  async #loadSizes(): Promise<void> {
+    const names = [...this.#lastPoll.values()].flat().flatMap(({ InstanceType }) => InstanceType ?? []);
     const unknown = [...new Set(names)].filter((name) => !this.#mebibytes.has(name));
     if (unknown.length === 0) return;
     for (const { InstanceType, MemoryInfo } of await this.#client.types({ "instance-type": unknown })) {

@@ -6,7 +6,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { literalFilter } from "./cloud-client.ts";
 import { codeOf, isClientError } from "./cloud-failure.ts";
 import { createInstance, type InstanceOwner, type Launch } from "./instance-creation.ts";
-import { guestMark, guestTag, isTerminated, type KnownInstance } from "./instance-list.ts";
+import { guestTagValue, guestTag, isTerminated, type KnownInstance } from "./instance-list.ts";
 import type { RecentLaunches } from "./recent-launches.ts";
 
 export interface GuardedLaunch extends Launch {
@@ -42,11 +42,11 @@ export async function launchOnce(
   // there.
   const update = (instanceId: string) => launches.record(name, { digest, instanceId }).catch(() => undefined);
   try {
-    const made = await createInstance({ ...launch, mayBegin }, request, owner, () => {
+    const created = await createInstance({ ...launch, mayBegin }, request, owner, () => {
       attempts = 0;
     });
-    await update(made.InstanceId);
-    return made;
+    await update(created.InstanceId);
+    return created;
   } catch (error) {
     await (launchedNothing(error, isRepeat ? Number.POSITIVE_INFINITY : attempts) ? launches.forget(name) : update(""));
     throw error;
@@ -90,7 +90,7 @@ async function awaitEarlier(
 async function awaitShutdown(launch: Launch, { seed, name }: InstanceOwner): Promise<void> {
   const endMs = performance.now() + launch.lagMs;
   for (;;) {
-    const listed = await launch.client.instances({ [`tag:${guestTag}`]: [literalFilter(guestMark(seed, name))] });
+    const listed = await launch.client.instances({ [`tag:${guestTag}`]: [literalFilter(guestTagValue(seed, name))] });
     const previous = listed.find(({ State }) => State?.Name === "shutting-down");
     if (previous === undefined) return;
     const message = `${name} is not launched yet, because its instance ${previous.InstanceId} is still shutting down`;

@@ -12,7 +12,7 @@ import { type InstanceRequest, withTags } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { CloudClient, MayBegin } from "./cloud-client.ts";
 import { codeOf } from "./cloud-failure.ts";
-import { guestMark, guestTag, isTerminated, type KnownInstance, tagOn } from "./instance-list.ts";
+import { guestTagValue, guestTag, isTerminated, type KnownInstance, tagOn } from "./instance-list.ts";
 import type { SpentTokens } from "./spent-tokens.ts";
 
 export interface Launch {
@@ -34,7 +34,7 @@ export interface InstanceOwner {
  * Limit on client tokens tried per guest. EC2 forgets a token some time after its instance is gone, so no guest comes
  * near it.
  */
-const numbersMax = 100;
+const tokensMax = 100;
 
 /**
  * @returns the new or existing instance
@@ -46,24 +46,24 @@ export async function createInstance(
   owner: InstanceOwner,
   onSpentToken: () => void,
 ): Promise<KnownInstance> {
-  const mark = { Key: guestTag, Value: guestMark(owner.seed, owner.name) };
-  const volume = [{ Key: "Name", Value: owner.name }, mark];
-  const whole = withTags(withTags(request, [mark]), volume, "volume") as Partial<RunInstancesRequest>;
-  for (let number = 0; number < numbersMax; number += 1) {
+  const ownerTag = { Key: guestTag, Value: guestTagValue(owner.seed, owner.name) };
+  const volume = [{ Key: "Name", Value: owner.name }, ownerTag];
+  const taggedRequest = withTags(withTags(request, [ownerTag]), volume, "volume") as Partial<RunInstancesRequest>;
+  for (let number = 0; number < tokensMax; number += 1) {
     const ClientToken = clientToken(owner, number);
-    const made = await once(launch, { ...whole, MinCount: 1, MaxCount: 1, ClientToken });
-    if (made === undefined || isTerminated(made)) {
+    const created = await runInstance(launch, { ...taggedRequest, MinCount: 1, MaxCount: 1, ClientToken });
+    if (created === undefined || isTerminated(created)) {
       onSpentToken();
       continue;
     }
-    const { InstanceId } = made;
+    const { InstanceId } = created;
     if (InstanceId === undefined) throw new AgentError("OPERATION_FAILED", "RunInstances created no instance");
-    const tags = whole.TagSpecifications?.find(({ ResourceType }) => ResourceType === "instance")?.Tags ?? [];
-    return tagged(launch, { ...made, InstanceId }, tags);
+    const tags = taggedRequest.TagSpecifications?.find(({ ResourceType }) => ResourceType === "instance")?.Tags ?? [];
+    return ensureTagged(launch, { ...created, InstanceId }, tags);
   }
   throw new AgentError(
     "OPERATION_FAILED",
-    `${owner.name} was created and terminated ${numbersMax} times within a short time`,
+    `${owner.name} was created and terminated ${tokensMax} times within a short time`,
   );
 }
 
@@ -71,10 +71,10 @@ export async function createInstance(
  * Tags the instance if the cloud ignored the tags in the request. Without its guest tag the instance could not be found
  * again.
  */
-async function tagged({ client, mayBegin }: Launch, made: KnownInstance, tags: readonly Tag[]): Promise<KnownInstance> {
-  if (tagOn(made, guestTag) !== undefined) return made;
-  await client.tag(made.InstanceId, tags, mayBegin);
-  return { ...made, Tags: [...(made.Tags ?? []), ...tags] };
+async function ensureTagged({ client, mayBegin }: Launch, created: KnownInstance, tags: readonly Tag[]): Promise<KnownInstance> {
+  if (tagOn(created, guestTag) !== undefined) return created;
+  await client.tag(created.InstanceId, tags, mayBegin);
+  return { ...created, Tags: [...(created.Tags ?? []), ...tags] };
 }
 
 /** Returns a hash, because EC2 accepts tokens of at most 64 characters. */
@@ -85,7 +85,7 @@ function clientToken({ seed, name }: InstanceOwner, number: number): string {
 }
 
 /** Calls RunInstances. Returns the client token's instance, or `undefined` if that instance is gone. */
-async function once(
+async function runInstance(
   launch: Launch,
   request: RunInstancesRequest & { readonly ClientToken: string },
 ): Promise<Instance | undefined> {
@@ -111,8 +111,8 @@ async function earlierInstance(
   for (;;) {
     const isLast = performance.now() > endMs;
     const listed = await client.instances({ "client-token": [token] });
-    const living = listed.find((instance) => !isTerminated(instance));
-    if (living !== undefined) return living;
+    const live = listed.find((instance) => !isTerminated(instance));
+    if (live !== undefined) return live;
     if (listed.length > 0 || (await spent.has(token))) return undefined;
     if (isLast) break;
     await wait(pollMs, undefined, { signal }).catch((cause: unknown) => {

@@ -23,54 +23,54 @@ export function isTerminated({ State }: Instance): boolean {
   return State?.Name === "terminated" || State?.Name === "shutting-down";
 }
 
-export function guestMark(seed: string, name: string): string {
+export function guestTagValue(seed: string, name: string): string {
   return `${seed}/${name}`;
 }
 
 export class InstanceList {
   readonly #client: CloudClient;
   readonly #seed: string;
-  readonly #made = new Map<string, { readonly instance: KnownInstance; readonly untilMs: number }>();
+  readonly #launched = new Map<string, { readonly instance: KnownInstance; readonly untilMs: number }>();
   /** Terminated instances, with the time until which a list may still show them as alive. */
-  readonly #gone = new Map<string, number>();
+  readonly #terminated = new Map<string, number>();
 
-  constructor(components: { readonly client: CloudClient }, init: { readonly seed: string }) {
-    this.#client = components.client;
+  constructor(deps: { readonly client: CloudClient }, init: { readonly seed: string }) {
+    this.#client = deps.client;
     this.#seed = init.seed;
   }
 
   /** Returns the instances of all the fleet's guests, by guest name, from one paginated request. */
   async all(): Promise<ReadonlyMap<string, readonly KnownInstance[]>> {
-    const prefix = guestMark(this.#seed, "");
+    const prefix = guestTagValue(this.#seed, "");
     const found = await this.#find(`${literalFilter(prefix)}*`);
     const own = found.filter((instance) => tagOn(instance, guestTag)?.startsWith(prefix) === true);
     return Map.groupBy(own, (instance) => (tagOn(instance, guestTag) ?? "").slice(prefix.length));
   }
 
   async of(name: string): Promise<readonly KnownInstance[]> {
-    const mark = guestMark(this.#seed, name);
-    const found = await this.#find(literalFilter(mark));
-    return found.filter((instance) => tagOn(instance, guestTag) === mark);
+    const tagValue = guestTagValue(this.#seed, name);
+    const found = await this.#find(literalFilter(tagValue));
+    return found.filter((instance) => tagOn(instance, guestTag) === tagValue);
   }
 
   /** Records an instance that RunInstances returned, so that it counts before the lists show it. */
-  made(instance: KnownInstance): void {
-    this.#made.set(instance.InstanceId, { instance, untilMs: performance.now() + listLagMs });
+  recordLaunched(instance: KnownInstance): void {
+    this.#launched.set(instance.InstanceId, { instance, untilMs: performance.now() + listLagMs });
   }
 
-  terminated(id: string): void {
-    this.#gone.set(id, performance.now() + listLagMs);
-    this.#made.delete(id);
+  recordTerminated(id: string): void {
+    this.#terminated.set(id, performance.now() + listLagMs);
+    this.#launched.delete(id);
   }
 
-  async #find(mark: string): Promise<readonly KnownInstance[]> {
-    const listed = await this.#client.instances({ [`tag:${guestTag}`]: [mark] });
+  async #find(tagValue: string): Promise<readonly KnownInstance[]> {
+    const listed = await this.#client.instances({ [`tag:${guestTag}`]: [tagValue] });
     const known = listed.filter((instance): instance is KnownInstance => instance.InstanceId !== undefined);
-    for (const { InstanceId } of known) this.#made.delete(InstanceId);
-    for (const [id, { untilMs }] of this.#made) if (performance.now() > untilMs) this.#made.delete(id);
-    for (const [id, untilMs] of this.#gone) if (performance.now() > untilMs) this.#gone.delete(id);
-    const unseen = [...this.#made.values()].map(({ instance }) => instance);
-    return [...known, ...unseen].filter((instance) => !this.#gone.has(instance.InstanceId) && !isTerminated(instance));
+    for (const { InstanceId } of known) this.#launched.delete(InstanceId);
+    for (const [id, { untilMs }] of this.#launched) if (performance.now() > untilMs) this.#launched.delete(id);
+    for (const [id, untilMs] of this.#terminated) if (performance.now() > untilMs) this.#terminated.delete(id);
+    const unlisted = [...this.#launched.values()].map(({ instance }) => instance);
+    return [...known, ...unlisted].filter((instance) => !this.#terminated.has(instance.InstanceId) && !isTerminated(instance));
   }
 }
 

@@ -34,9 +34,9 @@ export interface InstanceStepsInit {
  * Timeout of a state change, after which the instance is left to the next convergence run. Ten minutes suffice, because
  * EC2 forces off a guest that does not stop by itself.
  */
-const patienceMs = 600_000;
+const stateChangeTimeoutMs = 600_000;
 
-export interface StepLeave {
+export interface StepControl {
   readonly mayBegin: MayBegin;
   readonly signal: AbortSignal | undefined;
 }
@@ -50,24 +50,24 @@ export class InstanceSteps {
     this.#init = init;
   }
 
-  async perform(step: DomainStep, leave: StepLeave): Promise<void> {
+  async perform(step: DomainStep, control: StepControl): Promise<void> {
     const { domain } = step;
     switch (step.kind) {
       case "define-domain":
-        return this.#define(domain, step.xml, leave);
+        return this.#define(domain, step.xml, control);
       case "start-domain":
-        return this.#start(domain, step.paused, leave);
+        return this.#start(domain, step.paused, control);
       case "resume-domain":
       case "wake-domain":
-        return this.#resume(domain, leave);
+        return this.#resume(domain, control);
       case "suspend-domain":
-        return this.#suspend(domain, leave);
+        return this.#suspend(domain, control);
       case "shutdown-domain":
-        return this.#shutDown(step, leave);
+        return this.#shutDown(step, control);
       case "destroy-domain":
-        return this.#destroy(domain, leave);
+        return this.#destroy(domain, control);
       case "undefine-domain":
-        return this.#terminate(domain, leave);
+        return this.#terminate(domain, control);
       case "remove-managed-save":
         return;
       default:
@@ -80,7 +80,7 @@ export class InstanceSteps {
   }
 
   /** Defines a guest. Only the type of an existing instance can be changed, and only while the instance is stopped. */
-  async #define(name: string, text: string, leave: StepLeave): Promise<void> {
+  async #define(name: string, text: string, control: StepControl): Promise<void> {
     const parsed = parseRequest(text);
     if ("fault" in parsed)
       throw new AgentError("XML_INVALID", `the request for ${name} cannot be read: ${parsed.fault}`);
@@ -93,110 +93,110 @@ export class InstanceSteps {
     const { InstanceId, InstanceType } = instance;
     const type = await resolver.typeForResize(parsed.request, instance);
     if (type !== undefined && type !== InstanceType) {
-      await client.modify({ InstanceId, InstanceType: { Value: type } }, leave.mayBegin);
+      await client.modify({ InstanceId, InstanceType: { Value: type } }, control.mayBegin);
     }
     const size = tagOf(parsed.request, sizeTag);
-    if (size !== undefined) await client.tag(InstanceId, [{ Key: sizeTag, Value: size }], leave.mayBegin);
+    if (size !== undefined) await client.tag(InstanceId, [{ Key: sizeTag, Value: size }], control.mayBegin);
   }
 
-  async #start(name: string, suspended: boolean, leave: StepLeave): Promise<void> {
+  async #start(name: string, suspended: boolean, control: StepControl): Promise<void> {
     const instance = await this.#find(name);
     if (instance === undefined) {
-      await this.#create(name, leave);
-      if (suspended) await this.#suspend(name, leave);
+      await this.#create(name, control);
+      if (suspended) await this.#suspend(name, control);
       return;
     }
     const state = stateOf(instance);
     if (state === (suspended ? "suspended" : "running")) return;
-    if (state !== "stopped") throw unfit(name, state, "started");
+    if (state !== "stopped") throw invalidState(name, state, "started");
     const { client } = this.#deps;
     if (suspended) {
-      await client.tag(instance.InstanceId, [{ Key: suspendedTag, Value: "yes" }], leave.mayBegin);
-      await this.#until(name, instance, "suspended", leave);
+      await client.tag(instance.InstanceId, [{ Key: suspendedTag, Value: "yes" }], control.mayBegin);
+      await this.#until(name, instance, "suspended", control);
       return;
     }
-    await client.start(instance.InstanceId, leave.mayBegin);
-    await this.#untilStarted(name, instance, leave);
+    await client.start(instance.InstanceId, control.mayBegin);
+    await this.#untilStarted(name, instance, control);
   }
 
-  async #create(name: string, leave: StepLeave): Promise<void> {
+  async #create(name: string, control: StepControl): Promise<void> {
     const { client, list, drafts, spent, launches } = this.#deps;
     const { seed, pollMs, lagMs } = this.#init;
     const request = drafts.get(name);
     if (request === undefined) throw new AgentError("NOT_FOUND", `${name} has no instance in ${client.place}`);
-    const launch = { client, spent, launches, pollMs, lagMs, find: () => this.#find(name), ...leave };
+    const launch = { client, spent, launches, pollMs, lagMs, find: () => this.#find(name), ...control };
     // The draft is dropped even on failure, so that the next request is built from the then current policy.
-    const made = await launchOnce(launch, request, { seed, name }).finally(() => drafts.delete(name));
-    list.made(made);
-    await this.#untilStarted(name, made, leave);
+    const created = await launchOnce(launch, request, { seed, name }).finally(() => drafts.delete(name));
+    list.recordLaunched(created);
+    await this.#untilStarted(name, created, control);
   }
 
-  async #resume(name: string, leave: StepLeave): Promise<void> {
+  async #resume(name: string, control: StepControl): Promise<void> {
     const instance = await this.#require(name, "resumed");
     const state = stateOf(instance);
     if (state === "running") return;
-    if (state !== "suspended") throw unfit(name, state, "resumed");
-    await this.#deps.client.start(instance.InstanceId, leave.mayBegin);
-    await this.#unmark(instance, leave);
-    await this.#untilStarted(name, instance, leave);
+    if (state !== "suspended") throw invalidState(name, state, "resumed");
+    await this.#deps.client.start(instance.InstanceId, control.mayBegin);
+    await this.#clearSuspendedTag(instance, control);
+    await this.#untilStarted(name, instance, control);
   }
 
-  async #suspend(name: string, leave: StepLeave): Promise<void> {
+  async #suspend(name: string, control: StepControl): Promise<void> {
     const instance = await this.#require(name, "suspended");
     const state = stateOf(instance);
     if (state === "suspended") return;
-    if (state !== "running") throw unfit(name, state, "suspended");
+    if (state !== "running") throw invalidState(name, state, "suspended");
     const { InstanceId, HibernationOptions } = instance;
-    if (instance.State?.Name === "pending") await this.#untilStarted(name, instance, leave);
+    if (instance.State?.Name === "pending") await this.#untilStarted(name, instance, control);
     const { client } = this.#deps;
-    await client.stop(InstanceId, HibernationOptions?.Configured === true ? { Hibernate: true } : {}, leave.mayBegin);
-    await client.tag(InstanceId, [{ Key: suspendedTag, Value: "yes" }], leave.mayBegin);
-    await this.#until(name, instance, "suspended", leave);
+    await client.stop(InstanceId, HibernationOptions?.Configured === true ? { Hibernate: true } : {}, control.mayBegin);
+    await client.tag(InstanceId, [{ Key: suspendedTag, Value: "yes" }], control.mayBegin);
+    await this.#until(name, instance, "suspended", control);
   }
 
   /** EC2 asks the guest to power off. The request cannot be withdrawn, and EC2 forces the stop after some minutes. */
-  async #shutDown(step: Extract<DomainStep, { kind: "shutdown-domain" }>, leave: StepLeave): Promise<void> {
+  async #shutDown(step: Extract<DomainStep, { kind: "shutdown-domain" }>, control: StepControl): Promise<void> {
     const { domain: name, timeoutMs, askOnly } = step;
-    const instance = await this.#beginStop(name, false, leave);
+    const instance = await this.#beginStop(name, false, control);
     if (instance === undefined) return;
-    if (await this.#poll(name, instance, timeoutMs, leave, (now) => stateOf(now) === "stopped")) return;
+    if (await this.#poll(name, instance, timeoutMs, control, (current) => stateOf(current) === "stopped")) return;
     if (askOnly === true) throw new AgentError("ABORTED", `${name} has not powered off after ${timeoutMs / 1000} s`);
-    await this.#destroy(name, leave);
+    await this.#destroy(name, control);
   }
 
-  async #destroy(name: string, leave: StepLeave): Promise<void> {
-    const instance = await this.#beginStop(name, true, leave);
-    if (instance !== undefined) await this.#until(name, instance, "stopped", leave);
+  async #destroy(name: string, control: StepControl): Promise<void> {
+    const instance = await this.#beginStop(name, true, control);
+    if (instance !== undefined) await this.#until(name, instance, "stopped", control);
   }
 
-  async #beginStop(name: string, force: boolean, leave: StepLeave): Promise<KnownInstance | undefined> {
+  async #beginStop(name: string, force: boolean, control: StepControl): Promise<KnownInstance | undefined> {
     const instance = await this.#find(name);
     if (instance === undefined) return undefined;
     // EC2 refuses to stop an instance that is still pending.
     if (instance.State?.Name === "pending") {
-      await this.#poll(name, instance, patienceMs, leave, ({ State }) => State?.Name !== "pending");
+      await this.#poll(name, instance, stateChangeTimeoutMs, control, ({ State }) => State?.Name !== "pending");
     }
     const state = stateOf(instance);
     if (state === "running" || (state === "stopping" && force)) {
-      await this.#deps.client.stop(instance.InstanceId, force ? { Force: true } : {}, leave.mayBegin);
+      await this.#deps.client.stop(instance.InstanceId, force ? { Force: true } : {}, control.mayBegin);
     }
-    await this.#unmark(instance, leave);
+    await this.#clearSuspendedTag(instance, control);
     return instance;
   }
 
   /** Clears DeleteOnTermination on the instance's volumes before terminating it, so that its disks are kept. */
-  async #terminate(name: string, { mayBegin }: StepLeave): Promise<void> {
+  async #terminate(name: string, { mayBegin }: StepControl): Promise<void> {
     const { client, list, drafts, spent, launches } = this.#deps;
     drafts.delete(name);
     const instance = await this.#find(name);
     if (instance === undefined) return;
     const state = stateOf(instance);
     if (state !== "stopped" && state !== "suspended" && canStop(instance))
-      throw unfit(name, state, "terminated before it is stopped");
+      throw invalidState(name, state, "terminated before it is stopped");
     const { InstanceId, BlockDeviceMappings = [] } = instance;
-    const leaving = BlockDeviceMappings.filter(({ Ebs }) => Ebs?.DeleteOnTermination !== false && Ebs !== undefined);
-    if (leaving.length > 0) {
-      const kept = leaving.map(({ DeviceName }) => ({ DeviceName, Ebs: { DeleteOnTermination: false } }));
+    const deletedOnTermination = BlockDeviceMappings.filter(({ Ebs }) => Ebs?.DeleteOnTermination !== false && Ebs !== undefined);
+    if (deletedOnTermination.length > 0) {
+      const kept = deletedOnTermination.map(({ DeviceName }) => ({ DeviceName, Ebs: { DeleteOnTermination: false } }));
       await client.modify({ InstanceId, BlockDeviceMappings: kept }, mayBegin);
     }
     // A persistent Spot request would launch a replacement, which has no tag and belongs to no promise.
@@ -206,12 +206,12 @@ export class InstanceSteps {
       });
     }
     await client.terminate(InstanceId, mayBegin);
-    list.terminated(InstanceId);
+    list.recordTerminated(InstanceId);
     await spent.add(instance.ClientToken);
     await launches.forget(name);
   }
 
-  async #unmark(instance: KnownInstance, { mayBegin }: StepLeave): Promise<void> {
+  async #clearSuspendedTag(instance: KnownInstance, { mayBegin }: StepControl): Promise<void> {
     if (tagOn(instance, suspendedTag) === undefined) return;
     await this.#deps.client.untag(instance.InstanceId, suspendedTag, mayBegin);
   }
@@ -220,16 +220,16 @@ export class InstanceSteps {
    * Waits until the instance runs. An accepted start can fall back to `stopped`, for lack of capacity or of a volume's
    * encryption key.
    */
-  async #untilStarted(name: string, before: KnownInstance, leave: StepLeave): Promise<void> {
+  async #untilStarted(name: string, before: KnownInstance, control: StepControl): Promise<void> {
     const staleUntilMs = performance.now() + this.#init.lagMs / 10;
     const history = ({ State, StateReason, StateTransitionReason, LaunchTime }: KnownInstance) =>
       JSON.stringify([State?.Name, StateReason, StateTransitionReason, LaunchTime]);
     let hasChanged = false;
-    await this.#until(name, before, "running", leave, (now) => {
+    await this.#until(name, before, "running", control, (current) => {
       // While nothing has changed, the list may simply be lagging behind the start.
-      hasChanged ||= history(now) !== history(before);
-      if (now.State?.Name !== "stopped" || (!hasChanged && performance.now() < staleUntilMs)) return;
-      throw new AgentError("OPERATION_FAILED", `${name} did not start, and is stopped again: ${reasonText(now)}`);
+      hasChanged ||= history(current) !== history(before);
+      if (current.State?.Name !== "stopped" || (!hasChanged && performance.now() < staleUntilMs)) return;
+      throw new AgentError("OPERATION_FAILED", `${name} did not start, and is stopped again: ${reasonText(current)}`);
     });
   }
 
@@ -237,15 +237,15 @@ export class InstanceSteps {
     name: string,
     instance: KnownInstance,
     wanted: InstanceState,
-    leave: StepLeave,
-    check?: (now: KnownInstance) => void,
+    control: StepControl,
+    check?: (current: KnownInstance) => void,
   ): Promise<void> {
-    const isReached = (now: KnownInstance) => {
-      check?.(now);
-      return stateOf(now) === wanted && now.State?.Name !== "pending";
+    const isReached = (current: KnownInstance) => {
+      check?.(current);
+      return stateOf(current) === wanted && current.State?.Name !== "pending";
     };
-    if (await this.#poll(name, instance, patienceMs, leave, isReached)) return;
-    throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${patienceMs / 60_000} minutes`);
+    if (await this.#poll(name, instance, stateChangeTimeoutMs, control, isReached)) return;
+    throw new AgentError("OPERATION_FAILED", `${name} is not ${wanted} after ${stateChangeTimeoutMs / 60_000} minutes`);
   }
 
   /**
@@ -256,17 +256,17 @@ export class InstanceSteps {
     name: string,
     { InstanceId }: KnownInstance,
     limitMs: number,
-    { signal }: StepLeave,
-    isReached: (now: KnownInstance) => boolean,
+    { signal }: StepControl,
+    isReached: (current: KnownInstance) => boolean,
   ): Promise<boolean> {
     const { client, list } = this.#deps;
     const endMs = performance.now() + limitMs;
     for (;;) {
-      const now = await this.#find(name);
-      if (now !== undefined && isReached(now)) return true;
-      const [ended] = now === undefined ? await client.instances({ "instance-id": [InstanceId] }) : [];
+      const current = await this.#find(name);
+      if (current !== undefined && isReached(current)) return true;
+      const [ended] = current === undefined ? await client.instances({ "instance-id": [InstanceId] }) : [];
       if (ended !== undefined && isTerminated(ended)) {
-        list.terminated(InstanceId);
+        list.recordTerminated(InstanceId);
         throw new AgentError("OPERATION_FAILED", `the instance of ${name} was terminated: ${reasonText(ended)}`);
       }
       const leftMs = endMs - performance.now();
@@ -280,7 +280,7 @@ export class InstanceSteps {
   async #require(name: string, what: string): Promise<KnownInstance> {
     const instance = await this.#find(name);
     if (instance !== undefined) return instance;
-    if (this.#deps.drafts.has(name)) throw unfit(name, "not created yet", what);
+    if (this.#deps.drafts.has(name)) throw invalidState(name, "not created yet", what);
     throw new AgentError("NOT_FOUND", `${name} has no instance in ${this.#deps.client.place}`);
   }
 
@@ -292,6 +292,6 @@ export class InstanceSteps {
   }
 }
 
-function unfit(name: string, state: string, what: string): AgentError {
+function invalidState(name: string, state: string, what: string): AgentError {
   return new AgentError("OPERATION_INVALID", `${name} is ${state} and cannot be ${what}`);
 }

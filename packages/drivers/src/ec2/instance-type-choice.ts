@@ -1,8 +1,8 @@
 /** Picks an instance type for a size. The choice is deterministic, so every host picks the same type. */
 import type { InstanceTypeInfo } from "@aws-sdk/client-ec2";
-import type { AskedSize } from "@berth/planner";
+import type { RequestedSize } from "@berth/planner";
 
-export interface TypeNeeds {
+export interface TypeRequirements {
   readonly architecture: string;
   readonly bootMode: string | undefined;
   readonly hasEnaDriver: boolean | undefined;
@@ -22,7 +22,7 @@ const familyOrder = [/^[tm]\d/, /^[cr]\d/, /^/];
 const costlyVariant = /^[a-z]+\d+[a-z]*[bdnz][a-z]*\./;
 
 /** Returns the smallest suitable type of the first family that has one, ordered by memory, then CPUs, then name. */
-export function chooseType(types: readonly InstanceTypeInfo[], size: AskedSize, needs: TypeNeeds): string | undefined {
+export function chooseType(types: readonly InstanceTypeInfo[], size: RequestedSize, needs: TypeRequirements): string | undefined {
   const fitting = types.flatMap((type) => {
     const [name, cpus, mib] = [type.InstanceType, type.VCpuInfo?.DefaultVCpus ?? 0, type.MemoryInfo?.SizeInMiB ?? 0];
     if (name === undefined || cpus < size.cpus || mib * 1024 < size.memoryKib || !meets(type, needs)) return [];
@@ -35,7 +35,7 @@ export function chooseType(types: readonly InstanceTypeInfo[], size: AskedSize, 
   )[0]?.name;
 }
 
-function meets(type: InstanceTypeInfo, needs: TypeNeeds): boolean {
+function meets(type: InstanceTypeInfo, needs: TypeRequirements): boolean {
   return (
     allows(type.SupportedBootModes, needs.bootMode === "uefi-preferred" ? undefined : needs.bootMode) &&
     allows(type.SupportedVirtualizationTypes, needs.virtualization) &&

@@ -52,11 +52,11 @@ function endpointOf(type: CloudType, uri: string): string | undefined {
 /** Resolves the region up front; the SDK would report a missing region only at the first call. */
 async function regionOf(
   type: CloudType,
-  stated: string | undefined,
+  configured: string | undefined,
   profile: string | undefined,
   sdk: CloudSdk,
 ): Promise<string> {
-  if (stated !== undefined) return stated;
+  if (configured !== undefined) return configured;
   const probe = new sdk.EC2Client(profile === undefined ? {} : { profile });
   try {
     return await probe.config.region();

@@ -34,7 +34,7 @@ export class RecentLaunches {
    * @throws AgentError OPERATION_FAILED
    */
   async find(name: string, lagMs: number): Promise<(RecordedLaunch & { readonly leftMs: number }) | undefined> {
-    return this.#use(name, async (file) => {
+    return this.#withFile(name, async (file) => {
       const leftMs = lagMs - Math.abs(Date.now() - (await stat(file)).mtimeMs);
       if (leftMs <= 0) return undefined;
       const [digest = "", instanceId = ""] = (await readBytesAsync(file, "state")).toString().split(" ");
@@ -50,7 +50,7 @@ export class RecentLaunches {
    * @throws AgentError OPERATION_FAILED
    */
   async record(name: string, { digest, instanceId }: RecordedLaunch): Promise<void> {
-    await this.#use(name, async (file, directory) => {
+    await this.#withFile(name, async (file, directory) => {
       await mkdir(directory, { recursive: true });
       await writeFile(file, `${digest} ${instanceId}`, { flush: true });
     });
@@ -66,10 +66,10 @@ export class RecentLaunches {
 
   /** Removes a guest's record. Errors are ignored, because a leftover record only delays a launch. */
   async forget(name: string): Promise<void> {
-    await this.#use(name, (file) => rm(file, { force: true })).catch(() => undefined);
+    await this.#withFile(name, (file) => rm(file, { force: true })).catch(() => undefined);
   }
 
-  async #use<Result>(name: string, work: (file: string, directory: string) => Promise<Result>) {
+  async #withFile<Result>(name: string, work: (file: string, directory: string) => Promise<Result>) {
     const directory = this.#directory;
     if (directory === undefined) return undefined;
     try {

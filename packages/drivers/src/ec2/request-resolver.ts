@@ -8,7 +8,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { CloudSettings } from "@berth/runtime/config/berth-config";
 import { CloudCatalog } from "./cloud-catalog.ts";
 import { type CloudClient, literalFilter } from "./cloud-client.ts";
-import { chooseType, type TypeNeeds } from "./instance-type-choice.ts";
+import { chooseType, type TypeRequirements } from "./instance-type-choice.ts";
 
 type Request = Partial<RunInstancesRequest>;
 
@@ -38,14 +38,14 @@ export class RequestResolver {
       throw invalid(`there is no image ${ImageId} in ${this.#place}, or this account may not use it`);
     }
     const locations = await this.#locations(request);
-    const needs = needsOf(image ?? {}, request);
+    const needs = typeRequirementsOf(image ?? {}, request);
     const type = request.InstanceType ?? (await this.#typeFor(stated, needs, locations));
     return {
       ...request,
-      ...networkOf(request, await this.#offering(type, locations)),
+      ...networkOf(request, await this.#firstOffering(type, locations)),
       ...(type === undefined ? {} : { InstanceType: type }),
       ...(KeyName === undefined ? {} : { KeyName }),
-      ...(typeof UserData === "string" && { UserData: inBase64(UserData) }),
+      ...(typeof UserData === "string" && { UserData: toBase64(UserData) }),
       BlockDeviceMappings: disksOf(request, image),
     };
   }
@@ -55,12 +55,12 @@ export class RequestResolver {
     if (typeof request.InstanceType === "string") return request.InstanceType;
     const { Architecture, ImageId, CurrentInstanceBootMode, BootMode, InstanceLifecycle } = instance;
     const image = Architecture === undefined && ImageId !== undefined ? await this.#catalog.image(ImageId) : undefined;
-    const needs = needsOf({ ...image, ...instance, BootMode: CurrentInstanceBootMode ?? BootMode }, instance);
+    const needs = typeRequirementsOf({ ...image, ...instance, BootMode: CurrentInstanceBootMode ?? BootMode }, instance);
     const location = { AvailabilityZone: instance.Placement?.AvailabilityZone };
     return this.#typeFor(request, { ...needs, spot: InstanceLifecycle === "spot" }, [location]);
   }
 
-  async #typeFor(request: InstanceRequest, needs: TypeNeeds, locations: readonly Location[]) {
+  async #typeFor(request: InstanceRequest, needs: TypeRequirements, locations: readonly Location[]) {
     const size = sizeOf(request);
     if (size === undefined && request.LaunchTemplate !== undefined) return undefined;
     if (size === undefined) {
@@ -77,7 +77,7 @@ export class RequestResolver {
     );
   }
 
-  async #offering(type: string | undefined, locations: readonly Location[]): Promise<Location> {
+  async #firstOffering(type: string | undefined, locations: readonly Location[]): Promise<Location> {
     for (const location of locations) {
       if (type === undefined || (await this.#catalog.offeredIn(location.AvailabilityZone))(type)) return location;
     }
@@ -120,10 +120,10 @@ function invalid(message: string): AgentError {
   return new AgentError("XML_INVALID", message);
 }
 
-function needsOf(
+function typeRequirementsOf(
   system: Pick<Image, "Architecture" | "BootMode" | "EnaSupport" | "VirtualizationType" | "RootDeviceType">,
   { HibernationOptions, InstanceMarketOptions }: Pick<Request, "HibernationOptions" | "InstanceMarketOptions">,
-): TypeNeeds {
+): TypeRequirements {
   const architecture = system.Architecture ?? "x86_64";
   return {
     architecture,
@@ -171,7 +171,7 @@ function disksOf(request: Request, image: Image | undefined): Request["BlockDevi
 }
 
 /** The API takes only base64. Text that already is base64, on one line or several, is not encoded again. */
-function inBase64(data: string): string {
+function toBase64(data: string): string {
   const joined = data.replace(/\r?\n/g, "");
   return Buffer.from(joined, "base64").toString("base64") === joined ? joined : Buffer.from(data).toString("base64");
 }

@@ -7,7 +7,7 @@ import { mkdir, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 /** Time after which EC2 may accept a token again, for a new instance. */
-const keptMs = 86_400_000;
+const tokenLifetimeMs = 86_400_000;
 
 export class SpentTokens {
   readonly #directory: string | undefined;
@@ -20,7 +20,7 @@ export class SpentTokens {
   async has(token: string): Promise<boolean> {
     if (this.#directory === undefined) return false;
     const file = await stat(join(this.#directory, token)).catch(() => undefined);
-    return file !== undefined && Math.abs(Date.now() - file.mtimeMs) < keptMs;
+    return file !== undefined && Math.abs(Date.now() - file.mtimeMs) < tokenLifetimeMs;
   }
 
   async add(token: string | undefined): Promise<void> {

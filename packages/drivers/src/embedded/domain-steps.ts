@@ -3,7 +3,7 @@ import type { DomainStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { readDomainDefinition, resizeDefinition } from "./domain-definition.ts";
 import type { EmbeddedDefinition, EmbeddedDomain, EmbeddedState } from "./embedded-state.ts";
-import { changedWhileRunning } from "./live-changes.ts";
+import { applyLiveStep } from "./live-changes.ts";
 
 /**
  * Applies a step to a domain of the embedded hypervisor, by the rules of libvirt's drivers. Steps are idempotent,
@@ -19,14 +19,14 @@ function afterStep(state: EmbeddedState, step: DomainStep): EmbeddedDomain | und
   const domain = state.domains.get(step.domain);
   if (step.kind === "define-domain") return defineDomain(state, step.domain, step.xml);
   if (domain === undefined) {
-    if (endsWithout.has(step.kind)) return undefined;
+    if (succeedIfAbsent.has(step.kind)) return undefined;
     throw new AgentError("NOT_FOUND", `no domain with matching name '${step.domain}'`);
   }
-  return changed(state, domain, step);
+  return applyToExisting(state, domain, step);
 }
 
 /** Steps that succeed if the domain does not exist. A transient domain, for example, disappears when it stops. */
-const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
+const succeedIfAbsent: ReadonlySet<DomainStep["kind"]> = new Set([
   "shutdown-domain",
   "destroy-domain",
   "undefine-domain",
@@ -35,7 +35,7 @@ const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
 
 type ExistingDomainStep = Exclude<DomainStep, { kind: "define-domain" }>;
 
-function changed(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDomainStep): EmbeddedDomain | undefined {
+function applyToExisting(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDomainStep): EmbeddedDomain | undefined {
   switch (step.kind) {
     case "start-domain":
       return startDomain(state, domain, step.paused);
@@ -67,7 +67,7 @@ function changed(state: EmbeddedState, domain: EmbeddedDomain, step: ExistingDom
       const { active } = requireActive(domain);
       return active === undefined
         ? domain
-        : { ...domain, active: { ...active, xml: changedWhileRunning(active.xml, step) } };
+        : { ...domain, active: { ...active, xml: applyLiveStep(active.xml, step) } };
     }
     case "set-domain-autostart":
       if (domain.inactive === undefined) throw invalid("cannot set autostart for transient domain");

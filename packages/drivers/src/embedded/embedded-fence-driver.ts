@@ -21,14 +21,14 @@ export function openEmbeddedFenceDriver(stateDir: string): FenceDriver {
 
 class EmbeddedFenceDriver implements FenceDriver {
   readonly #store: StateStore;
-  #answered = true;
+  #up = true;
 
-  constructor(components: { readonly store: StateStore }) {
-    this.#store = components.store;
+  constructor(deps: { readonly store: StateStore }) {
+    this.#store = deps.store;
   }
 
   get up(): boolean {
-    return this.#answered;
+    return this.#up;
   }
 
   readonly degraded = [];
@@ -44,7 +44,7 @@ class EmbeddedFenceDriver implements FenceDriver {
         if (domain?.active !== undefined && domain.state === "running")
           state.domains.set(domain.name, { ...domain, state: "paused" });
       });
-      this.#answered = true;
+      this.#up = true;
       return "done";
     } catch (error) {
       return this.#failed(error);
@@ -96,7 +96,7 @@ class EmbeddedFenceDriver implements FenceDriver {
 
   #failed(error: unknown): "failed" {
     if (!(error instanceof AgentError) && !(error instanceof Error && "syscall" in error)) throw error;
-    this.#answered = false;
+    this.#up = false;
     return "failed";
   }
 }

@@ -118,11 +118,11 @@ export class EmbeddedHypervisor implements Hypervisor {
 
   async perform(step: Step, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
     if (step.kind === "shutdown-domain") {
-      await this.#graceOf(step.domain, step.timeoutMs, signal);
-      if (step.askOnly === true && this.#isDeaf(step.domain))
+      await this.#awaitShutdownTimeout(step.domain, step.timeoutMs, signal);
+      if (step.askOnly === true && this.#ignoresShutdown(step.domain))
         throw new AgentError("ABORTED", `'${step.domain}' has not shut down yet`);
     }
-    if (step.kind === "start-domain") await this.#startTime(step.domain, signal);
+    if (step.kind === "start-domain") await this.#awaitStartDelay(step.domain, signal);
     let done: DomainChange | undefined;
     await this.#store.change((state) => {
       if (step.kind === "resume-domain" || step.kind === "wake-domain") mayBegin();
@@ -153,7 +153,7 @@ export class EmbeddedHypervisor implements Hypervisor {
     if (this.#unwatch === undefined) {
       this.#compared = this.#store.read();
       this.#known = knownDomains(this.#compared);
-      this.#unwatch = watchStateFile(this.#store.path, () => this.#emitForeign());
+      this.#unwatch = watchStateFile(this.#store.path, () => this.#emitExternal());
     }
     return () => {
       this.#listeners.delete(listener);
@@ -177,7 +177,7 @@ export class EmbeddedHypervisor implements Hypervisor {
   }
 
   /** Reports other processes' changes since the last check. A read error surfaces at the next query instead. */
-  #emitForeign(): void {
+  #emitExternal(): void {
     let state: EmbeddedState;
     try {
       state = this.#store.read();
@@ -199,7 +199,7 @@ export class EmbeddedHypervisor implements Hypervisor {
   }
 
   /** Waits for the simulated start duration, if one is configured, before the start takes effect. */
-  async #startTime(name: string, signal: AbortSignal | undefined): Promise<void> {
+  async #awaitStartDelay(name: string, signal: AbortSignal | undefined): Promise<void> {
     const { startMs } = this.#store.options;
     if (startMs === 0 || this.#store.read().domains.get(name)?.active !== undefined) return;
     try {
@@ -210,12 +210,12 @@ export class EmbeddedHypervisor implements Hypervisor {
   }
 
   /** Waits for the shutdown timeout if the guest ignores the request. The caller then stops the guest. */
-  async #graceOf(name: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #awaitShutdownTimeout(name: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
     const domain = this.#store.read().domains.get(name);
     if (domain?.active === undefined) return;
     // A paused guest runs no code, so it also ignores the request.
     if (!domain.active.ignoresShutdown && domain.state === "running") return;
-    const stopped = this.#stopOf(name);
+    const stopped = this.#watchStop(name);
     try {
       await Promise.race([delay(timeoutMs, undefined, signal && { signal }), stopped.promise]);
     } catch (error) {
@@ -226,12 +226,12 @@ export class EmbeddedHypervisor implements Hypervisor {
   }
 
   /** Whether the guest stays active after a shutdown request, because it ignores the request or is paused. */
-  #isDeaf(name: string): boolean {
+  #ignoresShutdown(name: string): boolean {
     const domain = this.#store.read().domains.get(name);
     return domain?.active !== undefined && (domain.active.ignoresShutdown || domain.state !== "running");
   }
 
-  #stopOf(name: string): { promise: Promise<void>; cancel: () => void } {
+  #watchStop(name: string): { promise: Promise<void>; cancel: () => void } {
     const waiting = new EventTarget();
     const listener = (event: LifecycleEvent) => {
       if (event.domain === name && event.change === "stopped") waiting.dispatchEvent(new Event("stopped"));

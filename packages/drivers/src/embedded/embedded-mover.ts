@@ -35,7 +35,7 @@ export class EmbeddedMover implements MigrationDriver {
   #memory: MigrationProgress["memory"] | undefined;
   /** Listens while an incoming copy is incomplete. */
   #server: Server | undefined;
-  #hurries = false;
+  #isPostCopy = false;
 
   constructor(hypervisor: Hypervisor, guest: string, runDir: string) {
     this.#hypervisor = hypervisor;
@@ -67,7 +67,7 @@ export class EmbeddedMover implements MigrationDriver {
     return { memory: `${path}.m`, disks: `${path}.d` };
   }
 
-  async makeDisk(): Promise<void> {
+  async createDisk(): Promise<void> {
     throw new AgentError("OPERATION_INVALID", "the embedded hypervisor takes no real disk");
   }
 
@@ -78,12 +78,12 @@ export class EmbeddedMover implements MigrationDriver {
       await pipeline(this.#pages(memoryBytes, bandwidth || linkSpeed), socket, { signal: this.#aborted.signal });
       socket.resume();
       await this.#hypervisor.perform({ kind: "suspend-domain", ...this.#step });
-      return { cookie: "", postCopy: this.#hurries };
+      return { cookie: "", postCopy: this.#isPostCopy };
     };
     return {
       ...{ xml, cookie: "", send },
       startPostCopy: async () => {
-        this.#hurries = true;
+        this.#isPostCopy = true;
       },
       // All data is sent before the guest is paused, so post-copy cannot break.
       isPostCopyBroken: async () => false,
@@ -95,14 +95,14 @@ export class EmbeddedMover implements MigrationDriver {
   async *#pages(total: number, mibPerSecond: number): AsyncGenerator<Buffer> {
     for (let left = total; left > 0; ) {
       this.#memory = { total, left, sent: total - left };
-      const kib = Math.min(left / 1024, Math.ceil((this.#hurries ? linkSpeed : mibPerSecond) * 1.024 * stepMs));
+      const kib = Math.min(left / 1024, Math.ceil((this.#isPostCopy ? linkSpeed : mibPerSecond) * 1.024 * stepMs));
       await delay(stepMs);
       yield Buffer.alloc(kib);
       left -= 1024 * kib;
     }
   }
 
-  async prepare(_terms: MigrationOptions, { xml, definition }: MigrationOffer): Promise<IncomingMigration> {
+  async prepare(_options: MigrationOptions, { xml, definition }: MigrationOffer): Promise<IncomingMigration> {
     const received = Promise.withResolvers<number>();
     this.#server = createServer((socket) => {
       socket
@@ -117,8 +117,8 @@ export class EmbeddedMover implements MigrationDriver {
       await this.#hypervisor.perform({ kind: "define-domain", xml: definition, ...this.#step });
     const finish = async (_cookie: string, run: boolean) => {
       if (run) await this.#hypervisor.perform({ kind: "resume-domain", ...this.#step });
-      const isWhole = (await received.promise) === this.#read(xml).memoryKib.maximum;
-      if (!isWhole) throw new AgentError("OPERATION_FAILED", "a part of its memory has not arrived");
+      const isComplete = (await received.promise) === this.#read(xml).memoryKib.maximum;
+      if (!isComplete) throw new AgentError("OPERATION_FAILED", "a part of its memory has not arrived");
       this.#server?.close();
       return "";
     };

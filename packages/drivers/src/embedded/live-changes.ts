@@ -25,7 +25,7 @@ export type EmbeddedLiveStep = Extract<
  * Returns the live XML after the step.
  * @throws AgentError NOT_FOUND if a device does not exist
  */
-export function changedWhileRunning(xml: string, step: EmbeddedLiveStep): string {
+export function applyLiveStep(xml: string, step: EmbeddedLiveStep): string {
   const root = rootOf(xml);
   const devices = childNamed(root, "devices") ?? newElement("devices");
   switch (step.kind) {
@@ -85,7 +85,7 @@ function withLimits(root: XmlElement, { of, limits }: Extract<DomainStep, { kind
   return withChild(root, tuning);
 }
 
-const places: Readonly<Record<NetworkSection, readonly string[]>> = {
+const sectionPaths: Readonly<Record<NetworkSection, readonly string[]>> = {
   "ip-dhcp-host": ["ip", "dhcp"],
   "ip-dhcp-range": ["ip", "dhcp"],
   "dns-host": ["dns"],
@@ -104,7 +104,7 @@ export function changedNetwork(
     if (next === undefined) return withPart(path, element, how, rootOf(entry));
     return withChild(element, change(`${path}/${next}`, childNamed(element, next) ?? newElement(next), rest));
   };
-  return writeXml(change("network", rootOf(xml), places[section]));
+  return writeXml(change("network", rootOf(xml), sectionPaths[section]));
 }
 
 function withPart(path: string, list: XmlElement, how: "attach" | "detach" | "update", part: XmlElement): XmlElement {

@@ -14,13 +14,13 @@ export function applyNetworkStep(state: EmbeddedState, step: NetworkStep): void 
 function afterStep(state: EmbeddedState, step: NetworkStep): EmbeddedNetwork | undefined {
   const network = state.networks.get(step.network);
   if (step.kind === "define-network") return defineNetwork(state, step.network, step.xml);
-  if (network !== undefined) return changed(network, step);
+  if (network !== undefined) return applyToExisting(network, step);
   // Both steps may have taken effect already: a transient network disappears when it stops.
   if (step.kind === "undefine-network" || step.kind === "stop-network") return undefined;
   throw new AgentError("NOT_FOUND", `no network with matching name '${step.network}'`);
 }
 
-function changed(
+function applyToExisting(
   network: EmbeddedNetwork,
   step: Exclude<NetworkStep, { kind: "define-network" }>,
 ): EmbeddedNetwork | undefined {

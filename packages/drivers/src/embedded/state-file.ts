@@ -49,9 +49,9 @@ export function stampOf(path: string): FileStamp {
 
 function parseState(path: string, text: string): EmbeddedState {
   const end = text.indexOf("\n");
-  const [found, sum] = text.slice(0, end).split(" ");
+  const [found, storedChecksum] = text.slice(0, end).split(" ");
   const body = text.slice(end + 1, -1);
-  if (found !== format || sum !== checksum(body)) {
+  if (found !== format || storedChecksum !== checksum(body)) {
     const what = found === format ? "its checksum does not match" : `it does not begin with ${format}`;
     throw new AgentError("STATE_FILE_CORRUPT", `${path} is not what the embedded hypervisor wrote: ${what}`, {
       remedy: "restore the file, or move it away to begin with no guests",

@@ -24,7 +24,7 @@ interface PendingChange {
  * Number of pending changes that are written without delay. Applying 32 changes takes as long as writing a thousand
  * guests.
  */
-const worthWriting = 32;
+const immediateBatchSize = 32;
 
 /**
  * The state file and its lock, shared by any number of processes. Pending changes are batched into one write, and each
@@ -60,8 +60,8 @@ export class StateStore {
     try {
       // The kill file's stamp is read first, so a kill that arrives between the two reads is found by the next call.
       const killStamp = stampOf(killedRunsPath(this.path));
-      const known = this.#state;
-      if (known !== undefined && killStamp === this.#killStamp && stampOf(this.path) === this.#stamp) return known;
+      const cached = this.#state;
+      if (cached !== undefined && killStamp === this.#killStamp && stampOf(this.path) === this.#stamp) return cached;
       const { state, stamp } = readStateFile(this.path);
       applyKills(this.path, state);
       this.#stamp = stamp;
@@ -102,7 +102,7 @@ export class StateStore {
         const tookMs = performance.now() - began;
         await new Promise(setImmediate);
         // If changes arrive only a few at a time, this delay limits writing to half of the time.
-        if (this.#waiting.length > 0 && this.#waiting.length < worthWriting) await delay(tookMs);
+        if (this.#waiting.length > 0 && this.#waiting.length < immediateBatchSize) await delay(tookMs);
       }
     } catch (error) {
       for (const change of this.#waiting.splice(0)) change.reject(stateFileError(this.path, error));

@@ -132,33 +132,33 @@ export function mayBeGuest({ uuid, name, fileStem }: ListedGuest, guest: string)
 export function guestsByName(all: readonly ListedGuest[], scope: GuestScope): ReadonlyMap<string, ListedGuest> {
   const guests = all.filter(({ isTemplate }) => !isTemplate);
   const groups = [...Map.groupBy(guests, ({ name }) => name)];
-  return new Map(groups.map(([name, namesakes]) => [name, chooseAmong(namesakes, scope)]));
+  return new Map(groups.map(([name, sameName]) => [name, chooseAmong(sameName, scope)]));
 }
 
 function chooseAmong(all: readonly ListedGuest[], scope: GuestScope): ListedGuest {
-  const namesakes = all.filter(({ isSecondary }) => !isSecondary);
-  if (namesakes.length === 0)
+  const sameName = all.filter(({ isSecondary }) => !isSecondary);
+  if (sameName.length === 0)
     return unknown(all[0] as ListedGuest, "vSphere lists only its Fault Tolerance secondary; check the primary");
-  const inside = namesakes.filter((guest) => leftPlace(guest, scope) === undefined);
-  const outside = namesakes.filter((guest) => !inside.includes(guest));
+  const inside = sameName.filter((guest) => violatedScope(guest, scope) === undefined);
+  const outside = sameName.filter((guest) => !inside.includes(guest));
   const ids = (guests: readonly ListedGuest[]) => guests.map(({ object }) => object.id).join(", ");
   const [guest, second] = inside;
   if (guest === undefined) {
     const remedy = "move it there, rename it if it is another guest, or change the URI";
     const first = outside[0] as ListedGuest;
-    return unknown(first, `it is outside ${leftPlace(first, scope)} (${ids(outside)}); ${remedy}`);
+    return unknown(first, `it is outside ${violatedScope(first, scope)} (${ids(outside)}); ${remedy}`);
   }
   if (second !== undefined)
     return unknown(guest, `vSphere has ${inside.length} guests of this name (${ids(inside)}); rename all but one`);
   const copies = outside.filter(({ uuid, state }) => (uuid === guest.uuid || uuid === "") && state !== "shutoff");
   const [copy] = copies;
   if (copy === undefined) return guest;
-  const where = `outside ${leftPlace(copy, scope)} (${ids(copies)})`;
+  const where = `outside ${violatedScope(copy, scope)} (${ids(copies)})`;
   return unknown(guest, `a copy of it may be running ${where}; remove or rename one`);
 }
 
 /** Returns the datacenter, cluster or host of the scope that a machine is outside of, if any. */
-function leftPlace({ object, host }: ListedGuest, { datacenter, compute }: GuestScope): string | undefined {
+function violatedScope({ object, host }: ListedGuest, { datacenter, compute }: GuestScope): string | undefined {
   if (datacenter?.machines.has(object.id) === false) return `the datacenter ${datacenter.name}`;
   // A machine with an unknown host may be inside the scope.
   return host !== "" && compute?.hosts.has(host) === false ? compute.name : undefined;

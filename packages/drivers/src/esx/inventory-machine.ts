@@ -3,13 +3,13 @@
  * send a device back with all its properties.
  */
 import {
-  type CardModel,
+  type NicModel,
   childNamed,
   type DriveBus,
   descend,
   elementsOf,
   type Machine,
-  type MachineCard,
+  type MachineNic,
   type MachineDrive,
   type ScsiModel,
   textOf,
@@ -40,7 +40,7 @@ export interface InventoryMachine {
   readonly machine: Machine;
   readonly controllers: readonly InventoryController[];
   readonly drives: ReadonlyMap<MachineDrive, XmlElement>;
-  readonly cards: ReadonlyMap<MachineCard, XmlElement>;
+  readonly cards: ReadonlyMap<MachineNic, XmlElement>;
 }
 
 export const scsiTypes: Readonly<Record<ScsiModel, string>> = {
@@ -50,7 +50,7 @@ export const scsiTypes: Readonly<Record<ScsiModel, string>> = {
   vmpvscsi: "ParaVirtualSCSIController",
 };
 
-export const cardTypes: Readonly<Record<CardModel, string>> = {
+export const nicTypes: Readonly<Record<NicModel, string>> = {
   vmxnet3: "VirtualVmxnet3",
   vmxnet2: "VirtualVmxnet2",
   vlance: "VirtualPCNet32",
@@ -67,13 +67,13 @@ const busOf: Readonly<Record<string, DriveBus>> = {
 /** @param networkNames names of a vCenter's distributed port groups, by key */
 export function readInventory(found: ObjectProperties, networkNames: ReadonlyMap<string, string>): InventoryMachine {
   const text = (path: string) => textAt(found, path);
-  const devices = elementsOf(found.properties.get("config.hardware.device") ?? nothing);
+  const devices = elementsOf(found.properties.get("config.hardware.device") ?? emptyElement);
   const controllers = devices.flatMap((device) => {
     const bus = busOf[typeOf(device, "")];
     return bus === undefined ? [] : [{ bus, index: numberIn(device, "busNumber"), key: numberIn(device, "key") }];
   });
   const drives = new Map(devices.flatMap((device) => driveOf(device, controllers)));
-  const cards = new Map(devices.flatMap((device) => cardOf(device, networkNames)));
+  const cards = new Map(devices.flatMap((device) => nicOf(device, networkNames)));
   const machine: Machine = {
     name: nameOf(found),
     uuid: text("config.uuid").toLowerCase(),
@@ -89,7 +89,7 @@ export function readInventory(found: ObjectProperties, networkNames: ReadonlyMap
   return { machine, controllers, drives, cards };
 }
 
-const nothing: XmlElement = { name: "none", attributes: new Map(), children: [], offset: -1 };
+const emptyElement: XmlElement = { name: "none", attributes: new Map(), children: [], offset: -1 };
 
 function scsiOf(device: XmlElement): readonly (readonly [number, ScsiModel])[] {
   const type = typeOf(device, "");
@@ -100,12 +100,12 @@ function scsiOf(device: XmlElement): readonly (readonly [number, ScsiModel])[] {
 function driveOf(device: XmlElement, controllers: readonly InventoryController[]) {
   const type = typeOf(device, "");
   if (type !== "VirtualDisk" && type !== "VirtualCdrom") return [];
-  const on = controllers.find(({ key }) => key === numberIn(device, "controllerKey"));
-  if (on === undefined) return [];
+  const controller = controllers.find(({ key }) => key === numberIn(device, "controllerKey"));
+  if (controller === undefined) return [];
   const file = backingChain(device).at(-1);
   const drive: MachineDrive = {
-    bus: on.bus,
-    controller: on.index,
+    bus: controller.bus,
+    controller: controller.index,
     unit: numberIn(device, "unitNumber"),
     kind: type === "VirtualDisk" ? "disk" : "cdrom",
     ...(file === undefined ? {} : { file }),
@@ -124,17 +124,17 @@ export function backingChain(device: XmlElement): readonly string[] {
   return files.filter((file) => file !== "");
 }
 
-function cardOf(device: XmlElement, networkNames: ReadonlyMap<string, string>) {
+function nicOf(device: XmlElement, networkNames: ReadonlyMap<string, string>) {
   const type = typeOf(device, "");
-  const model = (Object.keys(cardTypes) as CardModel[]).find((candidate) => cardTypes[candidate] === type);
+  const model = (Object.keys(nicTypes) as NicModel[]).find((candidate) => nicTypes[candidate] === type);
   const backing = childNamed(device, "backing");
   if (model === undefined || backing === undefined) return [];
   const [name, key] = [childNamed(backing, "deviceName"), descend(backing, "port", "portgroupKey")];
-  const told = name === undefined ? "" : textOf(name);
+  const deviceName = name === undefined ? "" : textOf(name);
   const mac = childNamed(device, "macAddress");
-  const card: MachineCard = {
+  const card: MachineNic = {
     model,
-    network: key === undefined ? told : (networkNames.get(textOf(key)) ?? textOf(key)),
+    network: key === undefined ? deviceName : (networkNames.get(textOf(key)) ?? textOf(key)),
     ...(mac === undefined ? {} : { mac: textOf(mac).toLowerCase() }),
   };
   return [[card, device] as const];

@@ -41,9 +41,9 @@ export function guardedLogin(
   const file = stateDir === undefined ? undefined : join(stateDir, `vsphere-login-refused-${key}`);
   const attempt = async () => {
     const login = readLogin(loginFile);
-    const isInForce = (known?: Refusal) =>
+    const isCurrent = (known?: Refusal) =>
       known?.version === login.version && Math.abs(Date.now() - known.at) < retryAfterMs;
-    const earlier = [refusals.get(key), readRefusal(file)].find(isInForce);
+    const earlier = [refusals.get(key), readRefusal(file)].find(isCurrent);
     if (earlier !== undefined) throw refused(earlier, loginFile);
     try {
       await logIn(login);

@@ -7,17 +7,17 @@ import {
   type DriveBus,
   driveName,
   type Machine,
-  type MachineCard,
+  type MachineNic,
   type MachineDrive,
   newElement,
   type XmlElement,
 } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
-import { backingChain, cardTypes, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
+import { backingChain, nicTypes, type InventoryMachine, scsiTypes } from "./inventory-machine.ts";
 import { encodeName } from "./vsphere-objects.ts";
 
 /** Returns the `<backing>` element that connects a NIC to the named port group. */
-export type CardBacking = (network: string) => XmlElement;
+export type NicBacking = (network: string) => XmlElement;
 
 /**
  * Returns the elements of the spec, or none if nothing needs to change.
@@ -25,8 +25,8 @@ export type CardBacking = (network: string) => XmlElement;
  * @param current undefined for a guest that is to be created
  * @throws AgentError CHANGE_WAITS for changes that vSphere cannot make to an existing guest
  */
-export function machineChanges(wanted: Machine, now: InventoryMachine | undefined, backing: CardBacking): XmlElement[] {
-  const before = now?.machine;
+export function machineChanges(wanted: Machine, current: InventoryMachine | undefined, backing: NicBacking): XmlElement[] {
+  const before = current?.machine;
   const when = (isNew: boolean, name: string, value: string | number) =>
     isNew ? [newElement(name, {}, [String(value)])] : [];
   return [
@@ -36,15 +36,15 @@ export function machineChanges(wanted: Machine, now: InventoryMachine | undefine
     ...when((before?.notes ?? "") !== wanted.notes, "annotation", wanted.notes),
     ...when(before?.vcpus !== wanted.vcpus, "numCPUs", wanted.vcpus),
     ...when(before?.memoryMib !== wanted.memoryMib, "memoryMB", wanted.memoryMib),
-    ...new DeviceChanges(wanted, now, backing).all(),
-    ...ownAddresses(wanted, before),
+    ...new DeviceChanges(wanted, current, backing).all(),
+    ...macCheckOverrides(wanted, before),
     ...when((before?.firmware ?? "bios") !== wanted.firmware, "firmware", wanted.firmware),
   ];
 }
 
 /** Returns the drives to detach and to attach. Policy may name a disk by any file of its snapshot chain. */
-export function driveChanges(wanted: Machine, now: InventoryMachine | undefined) {
-  const present = [...(now?.drives ?? [])];
+export function driveChanges(wanted: Machine, current: InventoryMachine | undefined) {
+  const present = [...(current?.drives ?? [])];
   const matches = ([drive, device]: (typeof present)[number], other: MachineDrive) =>
     driveName(drive) === driveName(other) &&
     drive.kind === other.kind &&
@@ -69,7 +69,7 @@ export function refuseDiskLoss({ detached, attached }: ReturnType<typeof driveCh
  * Disables the MAC address check for new NICs whose address is outside VMware's range; ESX would otherwise refuse to
  * start the guest. Source: libvirt.org/drvesx.html
  */
-function ownAddresses({ cards }: Machine, before: Machine | undefined): readonly XmlElement[] {
+function macCheckOverrides({ cards }: Machine, before: Machine | undefined): readonly XmlElement[] {
   const known = new Set(before?.cards.map(({ mac }) => mac));
   return cards.flatMap(({ mac }, index) => {
     if (mac === undefined || known.has(mac) || mac.startsWith("00:50:56:")) return [];
@@ -82,29 +82,29 @@ function ownAddresses({ cards }: Machine, before: Machine | undefined): readonly
 
 class DeviceChanges {
   readonly #wanted: Machine;
-  readonly #now: InventoryMachine | undefined;
-  readonly #backing: CardBacking;
+  readonly #current: InventoryMachine | undefined;
+  readonly #backing: NicBacking;
   /** New devices have temporary negative keys until the server assigns real ones. */
   #key = -100;
   readonly #controllers = new Map<string, number>();
 
-  constructor(wanted: Machine, now: InventoryMachine | undefined, backing: CardBacking) {
+  constructor(wanted: Machine, current: InventoryMachine | undefined, backing: NicBacking) {
     this.#wanted = wanted;
-    this.#now = now;
+    this.#current = current;
     this.#backing = backing;
-    for (const { bus, index, key } of now?.controllers ?? idePair) this.#controllers.set(`${bus}${index}`, key);
+    for (const { bus, index, key } of current?.controllers ?? idePair) this.#controllers.set(`${bus}${index}`, key);
   }
 
   all(): readonly XmlElement[] {
-    return [...this.#newControllers(), ...this.#drives(), ...this.#cards()];
+    return [...this.#newControllers(), ...this.#drives(), ...this.#nics()];
   }
 
   #newControllers(): readonly XmlElement[] {
     const { scsi, drives } = this.#wanted;
     for (const [index, model] of scsi) {
-      const there = this.#now?.machine.scsi.get(index);
-      if (there !== undefined && there !== model)
-        throw new AgentError("CHANGE_WAITS", `SCSI controller ${index} is ${there}, not ${model}: ${inVsphere}`);
+      const existing = this.#current?.machine.scsi.get(index);
+      if (existing !== undefined && existing !== model)
+        throw new AgentError("CHANGE_WAITS", `SCSI controller ${index} is ${existing}, not ${model}: ${inVsphere}`);
     }
     const needed = new Map<string, { bus: DriveBus; index: number }>();
     for (const index of scsi.keys()) needed.set(`scsi${index}`, { bus: "scsi", index });
@@ -122,7 +122,7 @@ class DeviceChanges {
   }
 
   #drives(): readonly XmlElement[] {
-    const { detached, attached } = driveChanges(this.#wanted, this.#now);
+    const { detached, attached } = driveChanges(this.#wanted, this.#current);
     return [
       ...detached.map(([, device]) => change("remove", asDevice(device))),
       ...attached.map((drive) => change("add", this.#driveDevice(drive))),
@@ -153,11 +153,11 @@ class DeviceChanges {
   }
 
   /** Matches NICs by MAC address, and NICs without one by position. */
-  #cards(): readonly XmlElement[] {
-    const left = new Map(this.#now?.cards ?? []);
-    const take = (fits: (card: MachineCard) => boolean) => {
-      const found = [...left].find(([card]) => fits(card));
-      if (found !== undefined) left.delete(found[0]);
+  #nics(): readonly XmlElement[] {
+    const unmatched = new Map(this.#current?.cards ?? []);
+    const take = (fits: (card: MachineNic) => boolean) => {
+      const found = [...unmatched].find(([card]) => fits(card));
+      if (found !== undefined) unmatched.delete(found[0]);
       return found;
     };
     const pairs = this.#wanted.cards.map((card) => {
@@ -165,17 +165,17 @@ class DeviceChanges {
     });
     const changes = pairs.flatMap(({ card, found = card.mac === undefined ? take(() => true) : undefined }) => {
       const [before, device] = found ?? [];
-      if (before === undefined || device === undefined) return [change("add", this.#cardDevice(card))];
+      if (before === undefined || device === undefined) return [change("add", this.#nicDevice(card))];
       if (before.model !== card.model)
-        return [change("remove", asDevice(device)), change("add", this.#cardDevice(card))];
+        return [change("remove", asDevice(device)), change("add", this.#nicDevice(card))];
       if (before.network === card.network) return [];
-      return [change("edit", withPart(asDevice(device), this.#backing(card.network)))];
+      return [change("edit", replaceChild(asDevice(device), this.#backing(card.network)))];
     });
-    return [...[...left.values()].map((device) => change("remove", asDevice(device))), ...changes];
+    return [...[...unmatched.values()].map((device) => change("remove", asDevice(device))), ...changes];
   }
 
-  #cardDevice({ model, network, mac }: MachineCard): XmlElement {
-    return newElement("device", { "xsi:type": cardTypes[model] }, [
+  #nicDevice({ model, network, mac }: MachineNic): XmlElement {
+    return newElement("device", { "xsi:type": nicTypes[model] }, [
       value("key", this.#nextKey()),
       this.#backing(network),
       connectable(true),
@@ -216,10 +216,10 @@ function change(operation: "add" | "edit" | "remove", device: XmlElement): XmlEl
 }
 
 /** Renames a device element from the server, so that it can be sent back in a spec. */
-const asDevice = (told: XmlElement): XmlElement => ({ ...told, name: "device" });
+const asDevice = (element: XmlElement): XmlElement => ({ ...element, name: "device" });
 
 /** Replaces the child element of the same name in place, because element order matters. */
-function withPart(device: XmlElement, part: XmlElement): XmlElement {
+function replaceChild(device: XmlElement, part: XmlElement): XmlElement {
   const at = childNamed(device, part.name);
   return { ...device, children: device.children.map((node) => (node === at ? part : node)) };
 }

@@ -3,7 +3,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { type ManagedObject, objectIn, reference, textAt, textIn } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 
-export class StartWithHost {
+export class AutostartList {
   readonly #session: VsphereSession;
 
   constructor(session: VsphereSession) {
@@ -34,16 +34,16 @@ export class StartWithHost {
       );
     const entry = newElement("powerInfo", {}, [
       reference("key", guest),
-      ...Object.entries({ ...asTheHostHasIt, startAction: starts ? "powerOn" : "none" }).map(([name, value]) =>
+      ...Object.entries({ ...hostDefaults, startAction: starts ? "powerOn" : "none" }).map(([name, value]) =>
         newElement(name, {}, [value]),
       ),
       newElement("stopDelay", {}, ["-1"]),
       newElement("stopAction", {}, ["systemDefault"]),
     ]);
     // The list takes effect only if autostart is enabled on the host.
-    const heed = newElement("defaults", {}, [newElement("enabled", {}, ["true"])]);
+    const enable = newElement("defaults", {}, [newElement("enabled", {}, ["true"])]);
     await this.#session.call("ReconfigureAutostart", manager, [
-      newElement("spec", {}, starts ? [heed, entry] : [entry]),
+      newElement("spec", {}, starts ? [enable, entry] : [entry]),
     ]);
   }
 
@@ -64,4 +64,4 @@ export class StartWithHost {
 const partial = { partial: true };
 
 /** Start order and delays are left to the operator: -1 selects the host's defaults. */
-const asTheHostHasIt = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };
+const hostDefaults = { startOrder: "-1", startDelay: "-1", waitForHeartbeat: "systemDefault" };

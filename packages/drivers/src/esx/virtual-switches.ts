@@ -14,7 +14,7 @@ import { type ManagedObject, objectIn, textIn } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 
 /** Initial number of ports of a switch; the host adds more as guests need them. */
-const portsLeast = 128;
+const portsMin = 128;
 
 export class VirtualSwitches {
   readonly #session: VsphereSession;
@@ -67,12 +67,12 @@ export class VirtualSwitches {
         remedy: "name one ESX host for type esx, or make a distributed switch in vSphere",
       });
     }
-    const now = (await this.list()).find(({ name }) => name === wanted.name);
+    const current = (await this.list()).find(({ name }) => name === wanted.name);
     const named = newElement("vswitchName", {}, [wanted.name]);
-    if (now === undefined) await this.#session.call("AddVirtualSwitch", system, [named, switchSpec(wanted)]);
-    else refuseChange(now, wanted);
-    const there = new Set(now?.portGroups.map(({ name }) => name));
-    for (const { name, vlan } of wanted.portGroups.filter((group) => !there.has(group.name))) {
+    if (current === undefined) await this.#session.call("AddVirtualSwitch", system, [named, switchSpec(wanted)]);
+    else refuseChange(current, wanted);
+    const existing = new Set(current?.portGroups.map(({ name }) => name));
+    for (const { name, vlan } of wanted.portGroups.filter((group) => !existing.has(group.name))) {
       const spec = newElement("portgrp", {}, [
         newElement("name", {}, [name]),
         newElement("vlanId", {}, [String(vlan)]),
@@ -82,15 +82,15 @@ export class VirtualSwitches {
       await this.#session.call("AddPortGroup", system, [spec]);
     }
     const kept = new Set(wanted.portGroups.map(({ name }) => name));
-    for (const { name } of now?.portGroups.filter((group) => !kept.has(group.name)) ?? [])
+    for (const { name } of current?.portGroups.filter((group) => !kept.has(group.name)) ?? [])
       await this.#removeGroup(name);
   }
 
   /** Removes a switch and its port groups. vSphere refuses while a guest is connected. */
   async remove(name: string): Promise<void> {
-    const [system, now] = [await this.#networkSystem(), (await this.list()).find((each) => each.name === name)];
-    if (system === undefined || now === undefined) return;
-    for (const group of now.portGroups) await this.#removeGroup(group.name);
+    const [system, current] = [await this.#networkSystem(), (await this.list()).find((each) => each.name === name)];
+    if (system === undefined || current === undefined) return;
+    for (const group of current.portGroups) await this.#removeGroup(group.name);
     await this.#session.call("RemoveVirtualSwitch", system, [newElement("vswitchName", {}, [name])]);
   }
 
@@ -117,11 +117,11 @@ export class VirtualSwitches {
 }
 
 /** Rejects changes of a switch's NICs or VLANs. They can disconnect guests, so they are left to the operator. */
-function refuseChange(now: VirtualSwitch, wanted: VirtualSwitch): void {
-  const vlans = new Map(now.portGroups.map(({ name, vlan }) => [name, vlan]));
+function refuseChange(current: VirtualSwitch, wanted: VirtualSwitch): void {
+  const vlans = new Map(current.portGroups.map(({ name, vlan }) => [name, vlan]));
   const moved = wanted.portGroups.find(({ name, vlan }) => vlans.has(name) && vlans.get(name) !== vlan);
   const what =
-    now.uplinks.join() === wanted.uplinks.join()
+    current.uplinks.join() === wanted.uplinks.join()
       ? moved && `the VLAN of port group ${moved.name}`
       : "the NICs of a switch";
   if (what !== undefined)
@@ -129,9 +129,9 @@ function refuseChange(now: VirtualSwitch, wanted: VirtualSwitch): void {
 }
 
 function switchSpec({ uplinks }: VirtualSwitch): XmlElement {
-  const cards = uplinks.map((name) => newElement("nicDevice", {}, [name]));
+  const nics = uplinks.map((name) => newElement("nicDevice", {}, [name]));
   return newElement("spec", {}, [
-    newElement("numPorts", {}, [String(portsLeast)]),
-    cards.length === 0 ? undefined : newElement("bridge", { "xsi:type": "HostVirtualSwitchBondBridge" }, cards),
+    newElement("numPorts", {}, [String(portsMin)]),
+    nics.length === 0 ? undefined : newElement("bridge", { "xsi:type": "HostVirtualSwitchBondBridge" }, nics),
   ]);
 }

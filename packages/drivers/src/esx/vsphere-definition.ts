@@ -16,21 +16,21 @@ export function readRoot(xml: string): XmlElement {
  * Parses a domain definition into a `Machine`.
  * @throws AgentError XML_INVALID listing everything that vSphere cannot represent
  */
-export function machineIn(root: XmlElement, name?: string) {
-  const { machine, mistakes } = readMachine(root);
-  const wrong = mistakes.map(({ message }) => message);
-  if (machine.name === "" || machine.name.includes("/")) wrong.push(`a guest cannot be called '${machine.name}'`);
-  if (name !== undefined && machine.name !== name) wrong.push(`the XML is of '${machine.name}', not of '${name}'`);
-  if (wrong.length === 0) return machine;
-  throw new AgentError("XML_INVALID", wrong.join(" "));
+export function parseMachine(root: XmlElement, name?: string) {
+  const { machine, errors } = readMachine(root);
+  const problems = errors.map(({ message }) => message);
+  if (machine.name === "" || machine.name.includes("/")) problems.push(`a guest cannot be called '${machine.name}'`);
+  if (name !== undefined && machine.name !== name) problems.push(`the XML is of '${machine.name}', not of '${name}'`);
+  if (problems.length === 0) return machine;
+  throw new AgentError("XML_INVALID", problems.join(" "));
 }
 
 /**
  * Parses a network definition into a virtual switch.
  * @throws AgentError XML_INVALID
  */
-export function switchIn(root: XmlElement) {
+export function parseSwitch(root: XmlElement) {
   const read = readSwitch(root);
-  if (read.mistakes.length === 0) return read;
-  throw new AgentError("XML_INVALID", read.mistakes.map(({ message }) => message).join(" "));
+  if (read.errors.length === 0) return read;
+  throw new AgentError("XML_INVALID", read.errors.map(({ message }) => message).join(" "));
 }

@@ -4,21 +4,21 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { datastoreOf } from "./machine-changes.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
 import { reference, textIn } from "./vsphere-objects.ts";
-import type { VspherePlaces } from "./vsphere-places.ts";
+import type { VsphereLocations } from "./vsphere-places.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 
 export class VsphereDisks {
   readonly #session: VsphereSession;
-  readonly #places: VspherePlaces;
+  readonly #locations: VsphereLocations;
 
-  constructor(session: VsphereSession, places: VspherePlaces) {
+  constructor(session: VsphereSession, locations: VsphereLocations) {
     this.#session = session;
-    this.#places = places;
+    this.#locations = locations;
   }
 
   async existing(paths: readonly string[]): Promise<ReadonlySet<string>> {
-    const found = await Promise.all(paths.map((path) => this.#isThere(path)));
+    const found = await Promise.all(paths.map((path) => this.#exists(path)));
     return new Set(paths.filter((_, index) => found[index]));
   }
 
@@ -27,9 +27,9 @@ export class VsphereDisks {
    * unchanged.
    */
   async create({ path, capacityBytes = 0, backing }: VolumeStep, signal: AbortSignal | undefined): Promise<void> {
-    if (await this.#isThere(path)) return;
-    const datacenter = reference("datacenter", await this.#places.datacenter());
-    await this.#makeFolder(path);
+    if (await this.#exists(path)) return;
+    const datacenter = reference("datacenter", await this.#locations.datacenter());
+    await this.#makeDirectory(path);
     const manager = this.#session.service("virtualDiskManager");
     if (backing !== undefined) {
       const files = [
@@ -59,7 +59,7 @@ export class VsphereDisks {
   async refuseSnapshotBase(path: string, signal: AbortSignal | undefined): Promise<void> {
     const [, directory, stem] = /^(.*\/|\[[^\]]+\] )([^/]+)\.vmdk$/.exec(path) ?? [];
     if (directory === undefined || stem === undefined) return;
-    const browser = await this.#places.browserOf(datastoreOf(path));
+    const browser = await this.#locations.browserOf(datastoreOf(path));
     const search = [
       newElement("datastorePath", {}, [directory.replace(/[/ ]$/, "")]),
       newElement("searchSpec", {}, [newElement("matchPattern", {}, ["*.vmdk"])]),
@@ -75,12 +75,12 @@ export class VsphereDisks {
     });
   }
 
-  async #makeFolder(path: string): Promise<void> {
+  async #makeDirectory(path: string): Promise<void> {
     const folder = path.slice(0, path.lastIndexOf("/"));
     try {
       await this.#session.call("MakeDirectory", this.#session.service("fileManager"), [
         newElement("name", {}, [folder]),
-        reference("datacenter", await this.#places.datacenter()),
+        reference("datacenter", await this.#locations.datacenter()),
         newElement("createParentDirectories", {}, ["true"]),
       ]);
     } catch (error) {
@@ -88,12 +88,12 @@ export class VsphereDisks {
     }
   }
 
-  async #isThere(path: string): Promise<boolean> {
+  async #exists(path: string): Promise<boolean> {
     if (!path.startsWith("[")) return false;
     try {
       await this.#session.call("QueryVirtualDiskUuid", this.#session.service("virtualDiskManager"), [
         newElement("name", {}, [path]),
-        reference("datacenter", await this.#places.datacenter()),
+        reference("datacenter", await this.#locations.datacenter()),
       ]);
       return true;
     } catch (error) {

@@ -38,7 +38,7 @@ export function isGone(error: unknown): boolean {
   return error instanceof VsphereFault && error.fault === "ManagedObjectNotFound";
 }
 
-export function faultOfAnswer(fault: XmlElement): VsphereFault {
+export function faultOfResponse(fault: XmlElement): VsphereFault {
   const detail = childNamed(fault, "detail");
   const [kind] = detail === undefined ? [] : elementsOf(detail);
   return new VsphereFault(typeOf(kind, "unknown fault"), textOf(childNamed(fault, "faultstring") ?? fault));

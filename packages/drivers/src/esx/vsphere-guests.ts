@@ -2,11 +2,11 @@ import { type Machine, type MachineDrive, newElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import { guestsByName, type ListedGuest, listedGuest, listPaths, mayBeGuest, whyUnreliable } from "./guest-listing.ts";
 import { type InventoryMachine, machinePaths, readInventory } from "./inventory-machine.ts";
-import { type CardBacking, driveChanges, machineChanges, refuseDiskLoss } from "./machine-changes.ts";
+import { type NicBacking, driveChanges, machineChanges, refuseDiskLoss } from "./machine-changes.ts";
 import type { VsphereDisks } from "./vsphere-disks.ts";
 import { isGone, VsphereFault } from "./vsphere-faults.ts";
 import { type ManagedObject, nameOf, type ObjectProperties, reference } from "./vsphere-objects.ts";
-import type { VspherePlaces } from "./vsphere-places.ts";
+import type { VsphereLocations } from "./vsphere-places.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 
@@ -27,18 +27,18 @@ const onlyWhileOff: ReadonlySet<string> = new Set([
 
 export class VsphereGuests {
   readonly #session: VsphereSession;
-  readonly #places: VspherePlaces;
+  readonly #locations: VsphereLocations;
   readonly #disks: VsphereDisks;
   #known: ReadonlyMap<string, ListedGuest> = new Map();
   /**
    * Changes that vSphere rejected for a running guest, by guest name. They are not retried while it runs, because each
    * attempt adds an error to vSphere's task list.
    */
-  readonly #waiting = new Map<string, { readonly wanted: string; readonly why: string }>();
+  readonly #deferred = new Map<string, { readonly wanted: string; readonly why: string }>();
 
-  constructor(session: VsphereSession, places: VspherePlaces, disks: VsphereDisks) {
+  constructor(session: VsphereSession, locations: VsphereLocations, disks: VsphereDisks) {
     this.#session = session;
-    this.#places = places;
+    this.#locations = locations;
     this.#disks = disks;
   }
 
@@ -47,8 +47,8 @@ export class VsphereGuests {
     // The inventory is read before the scope, so that a machine created in between does not appear to be outside the
     // scope.
     const all = await this.#inventory();
-    this.#known = guestsByName(all, await this.#places.scope());
-    for (const { name, state } of this.#known.values()) if (state === "shutoff") this.#waiting.delete(name);
+    this.#known = guestsByName(all, await this.#locations.scope());
+    for (const { name, state } of this.#known.values()) if (state === "shutoff") this.#deferred.delete(name);
     return [...this.#known.values()];
   }
 
@@ -59,8 +59,8 @@ export class VsphereGuests {
   async find(name: string): Promise<ListedGuest | undefined> {
     const known = this.#known.get(name);
     if (known !== undefined && known.state !== "unknown") {
-      const [now] = (await this.#read([known.object], listPaths)).map(listedGuest);
-      if (now?.name === name && now.host === known.host && now.state !== "unknown" && !now.isTemplate) return now;
+      const [current] = (await this.#read([known.object], listPaths)).map(listedGuest);
+      if (current?.name === name && current.host === known.host && current.state !== "unknown" && !current.isTemplate) return current;
     }
     const guest = (await this.list()).find((each) => each.name === name);
     if (guest?.unknownReason !== undefined) throw stateUnknown(name, guest.unknownReason);
@@ -78,7 +78,7 @@ export class VsphereGuests {
     const refused = new Map<string, string>();
     for (const { name, unknownReason } of guests) if (unknownReason !== undefined) refused.set(name, unknownReason);
     const readable = guests.filter(({ name }) => !refused.has(name));
-    const networks = await this.#places.networkNames();
+    const networks = await this.#locations.networkNames();
     for (let start = 0; start < readable.length; start += machinesPerQuery) {
       const batch = readable.slice(start, start + machinesPerQuery);
       const objects = batch.map(({ object }) => object);
@@ -98,19 +98,19 @@ export class VsphereGuests {
    */
   async define(wanted: Machine, xml: string, mayBegin: () => void, signal: AbortSignal | undefined): Promise<void> {
     const guest = await this.find(wanted.name);
-    const backing = await this.#places.cardBacking();
+    const backing = await this.#locations.nicBacking();
     if (guest === undefined) return this.#create(wanted, backing, mayBegin, signal);
     const { name, uuid, state, object } = guest;
     if (wanted.uuid !== undefined && wanted.uuid !== uuid)
       throw new AgentError("OPERATION_FAILED", `guest '${name}' already exists with UUID ${uuid}`);
-    const earlier = this.#waiting.get(name);
+    const earlier = this.#deferred.get(name);
     if (state !== "shutoff" && earlier?.wanted === xml) throw new AgentError("CHANGE_WAITS", earlier.why);
     const { machines, refused } = await this.machines([name]);
-    const now = machines.get(name);
-    if (now === undefined) throw stateUnknown(name, refused.get(name) ?? "it has just been removed");
-    const drives = driveChanges(wanted, now);
+    const current = machines.get(name);
+    if (current === undefined) throw stateUnknown(name, refused.get(name) ?? "it has just been removed");
+    const drives = driveChanges(wanted, current);
     refuseDiskLoss(drives, state === "shutoff");
-    const changes = machineChanges(wanted, now, backing);
+    const changes = machineChanges(wanted, current, backing);
     if (changes.length === 0) return;
     await this.#checkDisks(drives.attached, signal);
     mayBegin();
@@ -120,13 +120,13 @@ export class VsphereGuests {
       const { fault, message } = error as VsphereFault;
       if (state === "shutoff" || !onlyWhileOff.has(fault)) throw error;
       const why = `vSphere changes it while the guest is off: ${message}`;
-      this.#waiting.set(name, { wanted: xml, why });
+      this.#deferred.set(name, { wanted: xml, why });
       throw new AgentError("CHANGE_WAITS", why, { cause: error });
     }
   }
 
-  async #create(wanted: Machine, backing: CardBacking, mayBegin: () => void, signal: AbortSignal | undefined) {
-    const { folder, pool, host, datastore } = await this.#places.forGuest(wanted);
+  async #create(wanted: Machine, backing: NicBacking, mayBegin: () => void, signal: AbortSignal | undefined) {
+    const { folder, pool, host, datastore } = await this.#locations.forGuest(wanted);
     await this.#checkDisks(wanted.drives, signal);
     if (await this.#existsAlready(wanted)) return;
     const changes = machineChanges(wanted, undefined, backing);
@@ -140,8 +140,8 @@ export class VsphereGuests {
       await runTask(this.#session, "CreateVM_Task", folder, [config, reference("pool", pool), ...where], signal);
     } catch (error) {
       // Another host or an operator created the name first. If the UUID matches, it is the same guest.
-      const isThere = error instanceof VsphereFault && error.fault === "DuplicateName";
-      if (!isThere || (await this.find(wanted.name))?.uuid !== wanted.uuid) throw error;
+      const isDuplicate = error instanceof VsphereFault && error.fault === "DuplicateName";
+      if (!isDuplicate || (await this.find(wanted.name))?.uuid !== wanted.uuid) throw error;
     }
   }
 

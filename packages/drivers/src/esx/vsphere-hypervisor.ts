@@ -17,13 +17,13 @@ import type { DomainStep, Step } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Hypervisor, PollOptions, ReadDefinition, XmlResults, XmlView } from "../hypervisor.ts";
 import type { ListedGuest } from "./guest-listing.ts";
-import { StartWithHost } from "./start-with-host.ts";
+import { AutostartList } from "./start-with-host.ts";
 import { VirtualSwitches } from "./virtual-switches.ts";
-import { capabilities, machineIn, readRoot, switchIn } from "./vsphere-definition.ts";
+import { capabilities, parseMachine, readRoot, parseSwitch } from "./vsphere-definition.ts";
 import { VsphereDisks } from "./vsphere-disks.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
 import { VsphereGuests } from "./vsphere-guests.ts";
-import { VspherePlaces } from "./vsphere-places.ts";
+import { VsphereLocations } from "./vsphere-places.ts";
 import { type SessionOptions, VsphereSession } from "./vsphere-session.ts";
 import { readTarget } from "./vsphere-target.ts";
 import { runTask } from "./vsphere-tasks.ts";
@@ -31,7 +31,7 @@ import { runTask } from "./vsphere-tasks.ts";
 type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 
 /** The poll interval during a shutdown, which takes several seconds. */
-const stopLookMs = 1000;
+const shutdownPollMs = 1000;
 
 /**
  * Connects to vSphere and logs in.
@@ -45,19 +45,19 @@ class VsphereHypervisor implements Hypervisor {
   readonly #session: VsphereSession;
   readonly #guests: VsphereGuests;
   readonly #switches: VirtualSwitches;
-  readonly #startWithHost: StartWithHost;
+  readonly #autostart: AutostartList;
   readonly #disks: VsphereDisks;
   /** The limits are low because a vCenter queues excess tasks, and their timeouts keep running in its queue. */
   readonly concurrency = { changes: 4, stops: 32 };
-  #seen: Observation | undefined;
+  #lastObservation: Observation | undefined;
 
   constructor(session: VsphereSession) {
-    const places = new VspherePlaces(session);
+    const locations = new VsphereLocations(session);
     this.#session = session;
-    this.#disks = new VsphereDisks(session, places);
-    this.#guests = new VsphereGuests(session, places, this.#disks);
+    this.#disks = new VsphereDisks(session, locations);
+    this.#guests = new VsphereGuests(session, locations, this.#disks);
     this.#switches = new VirtualSwitches(session);
-    this.#startWithHost = new StartWithHost(session);
+    this.#autostart = new AutostartList(session);
   }
 
   get uri(): string {
@@ -69,11 +69,11 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   async observe({ brief = false }: PollOptions = {}): Promise<Observation> {
-    const earlier = brief ? this.#seen : undefined;
+    const earlier = brief ? this.#lastObservation : undefined;
     const [guests, switches, starting] = await Promise.all([
       this.#guests.list(),
       earlier === undefined ? this.#switches.list() : [],
-      earlier === undefined ? this.#startWithHost.list() : new Set<string>(),
+      earlier === undefined ? this.#autostart.list() : new Set<string>(),
     ]);
     const before = new Map(earlier?.domains.map((domain) => [domain.uuid, domain]));
     const domains = guests.map(({ name, uuid, state, unknownReason, vcpus, memoryKib, object }) => ({
@@ -84,8 +84,8 @@ class VsphereHypervisor implements Hypervisor {
       memoryKib: { current: memoryKib, maximum: memoryKib },
     }));
     const networks = earlier?.networks ?? switches.map((each) => this.#switches.observed(each));
-    this.#seen = { domains, networks };
-    return this.#seen;
+    this.#lastObservation = { domains, networks };
+    return this.#lastObservation;
   }
 
   /**
@@ -111,8 +111,8 @@ class VsphereHypervisor implements Hypervisor {
   async readDefinition(xml: string): Promise<ReadDefinition> {
     try {
       const root = readRoot(xml);
-      if (root.name === "domain") return { xml: writeXml(machineElement(machineIn(root))) };
-      const { virtualSwitch } = switchIn(root);
+      if (root.name === "domain") return { xml: writeXml(machineElement(parseMachine(root))) };
+      const { virtualSwitch } = parseSwitch(root);
       const uuid = uuidElement(root);
       return { xml: writeXml(switchElement(virtualSwitch, uuid === undefined ? "" : textOf(uuid))) };
     } catch (error) {
@@ -141,24 +141,24 @@ class VsphereHypervisor implements Hypervisor {
 
   async perform(step: Step, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
     // A brief poll shows only state changes, so the next poll must be a full one.
-    this.#seen = undefined;
+    this.#lastObservation = undefined;
     switch (step.kind) {
       case "define-domain":
-        return this.#guests.define(machineIn(readRoot(step.xml), step.domain), step.xml, mayBegin, signal);
+        return this.#guests.define(parseMachine(readRoot(step.xml), step.domain), step.xml, mayBegin, signal);
       case "create-volume":
         mayBegin();
         return this.#disks.create(step, signal);
       case "define-network":
-        return this.#switches.define(switchIn(readRoot(step.xml)).virtualSwitch);
+        return this.#switches.define(parseSwitch(readRoot(step.xml)).virtualSwitch);
       case "undefine-network":
         return this.#switches.remove(step.network);
       case "start-network":
       case "stop-network":
       case "set-network-autostart":
-        return this.#leaveSwitch(step);
+        return this.#checkSwitchStep(step);
       case "grow-volume":
       case "update-network":
-        throw notHere(step.reason);
+        throw unsupported(step.reason);
       default:
         return this.#performOn(await this.#guests.find(step.domain), step, signal, mayBegin);
     }
@@ -180,23 +180,23 @@ class VsphereHypervisor implements Hypervisor {
     mayBegin: () => void,
   ): Promise<void> {
     if (guest === undefined) {
-      if (goneIsFine.has(step.kind)) return;
+      if (succeedIfAbsent.has(step.kind)) return;
       throw new AgentError("NOT_FOUND", `vSphere has no guest called '${step.domain}'`);
     }
     const { state } = guest;
-    if (!looksFirst.has(step.kind)) mayBegin();
+    if (!checksStateFirst.has(step.kind)) mayBegin();
     switch (step.kind) {
       case "start-domain":
         return this.#start(guest, step, signal);
       case "resume-domain":
       case "wake-domain":
         if (state === "running") return;
-        if (state !== "paused") throw notNow(guest, "is off and cannot be resumed");
+        if (state !== "paused") throw invalidState(guest, "is off and cannot be resumed");
         mayBegin();
         return this.#power("PowerOnVM_Task", guest, signal);
       case "suspend-domain":
         if (state === "paused") return;
-        if (state !== "running") throw notNow(guest, "is off and cannot be suspended");
+        if (state !== "running") throw invalidState(guest, "is off and cannot be suspended");
         return this.#power("SuspendVM_Task", guest, signal);
       case "shutdown-domain":
         return this.#shutDown(guest, step, mayBegin, signal);
@@ -206,7 +206,7 @@ class VsphereHypervisor implements Hypervisor {
         // Unregistering keeps the guest's files, including its disks.
         return void (await this.#session.call("UnregisterVM", guest.object));
       case "set-domain-autostart":
-        return this.#startWithHost.set(guest.object, step.autostart);
+        return this.#autostart.set(guest.object, step.autostart);
       case "set-vcpus":
         return this.#resize(guest, newElement("numCPUs", {}, [String(step.count)]), signal);
       case "set-memory":
@@ -214,14 +214,14 @@ class VsphereHypervisor implements Hypervisor {
       case "remove-managed-save":
         return;
       default:
-        throw notHere(step.reason);
+        throw unsupported(step.reason);
     }
   }
 
   /** vSphere cannot start a guest paused, so the guest runs briefly until it is suspended. */
   async #start(guest: ListedGuest, { paused }: StepOf<"start-domain">, signal: AbortSignal | undefined): Promise<void> {
     const { state } = guest;
-    if (state !== "shutoff" && (state === "paused") !== paused) throw notNow(guest, "is already on");
+    if (state !== "shutoff" && (state === "paused") !== paused) throw invalidState(guest, "is already on");
     if (state !== "shutoff") return;
     // An abort between the two tasks would leave the guest running.
     await this.#power("PowerOnVM_Task", guest, paused ? undefined : signal);
@@ -235,12 +235,12 @@ class VsphereHypervisor implements Hypervisor {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     if (guest.state === "shutoff") return;
-    const isAsked = guest.state === "running" && (await this.#ask(guest));
-    const until = performance.now() + (isAsked ? step.timeoutMs : 0);
+    const isRequested = guest.state === "running" && (await this.#requestShutdown(guest));
+    const until = performance.now() + (isRequested ? step.timeoutMs : 0);
     while (performance.now() < until) {
-      const now = await this.#guests.find(guest.name);
-      if (now === undefined || now.state === "shutoff") return;
-      await delay(Math.min(stopLookMs, Math.max(0, until - performance.now())), undefined, {
+      const current = await this.#guests.find(guest.name);
+      if (current === undefined || current.state === "shutoff") return;
+      await delay(Math.min(shutdownPollMs, Math.max(0, until - performance.now())), undefined, {
         ...(signal === undefined ? {} : { signal }),
       }).catch(() => {
         throw new AgentError("ABORTED", `gave up waiting for '${guest.name}' to shut down`);
@@ -252,7 +252,7 @@ class VsphereHypervisor implements Hypervisor {
   }
 
   /** Asks the guest to shut down. Returns false if VMware Tools or the guest itself is not running. */
-  async #ask({ object }: ListedGuest): Promise<boolean> {
+  async #requestShutdown({ object }: ListedGuest): Promise<boolean> {
     try {
       await this.#session.call("ShutdownGuest", object);
       return true;
@@ -265,10 +265,10 @@ class VsphereHypervisor implements Hypervisor {
 
   /** A suspended guest cannot be powered off, so it is resumed briefly first. */
   async #powerOff(guest: ListedGuest, signal: AbortSignal | undefined): Promise<void> {
-    const now = await this.#guests.find(guest.name);
-    if (now === undefined || now.state === "shutoff") return;
-    if (now.state === "paused") await this.#power("PowerOnVM_Task", now, undefined);
-    await this.#power("PowerOffVM_Task", now, signal);
+    const current = await this.#guests.find(guest.name);
+    if (current === undefined || current.state === "shutoff") return;
+    if (current.state === "paused") await this.#power("PowerOnVM_Task", current, undefined);
+    await this.#power("PowerOffVM_Task", current, signal);
   }
 
   async #power(method: string, { object }: ListedGuest, signal: AbortSignal | undefined): Promise<void> {
@@ -279,24 +279,24 @@ class VsphereHypervisor implements Hypervisor {
     await runTask(this.#session, "ReconfigVM_Task", object, [newElement("spec", {}, [size])], signal);
   }
 
-  async #leaveSwitch(step: StepOf<"start-network" | "stop-network" | "set-network-autostart">): Promise<void> {
-    const isThere = (await this.#switches.list()).some(({ name }) => name === step.network);
-    if (!isThere && step.kind === "stop-network") return;
-    if (!isThere) throw new AgentError("NOT_FOUND", `vSphere has no virtual switch called '${step.network}'`);
+  async #checkSwitchStep(step: StepOf<"start-network" | "stop-network" | "set-network-autostart">): Promise<void> {
+    const exists = (await this.#switches.list()).some(({ name }) => name === step.network);
+    if (!exists && step.kind === "stop-network") return;
+    if (!exists) throw new AgentError("NOT_FOUND", `vSphere has no virtual switch called '${step.network}'`);
     if (step.kind === "start-network" || (step.kind === "set-network-autostart" && step.autostart)) return;
     throw new AgentError("OPERATION_INVALID", `'${step.network}' is active as long as it exists`);
   }
 }
 
 /** Steps that call `mayBegin` themselves, and only if the guest actually has to be resumed. */
-const looksFirst: ReadonlySet<Step["kind"]> = new Set(["resume-domain", "wake-domain"]);
+const checksStateFirst: ReadonlySet<Step["kind"]> = new Set(["resume-domain", "wake-domain"]);
 
-const goneIsFine: ReadonlySet<Step["kind"]> = new Set([
+const succeedIfAbsent: ReadonlySet<Step["kind"]> = new Set([
   "shutdown-domain",
   "destroy-domain",
   "undefine-domain",
   "remove-managed-save",
 ]);
 
-const notNow = ({ name }: ListedGuest, why: string) => new AgentError("OPERATION_INVALID", `'${name}' ${why}`);
-const notHere = (what: string) => new AgentError("OPERATION_FAILED", `${what}: change it in vSphere`);
+const invalidState = ({ name }: ListedGuest, why: string) => new AgentError("OPERATION_INVALID", `'${name}' ${why}`);
+const unsupported = (what: string) => new AgentError("OPERATION_FAILED", `${what}: change it in vSphere`);

@@ -5,12 +5,12 @@
 import { childNamed, type Machine, newElement, textOf, type XmlElement } from "@berth/domain-xml";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { GuestScope } from "./guest-listing.ts";
-import type { CardBacking } from "./machine-changes.ts";
+import type { NicBacking } from "./machine-changes.ts";
 import { datastoreOf } from "./machine-changes.ts";
 import { type ManagedObject, nameOf, type ObjectProperties, objectIn, textAt } from "./vsphere-objects.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 
-export interface GuestPlace {
+export interface GuestLocation {
   readonly folder: ManagedObject;
   readonly pool: ManagedObject;
   readonly host?: ManagedObject;
@@ -23,7 +23,7 @@ interface DistributedGroup {
   readonly switchUuid: string;
 }
 
-export class VspherePlaces {
+export class VsphereLocations {
   readonly #session: VsphereSession;
   #datacenter: Promise<ObjectProperties> | undefined;
   #groups: Promise<readonly DistributedGroup[]> | undefined;
@@ -34,11 +34,11 @@ export class VspherePlaces {
 
   /** @throws AgentError OPERATION_FAILED if the URI does not identify exactly one datacenter */
   async datacenter(): Promise<ManagedObject> {
-    return (await this.#theDatacenter()).object;
+    return (await this.#findDatacenter()).object;
   }
 
-  async forGuest(machine: Machine): Promise<GuestPlace> {
-    const datacenter = await this.#theDatacenter();
+  async forGuest(machine: Machine): Promise<GuestLocation> {
+    const datacenter = await this.#findDatacenter();
     const folder = objectIn(datacenter.properties.get("vmFolder") ?? none);
     const { compute, host } = await this.#compute();
     const [file] = machine.drives.flatMap((drive) => drive.file ?? []);
@@ -46,7 +46,7 @@ export class VspherePlaces {
       folder,
       pool: objectIn(compute.properties.get("resourcePool") ?? none),
       ...(host === undefined ? {} : { host: host.object }),
-      datastore: file === undefined ? await this.#roomiest(datacenter.object) : datastoreOf(file),
+      datastore: file === undefined ? await this.#emptiestDatastore(datacenter.object) : datastoreOf(file),
     };
   }
 
@@ -57,7 +57,7 @@ export class VspherePlaces {
   }
 
   async #datacenterScope(): Promise<GuestScope["datacenter"]> {
-    const datacenter = await this.#theDatacenter();
+    const datacenter = await this.#findDatacenter();
     if (!this.#session.isVcenter) return undefined;
     const machines = await this.#session.retrieveAll("VirtualMachine", ["name"], datacenter.object, partial);
     return { name: nameOf(datacenter), machines: new Set(machines.map(({ object }) => object.id)) };
@@ -84,7 +84,7 @@ export class VspherePlaces {
     return new Map((await this.#distributed()).map(({ key, name }) => [key, name]));
   }
 
-  async cardBacking(): Promise<CardBacking> {
+  async nicBacking(): Promise<NicBacking> {
     const groups = await this.#distributed();
     return (network) => {
       const group = groups.find(({ name }) => name === network);
@@ -101,10 +101,10 @@ export class VspherePlaces {
     };
   }
 
-  async #theDatacenter(): Promise<ObjectProperties> {
+  async #findDatacenter(): Promise<ObjectProperties> {
     const find = async () => {
       const all = await this.#session.retrieveAll("Datacenter", ["name", "vmFolder"]);
-      return theOnly("datacenter", this.#session.target.datacenter, all);
+      return exactlyOne("datacenter", this.#session.target.datacenter, all);
     };
     this.#datacenter ??= find().catch((error: unknown) => {
       this.#datacenter = undefined;
@@ -127,18 +127,18 @@ export class VspherePlaces {
     const isCompute = computes.some((compute) => nameOf(compute) === name);
     const host = isCompute ? undefined : hosts.find((each) => nameOf(each) === name);
     const candidates = computes.filter(({ object }) => host === undefined || object.id === textAt(host, "parent"));
-    const compute = theOnly("host or cluster", host === undefined ? name : undefined, candidates);
+    const compute = exactlyOne("host or cluster", host === undefined ? name : undefined, candidates);
     const members = hosts.filter((each) => textAt(each, "parent") === compute.object.id);
     return { compute, host, hosts: host === undefined ? members : [host] };
   }
 
   /** Returns the datastore with the most free space, for a guest without a disk. */
-  async #roomiest(datacenter: ManagedObject): Promise<string> {
+  async #emptiestDatastore(datacenter: ManagedObject): Promise<string> {
     const stores = await this.#session.retrieveAll("Datastore", ["name", "summary"], datacenter, partial);
     const sized = stores.flatMap((store) => {
       const summary = store.properties.get("summary") ?? none;
-      const isThere = textOf(childNamed(summary, "accessible") ?? none) === "true";
-      return isThere ? [{ name: nameOf(store), free: Number(textOf(childNamed(summary, "freeSpace") ?? none)) }] : [];
+      const isAccessible = textOf(childNamed(summary, "accessible") ?? none) === "true";
+      return isAccessible ? [{ name: nameOf(store), free: Number(textOf(childNamed(summary, "freeSpace") ?? none)) }] : [];
     });
     const [first] = sized.toSorted((left, right) => right.free - left.free || left.name.localeCompare(right.name));
     if (first === undefined) throw new AgentError("OPERATION_FAILED", "no datastore of vSphere can be reached");
@@ -156,7 +156,7 @@ export class VspherePlaces {
     };
     if (this.#groups === undefined) {
       this.#groups = this.#findDistributed();
-      this.#groups.then(() => setTimeout(forget, groupsKeptMs).unref(), forget);
+      this.#groups.then(() => setTimeout(forget, groupsTtlMs).unref(), forget);
     }
     return this.#groups;
   }
@@ -184,13 +184,13 @@ export class VspherePlaces {
 }
 
 /** Cache lifetime of the distributed port groups: two convergence runs. */
-const groupsKeptMs = 60_000;
+const groupsTtlMs = 60_000;
 
 const none: XmlElement = newElement("none");
 /** One unreadable object must not fail the query for the others. */
 const partial = { partial: true };
 
-function theOnly(what: string, name: string | undefined, all: readonly ObjectProperties[]): ObjectProperties {
+function exactlyOne(what: string, name: string | undefined, all: readonly ObjectProperties[]): ObjectProperties {
   const fitting = name === undefined ? all : all.filter((each) => nameOf(each) === name);
   const [first] = fitting;
   if (first !== undefined && fitting.length === 1) return first;

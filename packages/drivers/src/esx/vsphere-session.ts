@@ -8,7 +8,7 @@ import {
   childrenNamed,
   elementsOf,
   newElement,
-  parseXmlWithPlaces,
+  parseXmlWithOffsets,
   textOf,
   writeXml,
   type XmlElement,
@@ -16,7 +16,7 @@ import {
 import { AgentError } from "@berth/runtime/agent-error";
 import { guardedLogin } from "./login-guard.ts";
 import { defaultDeadlines, type VsphereDeadlines } from "./vsphere-deadlines.ts";
-import { faultOfAnswer, isGone, VsphereFault } from "./vsphere-faults.ts";
+import { faultOfResponse, isGone, VsphereFault } from "./vsphere-faults.ts";
 import { type ManagedObject, type ObjectProperties, objectIn, propertiesIn, reference } from "./vsphere-objects.ts";
 import type { VsphereTarget } from "./vsphere-target.ts";
 import { VsphereTransport } from "./vsphere-transport.ts";
@@ -91,13 +91,13 @@ export class VsphereSession {
 
   /** @throws VsphereFault; AgentError HYPERVISOR_LOST */
   async call(method: string, on: ManagedObject, parameters: readonly XmlElement[] = []): Promise<XmlElement> {
-    return this.#loggedIn(() => this.#send(method, on, parameters));
+    return this.#withSession(() => this.#send(method, on, parameters));
   }
 
   /** Returns properties of the given objects. An object that no longer exists causes a fault. */
   async retrieve(objects: readonly ManagedObject[], type: string, paths: readonly string[], options?: QueryOptions) {
     if (objects.length === 0) return [];
-    return checked(await this.#loggedIn(() => this.#retrieve(type, paths, objects.map(objectSet))), options);
+    return checked(await this.#withSession(() => this.#retrieve(type, paths, objects.map(objectSet))), options);
   }
 
   /** Returns properties of all objects of a type, at any depth below a folder. */
@@ -114,7 +114,7 @@ export class VsphereSession {
       if (found.length === 0) checked(await this.#retrieve(view.type, ["recursive"], [objectSet(view)]));
       return found.filter(({ missing }) => ![...missing.values()].some(isGone));
     };
-    const found = await this.#loggedIn(async () => {
+    const found = await this.#withSession(async () => {
       try {
         return await read();
       } catch (error) {
@@ -130,7 +130,7 @@ export class VsphereSession {
   /**
    * Runs `work`, and retries it once after a new login if the session has expired. Concurrent calls share one login.
    */
-  async #loggedIn<Result>(work: () => Promise<Result>): Promise<Result> {
+  async #withSession<Result>(work: () => Promise<Result>): Promise<Result> {
     await this.#login;
     const logins = this.#logins;
     try {
@@ -150,21 +150,21 @@ export class VsphereSession {
   /** Returns a cached container view, which the server keeps up to date for the duration of the session. */
   #viewOf(type: string, below: ManagedObject): Promise<ManagedObject> {
     const key = `${type} ${below.id}`;
-    const known = this.#views.get(key);
-    if (known !== undefined) return known;
-    const made = this.#makeView(type, below);
-    this.#views.set(key, made);
-    made.catch(() => this.#views.delete(key));
-    return made;
+    const cached = this.#views.get(key);
+    if (cached !== undefined) return cached;
+    const created = this.#createView(type, below);
+    this.#views.set(key, created);
+    created.catch(() => this.#views.delete(key));
+    return created;
   }
 
-  async #makeView(type: string, below: ManagedObject): Promise<ManagedObject> {
-    const made = await this.#send("CreateContainerView", this.service("viewManager"), [
+  async #createView(type: string, below: ManagedObject): Promise<ManagedObject> {
+    const created = await this.#send("CreateContainerView", this.service("viewManager"), [
       reference("container", below),
       newElement("type", {}, [type]),
       newElement("recursive", {}, ["true"]),
     ]);
-    return objectIn(childNamed(made, "returnval") ?? made);
+    return objectIn(childNamed(created, "returnval") ?? created);
   }
 
   async close(): Promise<void> {
@@ -178,8 +178,8 @@ export class VsphereSession {
   async #logIn(): Promise<void> {
     this.#cookie = undefined;
     this.#views.clear();
-    const answer = await this.#send("RetrieveServiceContent", { type: "ServiceInstance", id: "ServiceInstance" }, []);
-    const content = childNamed(answer, "returnval") ?? answer;
+    const response = await this.#send("RetrieveServiceContent", { type: "ServiceInstance", id: "ServiceInstance" }, []);
+    const content = childNamed(response, "returnval") ?? response;
     this.#content = Object.fromEntries(
       elementsOf(content).flatMap((part) =>
         attributeOf(part, "type") === undefined ? [] : [[part.name, objectIn(part)]],
@@ -205,14 +205,14 @@ export class VsphereSession {
     ]);
     const options = newElement("options", {}, [newElement("maxObjects", {}, [String(pageObjects)])]);
     const until = performance.now() + this.deadlines.queryMs;
-    let answer = await this.#send("RetrievePropertiesEx", collector, [
+    let response = await this.#send("RetrievePropertiesEx", collector, [
       newElement("specSet", {}, [properties, ...objects]),
       options,
     ]);
     const found: ObjectProperties[] = [];
     const incomplete = () => new AgentError("HYPERVISOR_LOST", `${this.target.host} did not finish listing ${type}`);
     for (let isFirst = true; ; isFirst = false) {
-      const page = childNamed(answer, "returnval");
+      const page = childNamed(response, "returnval");
       if (page === undefined && isFirst) return found;
       if (page === undefined) throw incomplete();
       const objects = childrenNamed(page, "objects").map(propertiesIn);
@@ -222,31 +222,31 @@ export class VsphereSession {
       const token = childNamed(page, "token");
       if (token === undefined) return found;
       if (performance.now() >= until) throw incomplete();
-      answer = await this.#send("ContinueRetrievePropertiesEx", collector, [newElement("token", {}, [textOf(token)])]);
+      response = await this.#send("ContinueRetrievePropertiesEx", collector, [newElement("token", {}, [textOf(token)])]);
     }
   }
 
   async #send(method: string, on: ManagedObject, parameters: readonly XmlElement[]): Promise<XmlElement> {
     const call = newElement(method, { xmlns: "urn:vim25" }, [reference("_this", on), ...parameters]);
     const envelope = newElement("soapenv:Envelope", namespaces, [newElement("soapenv:Body", {}, [call])]);
-    const answer = await this.#transport.post(writeXml(envelope), this.#cookie).catch((error: unknown) => {
+    const response = await this.#transport.post(writeXml(envelope), this.#cookie).catch((error: unknown) => {
       this.#alive = false;
       throw error;
     });
     // Only these calls set the cookie: a late response from the expired session must not replace the new session's
     // cookie.
-    if (method === "Login" || method === "RetrieveServiceContent") this.#cookie = answer.cookie ?? this.#cookie;
-    const parse = parseXmlWithPlaces(answer.text);
+    if (method === "Login" || method === "RetrieveServiceContent") this.#cookie = response.cookie ?? this.#cookie;
+    const parse = parseXmlWithOffsets(response.text);
     const body = parse.ok ? elementsOf(parse.root).find(({ name }) => localName(name) === "Body") : undefined;
     const [content] = body === undefined ? [] : elementsOf(body);
     if (content === undefined) {
       const why = parse.ok ? "the response is empty" : parse.problem.message;
       throw new AgentError(
         "HYPERVISOR_LOST",
-        `${this.target.host} does not speak vSphere's API (HTTP ${answer.status}): ${why}`,
+        `${this.target.host} does not speak vSphere's API (HTTP ${response.status}): ${why}`,
       );
     }
-    if (localName(content.name) === "Fault") throw faultOfAnswer(content);
+    if (localName(content.name) === "Fault") throw faultOfResponse(content);
     return content;
   }
 }

@@ -70,6 +70,6 @@ function trustOf(uri: string, wanted: URLSearchParams): VsphereTrust {
 }
 
 function refused(uri: string, why: string, remedy: string): AgentError {
-  const shown = uri.replace(/\/\/[^/@]*@/, "//");
-  return new AgentError("HYPERVISOR_UNREACHABLE", `${shown}: ${why}`, { remedy });
+  const redacted = uri.replace(/\/\/[^/@]*@/, "//");
+  return new AgentError("HYPERVISOR_UNREACHABLE", `${redacted}: ${why}`, { remedy });
 }

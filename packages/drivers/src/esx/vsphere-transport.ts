@@ -6,7 +6,7 @@ import { connect, type TLSSocket } from "node:tls";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import type { VsphereTarget } from "./vsphere-target.ts";
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly text: string;
   readonly cookie?: string;
@@ -27,9 +27,9 @@ export class VsphereTransport {
   }
 
   /** @throws AgentError HYPERVISOR_UNREACHABLE, HYPERVISOR_LOST */
-  async post(body: string, cookie: string | undefined): Promise<HttpAnswer> {
+  async post(body: string, cookie: string | undefined): Promise<HttpResponse> {
     const { host, port } = this.#target;
-    const { promise, resolve, reject } = Promise.withResolvers<HttpAnswer>();
+    const { promise, resolve, reject } = Promise.withResolvers<HttpResponse>();
     const headers = {
       "Content-Type": "text/xml; charset=utf-8",
       SOAPAction: "urn:vim25/6.5",
@@ -38,26 +38,26 @@ export class VsphereTransport {
     };
     const signal = AbortSignal.timeout(this.#deadlineMs);
     // An aborted request reports no error while it still waits for a socket.
-    const giveUp = () => reject(signal.reason);
-    signal.addEventListener("abort", giveUp);
+    const onAbort = () => reject(signal.reason);
+    signal.addEventListener("abort", onAbort);
     const sent = request(
       { host, port, path: "/sdk", method: "POST", agent: this.#agent, headers, signal },
-      (answer) => {
-        const parts: Buffer[] = [];
+      (response) => {
+        const chunks: Buffer[] = [];
         let bytes = 0;
-        answer.on("data", (part: Buffer) => {
-          bytes += part.length;
+        response.on("data", (chunk: Buffer) => {
+          bytes += chunk.length;
           if (bytes > responseBytesMax)
-            answer.destroy(
+            response.destroy(
               new AgentError("HYPERVISOR_LOST", `${host}:${port}: the response exceeds ${responseBytesMax} bytes`),
             );
-          else parts.push(part);
+          else chunks.push(chunk);
         });
-        answer.on("error", reject);
-        answer.on("end", () => {
-          const set = answer.headers["set-cookie"]?.map((line) => line.split(";", 1)[0]).join("; ");
-          const text = Buffer.concat(parts).toString("utf8");
-          resolve({ status: answer.statusCode ?? 0, text, ...(set === undefined ? {} : { cookie: set }) });
+        response.on("error", reject);
+        response.on("end", () => {
+          const set = response.headers["set-cookie"]?.map((line) => line.split(";", 1)[0]).join("; ");
+          const text = Buffer.concat(chunks).toString("utf8");
+          resolve({ status: response.statusCode ?? 0, text, ...(set === undefined ? {} : { cookie: set }) });
         });
       },
     );
@@ -70,7 +70,7 @@ export class VsphereTransport {
       const why = signal.aborted ? `no answer for ${this.#deadlineMs / 1000} s` : reasonOf(cause);
       throw new AgentError("HYPERVISOR_LOST", `${host}:${port}: ${why}`, { cause });
     } finally {
-      signal.removeEventListener("abort", giveUp);
+      signal.removeEventListener("abort", onAbort);
     }
   }
 

@@ -3,44 +3,44 @@
  * temporary name, read back and undefined. The temporary domain is never started, and exists for a few milliseconds.
  */
 import { randomUUID } from "node:crypto";
-import { disguised, parseXml, undisguised } from "@berth/domain-xml";
+import { withTemporaryIdentity, parseXml, withOriginalIdentity } from "@berth/domain-xml";
 import type { Connection } from "node-libvirt";
 import type { ReadDefinition } from "../hypervisor.ts";
-import { isAnswer, isUnknownFlag } from "./libvirt-failure.ts";
+import { isDaemonError, isUnknownFlag } from "./libvirt-failure.ts";
 import { defineDomain } from "./older-libvirt.ts";
 
 /** Name prefix of temporary domains and networks. A random suffix follows. */
-export const readingPrefix = "berth-reading-";
+export const temporaryPrefix = "berth-reading-";
 
 /**
  * Drivers on which defining a domain has no external effect. On other drivers it would create a machine that users see,
  * or pay for.
  */
-const definesFreely = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;
+const definesWithoutSideEffects = /^(?:qemu|test|xen|lxc|ch|bhyve)\b/;
 
 export class DefinitionNormalizer {
   readonly #connection: Connection;
-  readonly #asks: boolean;
+  readonly #usesLibvirt: boolean;
   #cleared: Promise<void> | undefined;
 
-  constructor(components: { readonly connection: Connection; readonly uri: string }) {
-    this.#connection = components.connection;
-    this.#asks = definesFreely.test(components.uri);
+  constructor(deps: { readonly connection: Connection; readonly uri: string }) {
+    this.#connection = deps.connection;
+    this.#usesLibvirt = definesWithoutSideEffects.test(deps.uri);
   }
 
   async read(xml: string): Promise<ReadDefinition> {
     const parse = parseXml(xml);
-    if (!this.#asks || !parse.ok) return { xml };
+    if (!this.#usesLibvirt || !parse.ok) return { xml };
     this.#cleared ??= this.#clear();
     await this.#cleared;
     const uuid = randomUUID();
-    const as = { uuid, name: `${readingPrefix}${uuid.slice(0, 8)}` };
-    const text = disguised(parse.root, as);
+    const as = { uuid, name: `${temporaryPrefix}${uuid.slice(0, 8)}` };
+    const text = withTemporaryIdentity(parse.root, as);
     try {
       const read = parse.root.name === "network" ? await this.#readNetwork(text) : await this.#readDomain(text);
-      return { xml: undisguised(read, as, parse.root) };
+      return { xml: withOriginalIdentity(read, as, parse.root) };
     } catch (error) {
-      if (!isAnswer(error)) throw error;
+      if (!isDaemonError(error)) throw error;
       return {
         refused: error.message.replaceAll(as.name, parse.root.name === "network" ? "the network" : "the guest"),
       };
@@ -85,11 +85,11 @@ export class DefinitionNormalizer {
   /** Removes temporary definitions that a killed convergence run left behind. */
   async #clear(): Promise<void> {
     const { domains, networks } = this.#connection;
-    const [left, leftNetworks] = await Promise.all([
+    const [inactiveDomains, inactiveNetworks] = await Promise.all([
       domains.list({ inactive: true }),
       networks.list({ inactive: true }),
     ]);
-    for (const domain of left) if (domain.name.startsWith(readingPrefix)) await this.#undefine(domain);
-    for (const network of leftNetworks) if (network.name.startsWith(readingPrefix)) await networks.undefine(network);
+    for (const domain of inactiveDomains) if (domain.name.startsWith(temporaryPrefix)) await this.#undefine(domain);
+    for (const network of inactiveNetworks) if (network.name.startsWith(temporaryPrefix)) await networks.undefine(network);
   }
 }

@@ -3,7 +3,7 @@ import type { ObservedDomain } from "@berth/model";
 import type { Connection, Domain, Network } from "node-libvirt";
 import type { XmlOptions, XmlResults, XmlView } from "../hypervisor.ts";
 import type { LibvirtChanges } from "./libvirt-changes.ts";
-import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { fingerprintOf } from "./libvirt-observation.ts";
 import type { XmlCache } from "./xml-cache.ts";
 
@@ -13,7 +13,7 @@ export interface LastPoll {
   readonly networkHandles: ReadonlyMap<string, Network>;
 }
 
-export interface DefinitionTextsDeps {
+export interface DefinitionXmlReaderDependencies {
   readonly reads: Connection;
   readonly changes: LibvirtChanges;
   readonly cache: XmlCache;
@@ -31,7 +31,7 @@ interface XmlSource<Handle> {
   readonly isRedacted: (handle: Handle) => boolean;
 }
 
-interface ReadTexts {
+interface XmlCollection {
   readonly texts: Map<string, string>;
   readonly refused: Map<string, string>;
   readonly redacted: Set<string>;
@@ -41,23 +41,23 @@ interface ReadTexts {
  * Number of concurrent XML reads, enough to keep the connection busy. A thousand pending calls would cost more in
  * garbage collection than in reading, and delay polls.
  */
-const readsAtOnce = 8;
+const concurrentReads = 8;
 
 /**
  * Reads the XML of one hypervisor's domains and networks, and caches it until it changes. Throws libvirt's own errors.
  */
-export class DefinitionTexts {
-  readonly #parts: DefinitionTextsDeps;
+export class DefinitionXmlReader {
+  readonly #deps: DefinitionXmlReaderDependencies;
   /** Definitions, by UUID and view, whose secrets could not be read. */
   readonly #redacted = new Set<string>();
   #activeReads = 0;
 
-  constructor(parts: DefinitionTextsDeps) {
-    this.#parts = parts;
+  constructor(deps: DefinitionXmlReaderDependencies) {
+    this.#deps = deps;
   }
 
   ofDomains(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlResults> {
-    const { last, reads } = this.#parts;
+    const { last, reads } = this.#deps;
     const { domains, domainHandles } = last();
     return this.#collect(names, view, options, {
       handles: domainHandles,
@@ -69,7 +69,7 @@ export class DefinitionTexts {
   }
 
   ofNetworks(names: readonly string[], view: XmlView, options: XmlOptions = {}): Promise<XmlResults> {
-    const { last, reads } = this.#parts;
+    const { last, reads } = this.#deps;
     const { networkHandles } = last();
     return this.#collect(names, view, options, {
       handles: networkHandles,
@@ -88,7 +88,7 @@ export class DefinitionTexts {
    * as redacted and not cached.
    */
   async #readDomain(domain: Domain, view: XmlView): Promise<string> {
-    const { reads, changes, cache } = this.#parts;
+    const { reads, changes, cache } = this.#deps;
     const inactive = view === "inactive";
     const name = `${domain.uuid} ${view}`;
     this.#redacted.delete(name);
@@ -103,7 +103,7 @@ export class DefinitionTexts {
 
   /** The test driver has one definition for both views, and rejects the `inactive` flag. */
   async #readNetwork(network: Network, view: XmlView): Promise<string> {
-    const { networks } = this.#parts.reads;
+    const { networks } = this.#deps.reads;
     try {
       return await networks.xml(network, { inactive: view === "inactive" });
     } catch (error) {
@@ -122,30 +122,30 @@ export class DefinitionTexts {
     { fresh }: XmlOptions,
     source: XmlSource<Handle>,
   ): Promise<XmlResults> {
-    const read: ReadTexts = { texts: new Map(), refused: new Map(), redacted: new Set() };
+    const read: XmlCollection = { texts: new Map(), refused: new Map(), redacted: new Set() };
     const missing: string[] = [];
     for (const name of names) {
       const uuid = source.handles.get(name)?.uuid;
       const isFresh = fresh?.has(name) === true;
-      const known = uuid && this.#parts.cache.get(uuid, view, source.fingerprint(name), isFresh);
-      if (known === undefined) missing.push(name);
-      else read.texts.set(name, known);
+      const cached = uuid && this.#deps.cache.get(uuid, view, source.fingerprint(name), isFresh);
+      if (cached === undefined) missing.push(name);
+      else read.texts.set(name, cached);
     }
     const queue = missing.values();
-    const lane = async () => {
+    const worker = async () => {
       for (const name of queue) await this.#readInto(read, name, view, source);
     };
-    await Promise.all(missing.slice(0, readsAtOnce).map(lane)).finally(() => missing.splice(0));
+    await Promise.all(missing.slice(0, concurrentReads).map(worker)).finally(() => missing.splice(0));
     return read;
   }
 
   async #readInto<Handle extends { readonly uuid: string }>(
-    { texts, refused, redacted }: ReadTexts,
+    { texts, refused, redacted }: XmlCollection,
     name: string,
     view: XmlView,
     source: XmlSource<Handle>,
   ): Promise<void> {
-    const { cache, receivesEvents } = this.#parts;
+    const { cache, receivesEvents } = this.#deps;
     try {
       const handle = source.handles.get(name) ?? (await source.lookUp(name));
       const read = () => source.read(handle);
@@ -153,7 +153,7 @@ export class DefinitionTexts {
       texts.set(name, xml);
       if (source.isRedacted(handle)) redacted.add(name);
     } catch (error) {
-      if (!isAnswer(error)) throw error;
+      if (!isDaemonError(error)) throw error;
       if (!isLibvirtCode(error, "VIR_ERR_NO_DOMAIN", "VIR_ERR_NO_NETWORK")) refused.set(name, error.message);
     }
   }

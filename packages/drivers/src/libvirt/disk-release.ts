@@ -12,10 +12,10 @@ import { LibvirtError } from "node-libvirt";
 /** Executes a QMP command on the guest's QEMU. Throws if QEMU rejects the command. */
 export type Execute = (command: string, args?: object) => Promise<unknown>;
 
-export type ReleaseWay = "set-active" | "save-devices" | "none";
+export type ReleaseMethod = "set-active" | "save-devices" | "none";
 
 /** Detects how a QEMU can release its disks. The result is constant for the life of the process. */
-export async function releaseWayOf(execute: Execute): Promise<ReleaseWay> {
+export async function releaseMethodOf(execute: Execute): Promise<ReleaseMethod> {
   const commands = new Set(((await execute("query-commands")) as { readonly name: string }[]).map(({ name }) => name));
   if (commands.has("blockdev-set-active")) return "set-active";
   // Only the block graph shows whether the disks are already released, and releasing them twice aborts an older QEMU.
@@ -23,9 +23,9 @@ export async function releaseWayOf(execute: Execute): Promise<ReleaseWay> {
 }
 
 /** Releases the disks. Resolves to true if the guest holds no disk afterwards, including when it has none. */
-export async function releaseDisks(execute: Execute, way: ReleaseWay): Promise<boolean> {
-  if (way === "none") return false;
-  if (way === "set-active") {
+export async function releaseDisks(execute: Execute, method: ReleaseMethod): Promise<boolean> {
+  if (method === "none") return false;
+  if (method === "set-active") {
     await endBlockJobs(execute);
     await Promise.all([execute("blockdev-set-active", { active: false }), refuseSaves(execute)]);
     // After a partly failed attempt, QEMU reports success but leaves the lower nodes active and locked.
@@ -36,10 +36,10 @@ export async function releaseDisks(execute: Execute, way: ReleaseWay): Promise<b
   }
   const graph = async () => (await execute("x-debug-query-block-graph")) as BlockGraph;
   const [jobsEnded, before] = await Promise.all([endBlockJobs(execute), graph()]);
-  const hold = holdOf(jobsEnded ? await graph() : before);
+  const hold = heldDisks(jobsEnded ? await graph() : before);
   if (hold !== "all") return hold === "none";
   await Promise.all([execute("xen-save-devices-state", { filename: "/dev/null", live: true }), refuseSaves(execute)]);
-  return holdOf(await graph()) === "none";
+  return heldDisks(await graph()) === "none";
 }
 
 /**
@@ -48,21 +48,21 @@ export async function releaseDisks(execute: Execute, way: ReleaseWay): Promise<b
  * adding one makes QEMU refuse. A build without that channel type stays unprotected.
  */
 async function refuseSaves(execute: Execute): Promise<void> {
-  await unlessRefused(execute("chardev-add", { id: savesRefused, backend: { type: "qemu-vdagent", data: {} } }));
+  await unlessRefused(execute("chardev-add", { id: saveBlockerId, backend: { type: "qemu-vdagent", data: {} } }));
 }
 
-const savesRefused = "berth-disks-given-up";
+const saveBlockerId = "berth-disks-given-up";
 
 /**
  * Completes the reacquisition of the disks once the lease is valid again, and allows saves again. A running guest
  * already has its disks; a guest that `staysPaused` gets them here. Resolves to false if the guest is yet to be resumed
  * or another host has locked its disks; the caller then retries.
  */
-export async function takeDisks(execute: Execute, way: ReleaseWay, staysPaused: boolean): Promise<boolean> {
-  if (way === "none") return true;
+export async function reacquireDisks(execute: Execute, method: ReleaseMethod, staysPaused: boolean): Promise<boolean> {
+  if (method === "none") return true;
   const { status } = (await execute("query-status")) as { readonly status: string };
-  if (status !== "running" && !(staysPaused && (await activate(execute, way)))) return false;
-  await unlessRefused(execute("chardev-remove", { id: savesRefused }));
+  if (status !== "running" && !(staysPaused && (await activate(execute, method)))) return false;
+  await unlessRefused(execute("chardev-remove", { id: saveBlockerId }));
   return true;
 }
 
@@ -71,21 +71,21 @@ export async function takeDisks(execute: Execute, way: ReleaseWay, staysPaused: 
  * before it notices that no NBD server runs. If an operator's backup has started a server, the export succeeds and is
  * deleted immediately.
  */
-async function activate(execute: Execute, way: ReleaseWay): Promise<boolean> {
-  if (way === "set-active") return unlessRefused(execute("blockdev-set-active", { active: true }));
+async function activate(execute: Execute, method: ReleaseMethod): Promise<boolean> {
+  if (method === "set-active") return unlessRefused(execute("blockdev-set-active", { active: true }));
   const disks = (await execute("query-block")) as readonly { readonly inserted?: { readonly "node-name"?: string } }[];
   for (const node of disks.flatMap(({ inserted }) => inserted?.["node-name"] ?? [])) {
-    const id = savesRefused;
+    const id = saveBlockerId;
     const begun = await unlessRefused(execute("block-export-add", { type: "nbd", id, "node-name": node }));
     if (begun) await execute("block-export-del", { id, mode: "hard" });
   }
-  return usesOf((await execute("x-debug-query-block-graph")) as BlockGraph).every((perm) => perm.length > 0);
+  return diskPermissions((await execute("x-debug-query-block-graph")) as BlockGraph).every((perm) => perm.length > 0);
 }
 
 /** Resolves to false if QEMU rejected the command. Other errors propagate. */
-async function unlessRefused(doing: Promise<unknown>): Promise<boolean> {
+async function unlessRefused(command: Promise<unknown>): Promise<boolean> {
   try {
-    await doing;
+    await command;
     return true;
   } catch (error) {
     if (error instanceof LibvirtError && error.code === "QEMU_REFUSED") return false;
@@ -128,13 +128,13 @@ export interface BlockGraph {
  * Returns which of its disks the guest may write to. `some` means that a release stopped halfway and must not be
  * retried.
  */
-function holdOf(graph: BlockGraph): "all" | "some" | "none" {
+function heldDisks(graph: BlockGraph): "all" | "some" | "none" {
   if (!graph.edges.some(({ perm }) => perm.includes("write"))) return "none";
-  return usesOf(graph).some((perm) => perm.length === 0) ? "some" : "all";
+  return diskPermissions(graph).some((perm) => perm.length === 0) ? "some" : "all";
 }
 
 /** Returns the permissions of the guest's devices on each disk. A released disk has none. */
-function usesOf({ nodes, edges }: BlockGraph): readonly (readonly string[])[] {
+function diskPermissions({ nodes, edges }: BlockGraph): readonly (readonly string[])[] {
   const users = new Set(nodes.filter(({ type }) => type === "block-backend").map(({ id }) => id));
   return edges.filter(({ parent }) => users.has(parent)).map(({ perm }) => perm);
 }

@@ -12,7 +12,7 @@ import {
 import type { Connection, Domain, DomainState } from "node-libvirt";
 import type { DomainStops } from "./domain-stops.ts";
 import { guestProcess } from "./guest-process.ts";
-import { isAnswer, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode, isUnknownFlag } from "./libvirt-failure.ts";
 import { changeLive, isLiveStep } from "./live-changes.ts";
 import { listActivatedVolumes } from "./logical-pools.ts";
 import { rootOf, writtenFiles } from "./migration/running-disks.ts";
@@ -22,12 +22,12 @@ import { writeSeed } from "./seed-image.ts";
 /** Timeout for destroying a guest. A frozen QEMU takes 10 s, and a slow host up to 80 s. */
 const destroyDeadlineMs = 120_000;
 /** Maximum delay between the exit of a guest's process and its lifecycle event. An idle machine needs milliseconds. */
-const endingMs = 2_000;
+const stopEventDelayMs = 2_000;
 /** Timeout for starting a guest. Restoring a managed save image reads the guest's whole memory. */
 const startDeadlineMs = 300_000;
 
 /** Steps that succeed if the domain does not exist. A transient domain, for example, disappears when it stops. */
-const endsWithout: ReadonlySet<DomainStep["kind"]> = new Set([
+const succeedIfAbsent: ReadonlySet<DomainStep["kind"]> = new Set([
   "shutdown-domain",
   "destroy-domain",
   "undefine-domain",
@@ -42,9 +42,9 @@ export class DomainPerformer {
   readonly #connection: Connection;
   readonly #stops: DomainStops;
 
-  constructor(components: { readonly connection: Connection; readonly stops: DomainStops }) {
-    this.#connection = components.connection;
-    this.#stops = components.stops;
+  constructor(deps: { readonly connection: Connection; readonly stops: DomainStops }) {
+    this.#connection = deps.connection;
+    this.#stops = deps.stops;
   }
 
   async perform(step: DomainStep, signal?: AbortSignal, mayBegin: () => void = () => {}): Promise<void> {
@@ -52,7 +52,7 @@ export class DomainPerformer {
     if (step.kind === "define-domain") return this.#define(step);
     const domain = await this.#find(step.domain);
     if (domain === undefined) {
-      if (endsWithout.has(step.kind)) return;
+      if (succeedIfAbsent.has(step.kind)) return;
       throw new AgentError("NOT_FOUND", `Domain not found: no domain with matching name '${step.domain}'`);
     }
     if (isLiveStep(step)) return changeLive(this.#connection, domain, step);
@@ -60,17 +60,17 @@ export class DomainPerformer {
       case "start-domain":
         return this.#start(domain, step.paused, step.discardSave);
       case "resume-domain":
-        return this.#move(domain, ["paused"], "running", async () => {
+        return this.#transition(domain, ["paused"], "running", async () => {
           mayBegin();
           await domains.resume(domain);
         });
       case "wake-domain":
-        return this.#move(domain, ["pm-suspended"], "running", async () => {
+        return this.#transition(domain, ["pm-suspended"], "running", async () => {
           mayBegin();
           await domains.wake(domain);
         });
       case "suspend-domain":
-        return this.#move(domain, ["running", "blocked"], "paused", () => domains.suspend(domain));
+        return this.#transition(domain, ["running", "blocked"], "paused", () => domains.suspend(domain));
       case "shutdown-domain":
         return this.#shutdown(domain, step, signal);
       case "destroy-domain":
@@ -89,9 +89,9 @@ export class DomainPerformer {
     try {
       await defineDomain(this.#connection, xml);
     } catch (error) {
-      if (otherwise === undefined || !isAnswer(error)) throw error;
+      if (otherwise === undefined || !isDaemonError(error)) throw error;
       await defineDomain(this.#connection, otherwise).catch((other: unknown) => {
-        throw isAnswer(other) ? error : other;
+        throw isDaemonError(other) ? error : other;
       });
     }
   }
@@ -103,7 +103,7 @@ export class DomainPerformer {
     await this.#refuseUnfinishedCopy(definition);
     await writeSeed(definition);
     if (discardSave) await this.#removeManagedSave(domain);
-    await this.#move(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
+    await this.#transition(domain, ["shutoff", "crashed"], paused ? "paused" : "running", () => this.#create(domain, paused));
     // A managed save image records whether the guest was running or paused, and some drivers restore that state.
     const { state } = await domains.state(domain);
     if (!paused && state === "paused") await domains.resume(domain);
@@ -140,16 +140,16 @@ export class DomainPerformer {
    * so after an error the domain's state decides: `wanted` is success, a state outside `from` is OPERATION_INVALID, and
    * otherwise libvirt's error propagates.
    */
-  async #move(
+  async #transition(
     domain: Domain,
     from: readonly DomainState[],
     wanted: DomainState,
-    act: () => Promise<unknown>,
+    action: () => Promise<unknown>,
   ): Promise<void> {
     try {
-      await act();
+      await action();
     } catch (error) {
-      if (!isAnswer(error)) throw error;
+      if (!isDaemonError(error)) throw error;
       const state = await this.#stateOf(domain);
       if (state === wanted) return;
       if (state === undefined || from.includes(state)) throw error;
@@ -175,9 +175,9 @@ export class DomainPerformer {
     const stop = this.#stops.expect(domain.uuid);
     try {
       if (!(await this.#isActive(domain))) return;
-      const isAsked = await this.#askToShutDown(domain);
-      if (!isAsked && askOnly === true) throw notYet();
-      if (!isAsked) return await this.#destroy(domain);
+      const isRequested = await this.#requestShutdown(domain);
+      if (!isRequested && askOnly === true) throw notYet();
+      if (!isRequested) return await this.#destroy(domain);
       // The stop event may have preceded the listener, and some drivers send none.
       if (!(await this.#isActive(domain))) return;
       const outcome = await stop.within(timeoutMs, signal);
@@ -191,7 +191,7 @@ export class DomainPerformer {
   }
 
   /** Requests a shutdown. Returns false if the guest is paused or has no way to receive the request. */
-  async #askToShutDown(domain: Domain): Promise<boolean> {
+  async #requestShutdown(domain: Domain): Promise<boolean> {
     try {
       await this.#connection.domains.shutdown(domain);
       return true;
@@ -199,7 +199,7 @@ export class DomainPerformer {
       const cannot = ["VIR_ERR_OPERATION_INVALID", "VIR_ERR_OPERATION_UNSUPPORTED", "VIR_ERR_NO_SUPPORT"];
       const isUnable = isLibvirtCode(error, ...cannot);
       // The guest stopped by itself just before the request; the caller checks for that.
-      if (isAnswer(error) && (await this.#isGone(domain, isUnable ? 0 : endingMs))) return true;
+      if (isDaemonError(error) && (await this.#isGone(domain, isUnable ? 0 : stopEventDelayMs))) return true;
       if (isUnable) return false;
       throw error;
     }
@@ -234,7 +234,7 @@ export class DomainPerformer {
       await this.#connection.domains.destroy(domain, {}, { deadlineMs: destroyDeadlineMs });
     } catch (error) {
       // The error is harmless if the domain is inactive: it was already off, or was transient and stopped by itself.
-      if (!isAnswer(error) || (await this.#isActive(domain))) throw error;
+      if (!isDaemonError(error) || (await this.#isActive(domain))) throw error;
     }
   }
 

@@ -32,28 +32,28 @@ async function readAllStates(connection: Connection): Promise<readonly DomainWit
   return statesFromLists(connection);
 }
 
-const listed = ["running", "paused", "shutoff"] as const;
+const listedStates = ["running", "paused", "shutoff"] as const;
 
 /** The lists are not an atomic snapshot, so a domain that is in none or in two of them is queried individually. */
 async function statesFromLists({ domains }: Connection): Promise<readonly DomainWithState[]> {
   const [all, ...lists] = await Promise.all([
     domains.list(),
-    ...listed.map((state) => domains.list({ [state]: true })),
+    ...listedStates.map((state) => domains.list({ [state]: true })),
   ]);
   const members = lists.map((list) => new Set(list.map(({ uuid }) => uuid)));
   const found = await Promise.all(
     all.map(async (domain): Promise<readonly DomainWithState[]> => {
-      const states = listed.filter((_, index) => members[index]?.has(domain.uuid));
+      const states = listedStates.filter((_, index) => members[index]?.has(domain.uuid));
       const [state] = states;
       if (state !== undefined && states.length === 1) return [{ domain, state: { state, reason: "unknown" } }];
-      return askedState({ domains }, domain);
+      return queryState({ domains }, domain);
     }),
   );
   return found.flat();
 }
 
 /** Queries one domain's state. Returns an empty list if the domain no longer exists. */
-async function askedState(
+async function queryState(
   { domains }: Pick<Connection, "domains">,
   domain: Domain,
 ): Promise<readonly DomainWithState[]> {

@@ -9,7 +9,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { parseXml } from "@berth/domain-xml";
 import { type Connection, type Domain, LibvirtError } from "node-libvirt";
-import { devicesOf, stated } from "./migration/running-disks.ts";
+import { devicesOf, childAttribute } from "./migration/running-disks.ts";
 
 const concurrency = 4;
 /** A smaller lag is left to the guest's time service, which is more precise than a clock step. */
@@ -17,7 +17,7 @@ const toleranceMs = 1_000;
 const attempts = 4;
 /** Delay between attempts. A guest that was just resumed may be too busy to respond. */
 const retryMs = 2_000;
-const endless = { deadlineMs: Number.POSITIVE_INFINITY };
+const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 
 interface Dependencies {
   readonly reads: Connection;
@@ -74,7 +74,7 @@ export class GuestClocks {
       try {
         if (!(await advance(connection, domain, signal))) return;
       } catch (error) {
-        if (!(error instanceof LibvirtError) || !isAgentSilent(error)) throw error;
+        if (!(error instanceof LibvirtError) || !isAgentUnresponsive(error)) throw error;
         await delay(retryMs, undefined, { signal, ref: false });
       }
     }
@@ -86,16 +86,16 @@ export class GuestClocks {
  * @returns whether the clock was behind; the caller then checks again, because the call may have been slow
  */
 async function advance({ domains }: Connection, domain: Domain, signal: AbortSignal): Promise<boolean> {
-  const askedMs = Date.now();
-  const { seconds, nanoseconds } = await domains.time(domain, { ...endless, signal });
-  if (seconds * 1e3 + nanoseconds / 1e6 > askedMs - toleranceMs) return false;
+  const requestedMs = Date.now();
+  const { seconds, nanoseconds } = await domains.time(domain, { ...noDeadline, signal });
+  if (seconds * 1e3 + nanoseconds / 1e6 > requestedMs - toleranceMs) return false;
   const nowMs = Date.now();
   const now = { seconds: Math.floor(nowMs / 1e3), nanoseconds: (nowMs % 1e3) * 1e6 };
-  await domains.setTime(domain, now, { ...endless, signal });
+  await domains.setTime(domain, now, { ...noDeadline, signal });
   return true;
 }
 
-function isAgentSilent({ code }: LibvirtError): boolean {
+function isAgentUnresponsive({ code }: LibvirtError): boolean {
   return ["VIR_ERR_AGENT_UNRESPONSIVE", "VIR_ERR_AGENT_UNSYNCED", "VIR_ERR_OPERATION_TIMEOUT"].includes(code);
 }
 
@@ -106,11 +106,11 @@ function followsHostClock(xml: string): boolean {
   const parse = parseXml(xml);
   if (!parse.ok) return false;
   const { root } = parse;
-  const offset = stated(root, "clock", "offset");
+  const offset = childAttribute(root, "clock", "offset");
   if (offset === "absolute" || offset === "variable") return false;
   return devicesOf(root, "channel").some(
     (channel) =>
-      stated(channel, "target", "name") === "org.qemu.guest_agent.0" &&
-      stated(channel, "target", "state") === "connected",
+      childAttribute(channel, "target", "name") === "org.qemu.guest_agent.0" &&
+      childAttribute(channel, "target", "state") === "connected",
   );
 }

@@ -14,23 +14,23 @@ import type { DomainReading } from "./libvirt-power.ts";
 export function pollGuests(
   guests: readonly TrackedGuest[],
   domains: readonly DomainReading[] | undefined,
-  places: ProcessPaths = {},
+  paths: ProcessPaths = {},
 ): readonly DeadManObservation[] {
-  const living = new Map(guests.flatMap((guest) => livingEntry(guest, places)));
+  const live = new Map(guests.flatMap((guest) => liveEntry(guest, paths)));
   if (domains === undefined) {
-    const missing = guests.filter(({ guest }) => !living.has(guest));
+    const missing = guests.filter(({ guest }) => !live.has(guest));
     try {
-      for (const [guest, process] of findGuestProcesses(missing)) living.set(guest, process);
+      for (const [guest, process] of findGuestProcesses(missing)) live.set(guest, process);
     } catch {
       return guests.map(({ guest }) => ({ guest, state: "unknown" }));
     }
   }
-  return guests.map((guest) => observe(guest, living.get(guest.guest), domains));
+  return guests.map((guest) => observe(guest, live.get(guest.guest), domains));
 }
 
-function livingEntry(guest: TrackedGuest, places: ProcessPaths): [GuestId, ProcessIdentity][] {
+function liveEntry(guest: TrackedGuest, paths: ProcessPaths): [GuestId, ProcessIdentity][] {
   const { process: known } = guest;
-  const process = known !== undefined && !hasEnded(known) ? known : guestProcess(guest, places);
+  const process = known !== undefined && !hasEnded(known) ? known : guestProcess(guest, paths);
   return process === undefined ? [] : [[guest.guest, process]];
 }
 

@@ -31,7 +31,7 @@ export function processAt(pid: number): ProcessIdentity | undefined {
   // The command name is in parentheses and may contain any character, so fields are counted from the last ")"
   // (proc_pid_stat(5)).
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const ended = isEnded(stat) && livingThread(pid) === undefined;
+  const ended = isEnded(stat) && liveThread(pid) === undefined;
   return ended ? undefined : { pid, startTicks: Number(fields[19]) };
 }
 
@@ -40,7 +40,7 @@ function isEnded(stat: string): boolean {
 }
 
 /** The procfs directory of a thread that has not ended. */
-function livingThread(pid: number): string | undefined {
+function liveThread(pid: number): string | undefined {
   return threadsOf(pid).find((thread) => {
     const stat = readOrUndefined(`${thread}/stat`);
     return stat !== undefined && !isEnded(stat);
@@ -99,8 +99,8 @@ export function hasEnded(target: ProcessIdentity): boolean {
  * Returns a guest's hypervisor process from libvirt's PID file, with its cgroup if libvirt created one for the guest.
  * The process counts only if its command line names the guest, because a stale PID file may point to any process.
  */
-export function guestProcess(named: NamedGuest, places: ProcessPaths = {}): ProcessIdentity | undefined {
-  const file = join(places.pidDirectory ?? "/run/libvirt/qemu", `${named.guest}.pid`);
+export function guestProcess(named: NamedGuest, paths: ProcessPaths = {}): ProcessIdentity | undefined {
+  const file = join(paths.pidDirectory ?? "/run/libvirt/qemu", `${named.guest}.pid`);
   // Only QEMU guests have a PID file. Checking first avoids an expensive exception for every other guest.
   if (!existsSync(file)) return undefined;
   const pid = Number(readOrUndefined(file)?.trim() || Number.NaN);
@@ -134,7 +134,7 @@ export function findGuestProcesses(
   const found = new Map<GuestId, ProcessIdentity>();
   if (guests.length === 0) return found;
   for (const [pid, command] of lines ?? readCommandLines()) {
-    const named = guests.find((guest) => names(command, guest));
+    const named = guests.find((guest) => namesGuest(command, guest));
     const process = named === undefined ? undefined : identify(pid, named);
     if (named !== undefined && process !== undefined) found.set(named.guest, process);
   }
@@ -145,7 +145,7 @@ export function findGuestProcesses(
  * Sends SIGKILL to this process and to the guest's own cgroup. Hitting another process would take a PID reuse within the
  * microseconds between checking the start time and sending the signal.
  */
-export function killProcess(target: ProcessIdentity, places: ProcessPaths = {}): KillOutcome {
+export function killProcess(target: ProcessIdentity, paths: ProcessPaths = {}): KillOutcome {
   if (!isAlive(target)) return hasEnded(target) ? "gone" : "failed";
   const cgroup = guestCgroup(target.pid);
   try {
@@ -153,7 +153,7 @@ export function killProcess(target: ProcessIdentity, places: ProcessPaths = {}):
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "ESRCH" ? "gone" : "failed";
   }
-  if (cgroup !== undefined) killCgroup(join(places.cgroupRoot ?? "/sys/fs/cgroup", cgroup));
+  if (cgroup !== undefined) killCgroup(join(paths.cgroupRoot ?? "/sys/fs/cgroup", cgroup));
   return "killed";
 }
 
@@ -183,7 +183,7 @@ function guestCgroup(pid: number): string | undefined {
 
 function identify(pid: number, named: NamedGuest): ProcessIdentity | undefined {
   const before = processAt(pid);
-  if (before === undefined || !names(commandOf(pid), named)) return undefined;
+  if (before === undefined || !namesGuest(commandOf(pid), named)) return undefined;
   const cgroup = guestCgroup(pid);
   if (!isAlive(before)) return undefined;
   return cgroup === undefined ? before : { ...before, cgroup };
@@ -195,7 +195,7 @@ function commandOf(pid: number, read = readOrUndefined): readonly string[] {
   // The command line is empty for a kernel thread, and after the main thread has exited. In the latter case another
   // thread may still have it.
   const firstEnded = isEnded(readOrUndefined(`/proc/${pid}/stat`) ?? "");
-  const thread = firstEnded ? livingThread(pid) : undefined;
+  const thread = firstEnded ? liveThread(pid) : undefined;
   return thread === undefined ? [] : (readOrUndefined(`${thread}/cmdline`)?.split("\0") ?? []);
 }
 
@@ -203,7 +203,7 @@ function commandOf(pid: number, read = readOrUndefined): readonly string[] {
  * Whether a command line belongs to the guest. QEMU is started with `-uuid` and `-name guest=NAME,...`, with commas
  * doubled.
  */
-function names(command: readonly string[], { guest, uuid }: NamedGuest): boolean {
+function namesGuest(command: readonly string[], { guest, uuid }: NamedGuest): boolean {
   const after = (option: string) => command[command.indexOf(option) + 1] ?? "";
   if (uuid !== "") return command.includes("-uuid") && after("-uuid").toLowerCase() === uuid.toLowerCase();
   const name = `guest=${guest.replaceAll(",", ",,")}`;

@@ -8,9 +8,9 @@ import { connect, type Domain } from "node-libvirt";
 import type { DomainWithState } from "./domain-states.ts";
 
 /** How long the first poll that finds such a pause waits for QEMU's response. Later polls do not wait. */
-const patienceMs = 500;
+const firstQueryWaitMs = 500;
 /** Timeout of a status query, and the delay before a failed query is retried. */
-const againMs = 10_000;
+const retryMs = 10_000;
 
 interface Verdict {
   isHalted: boolean;
@@ -35,10 +35,10 @@ export class HaltedGuests {
     const awaited: Promise<void>[] = [];
     for (const { domain } of unclear) {
       const verdict = this.#verdicts.get(domain.uuid);
-      if (verdict === undefined) awaited.push(this.#ask(domain));
-      else if (verdict.untilMs < performance.now()) void this.#ask(domain);
+      if (verdict === undefined) awaited.push(this.#query(domain));
+      else if (verdict.untilMs < performance.now()) void this.#query(domain);
     }
-    if (awaited.length > 0) await Promise.race([Promise.all(awaited), delay(patienceMs, undefined, { ref: false })]);
+    if (awaited.length > 0) await Promise.race([Promise.all(awaited), delay(firstQueryWaitMs, undefined, { ref: false })]);
     return new Set([...uuids].filter((uuid) => this.#verdicts.get(uuid)?.isHalted));
   }
 
@@ -48,15 +48,15 @@ export class HaltedGuests {
   }
 
   /** Queries QEMU on a dedicated connection, because QEMU may hang. */
-  async #ask(domain: Domain): Promise<void> {
+  async #query(domain: Domain): Promise<void> {
     const verdict = { isHalted: false, untilMs: Number.POSITIVE_INFINITY };
     this.#verdicts.set(domain.uuid, verdict);
     try {
       await using connection = await connect(this.#uri);
-      const answer = await connection.monitor.execute(domain, "query-status", undefined, { deadlineMs: againMs });
-      verdict.isHalted = (answer as { readonly status?: string }).status === "internal-error";
+      const response = await connection.monitor.execute(domain, "query-status", undefined, { deadlineMs: retryMs });
+      verdict.isHalted = (response as { readonly status?: string }).status === "internal-error";
     } catch {
-      verdict.untilMs = performance.now() + againMs;
+      verdict.untilMs = performance.now() + retryMs;
     }
   }
 }

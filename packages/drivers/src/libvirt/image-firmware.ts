@@ -14,7 +14,7 @@ const run = promisify(execFile);
 /** Enough bytes for the partition table and its entries, with either 512-byte or 4 KiB sectors. */
 const tableBytes = 64 * 1024;
 /** Timeout for qemu-img, which reads only `tableBytes`. */
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 
 /** Whether the image at an absolute path boots only with UEFI. False if that cannot be determined. */
 export async function needsEfi(path: string): Promise<boolean> {
@@ -23,7 +23,7 @@ export async function needsEfi(path: string): Promise<boolean> {
   try {
     // qemu-img supports every guest disk format, and is installed wherever libvirt creates disks.
     await run("qemu-img", ["dd", "-U", "-O", "raw", `bs=${tableBytes}`, "count=1", `if=${path}`, `of=${start}`], {
-      timeout: patienceMs,
+      timeout: timeoutMs,
     });
     return isEfiOnly(await readBytesAsync(start, "state"));
   } catch {

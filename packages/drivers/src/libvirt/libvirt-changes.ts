@@ -4,7 +4,7 @@ import { type Connection, connect } from "node-libvirt";
 import { DefinitionNormalizer } from "./definition-normalizer.ts";
 import { DomainPerformer } from "./domain-performer.ts";
 import type { DomainStops } from "./domain-stops.ts";
-import { isAnswer, isLibvirtCode, unreachable } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode, unreachable } from "./libvirt-failure.ts";
 import { isLiveStep, type LiveStep } from "./live-changes.ts";
 import { performNetworkStep } from "./network-performer.ts";
 import { VolumePerformer } from "./volume-performer.ts";
@@ -21,10 +21,10 @@ export class LibvirtChanges {
   readonly #uri: string;
   readonly #stops: DomainStops;
   #performers: Promise<Performers> | undefined;
-  #asking: Promise<Connection> | undefined;
+  #liveConnection: Promise<Connection> | undefined;
 
-  constructor(components: { readonly stops: DomainStops }, init: { readonly uri: string }) {
-    this.#stops = components.stops;
+  constructor(deps: { readonly stops: DomainStops }, init: { readonly uri: string }) {
+    this.#stops = deps.stops;
     this.#uri = init.uri;
   }
 
@@ -42,7 +42,7 @@ export class LibvirtChanges {
 
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
     const { connection, volumes, domains } = await this.open();
-    if (isLiveStep(step)) await this.#askGuest(step);
+    if (isLiveStep(step)) await this.#performLive(step);
     else if ("network" in step) await performNetworkStep(connection, step);
     else if (step.kind === "create-volume" || step.kind === "grow-volume") await volumes.perform(step);
     else await domains.perform(step, signal, mayBegin);
@@ -50,23 +50,23 @@ export class LibvirtChanges {
 
   async close(): Promise<void> {
     const performers = await this.#performers?.catch(() => undefined);
-    const asking = await this.#asking?.catch(() => undefined);
-    await Promise.all([performers?.connection.close(), asking?.close()]);
+    const liveConnection = await this.#liveConnection?.catch(() => undefined);
+    await Promise.all([performers?.connection.close(), liveConnection?.close()]);
   }
 
   /**
    * Performs a live change. A hung guest process blocks the connection on which it is called, so live changes use a
    * separate connection, which is dropped when a guest does not respond.
    */
-  async #askGuest(step: LiveStep): Promise<void> {
-    const opening = this.#asking ?? connect(this.#uri);
-    this.#asking = opening;
+  async #performLive(step: LiveStep): Promise<void> {
+    const opening = this.#liveConnection ?? connect(this.#uri);
+    this.#liveConnection = opening;
     try {
       const connection = await opening;
       await new DomainPerformer({ connection, stops: this.#stops }).perform(step);
     } catch (error) {
-      if (isAnswer(error) || error instanceof AgentError) throw error;
-      if (this.#asking === opening) this.#asking = undefined;
+      if (isDaemonError(error) || error instanceof AgentError) throw error;
+      if (this.#liveConnection === opening) this.#liveConnection = undefined;
       void opening.then((connection) => connection.close()).catch(() => {});
       if (!isLibvirtCode(error, "DEADLINE")) throw error;
       throw new AgentError("OPERATION_FAILED", "the guest's process is not responding", { cause: error });

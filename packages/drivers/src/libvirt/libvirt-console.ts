@@ -10,7 +10,7 @@ import { attributeOf, childNamed, childrenNamed, parseXml, type XmlElement } fro
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { type Connection, connect, type Domain } from "node-libvirt";
 import { type ConsoleRequest, consoleInUse, missingDevice, notRunning } from "../guest-console.ts";
-import { isAnswer, isLibvirtCode, isUnknownFlag, libvirtFailure, unreachable } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode, isUnknownFlag, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
 const deadlineMs = 5_000;
 /**
@@ -59,7 +59,7 @@ async function openSerial(
     try {
       return await connection.openConsole(domain, name, { force });
     } catch (error) {
-      const isBusy = isAnswer(error) && /active console session/i.test(error.message);
+      const isBusy = isDaemonError(error) && /active console session/i.test(error.message);
       if (force && isUnknownFlag(error)) force = false;
       else if (!isBusy) throw error;
       else if (attempt >= busyRetries) throw consoleInUse(request.guest, "another program, such as virsh");

@@ -61,6 +61,6 @@ export function isUnknownFlag(error: unknown): boolean {
 }
 
 /** Whether the daemon itself returned this error, which means that the connection works. */
-export function isAnswer(error: unknown): error is LibvirtError {
+export function isDaemonError(error: unknown): error is LibvirtError {
   return error instanceof LibvirtError && error.libvirt !== undefined;
 }

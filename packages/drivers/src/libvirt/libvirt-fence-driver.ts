@@ -18,15 +18,15 @@ import { QemuFreezer } from "./qemu-freezer.ts";
 /** How long a poll waits for pending suspends, so that it sees their effect. A suspend takes 3 ms. */
 const suspendWaitMs = 60;
 
-export function openLibvirtFenceDriver(uri: string, places: ProcessPaths): FenceDriver {
-  const driver = new LibvirtFenceDriver({ libvirt: openLibvirtPower(uri) }, { places });
+export function openLibvirtFenceDriver(uri: string, paths: ProcessPaths): FenceDriver {
+  const driver = new LibvirtFenceDriver({ libvirt: openLibvirtPower(uri) }, { paths });
   void driver.probe();
   return driver;
 }
 
 class LibvirtFenceDriver implements FenceDriver {
   readonly #libvirt: LibvirtPower;
-  readonly #places: ProcessPaths;
+  readonly #paths: ProcessPaths;
   readonly #storage = new GuestStorage();
   readonly #freezer = new QemuFreezer(this.#storage);
   readonly #releasing = new Map<GuestId, AbortController>();
@@ -40,7 +40,7 @@ class LibvirtFenceDriver implements FenceDriver {
 
   readonly freezer: GuestFreezer = {
     freeze: (named) => {
-      const process = this.#presentProcess(named);
+      const process = this.#currentProcess(named);
       if (process === undefined || process === "unknown" || !this.#freezer.freeze(named.guest, process))
         return undefined;
       // Cancel a pending disk release: the guest is resumed after the thaw, and must keep its disks.
@@ -51,9 +51,9 @@ class LibvirtFenceDriver implements FenceDriver {
     thaw: (guest, process) => this.#freezer.thaw(guest, process),
   };
 
-  constructor(components: { readonly libvirt: LibvirtPower }, init: { readonly places: ProcessPaths }) {
-    this.#libvirt = components.libvirt;
-    this.#places = init.places;
+  constructor(deps: { readonly libvirt: LibvirtPower }, init: { readonly paths: ProcessPaths }) {
+    this.#libvirt = deps.libvirt;
+    this.#paths = init.paths;
   }
 
   get up(): boolean {
@@ -74,13 +74,13 @@ class LibvirtFenceDriver implements FenceDriver {
 
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
     await settledWithin(suspendWaitMs, ...this.#suspending.values());
-    const observed = pollGuests(guests, await this.#libvirt.activeDomains(), this.#places);
+    const observed = pollGuests(guests, await this.#libvirt.activeDomains(), this.#paths);
     return observed.map((o) => (this.#storage.writesOutliveQemu(o.guest) ? { ...o, kernelStorage: true } : o));
   }
 
   suspend(named: NamedGuest): Promise<CallOutcome> {
-    const underWay = this.#suspending.get(named.guest);
-    if (underWay !== undefined) return underWay;
+    const pending = this.#suspending.get(named.guest);
+    if (pending !== undefined) return pending;
     const done = this.#libvirt.suspend(named).finally(() => this.#suspending.delete(named.guest));
     this.#suspending.set(named.guest, done);
     return done;
@@ -100,24 +100,24 @@ class LibvirtFenceDriver implements FenceDriver {
 
   recordStorage(guests: readonly TrackedGuest[]): void {
     this.#storage.retain(new Set(guests.map(({ guest }) => guest)));
-    const living = guests.flatMap((named) => {
-      const process = guestProcess(named, this.#places);
+    const live = guests.flatMap((named) => {
+      const process = guestProcess(named, this.#paths);
       return process === undefined ? [] : ([[named.guest, process]] as const);
     });
-    this.#storage.record(new Map(living));
+    this.#storage.record(new Map(live));
   }
 
   sever(named: NamedGuest): void {
-    this.#storage.sever(named.guest, guestProcess(named, this.#places));
+    this.#storage.sever(named.guest, guestProcess(named, this.#paths));
   }
 
   kill(named: NamedGuest, recorded: ProcessIdentity | undefined): "done" | "failed" {
     this.#freezer.forget(named.guest);
-    const outcome = recorded === undefined ? "gone" : killProcess(recorded, this.#places);
+    const outcome = recorded === undefined ? "gone" : killProcess(recorded, this.#paths);
     // The recorded process may be from an earlier run of the guest, so the current process is killed as well.
-    const present = outcome === "gone" ? this.#presentProcess(named) : undefined;
-    if (present === "unknown") return "failed";
-    const outcomes = present === undefined ? [outcome] : [outcome, killProcess(present, this.#places)];
+    const current = outcome === "gone" ? this.#currentProcess(named) : undefined;
+    if (current === "unknown") return "failed";
+    const outcomes = current === undefined ? [outcome] : [outcome, killProcess(current, this.#paths)];
     return outcomes.includes("failed") ? "failed" : "done";
   }
 
@@ -126,14 +126,14 @@ class LibvirtFenceDriver implements FenceDriver {
   }
 
   #programOf(named: NamedGuest): string {
-    const process = guestProcess(named, this.#places);
+    const process = guestProcess(named, this.#paths);
     return process === undefined ? named.guest : programOf(process.pid);
   }
 
-  #presentProcess(named: NamedGuest): ProcessIdentity | "unknown" | undefined {
+  #currentProcess(named: NamedGuest): ProcessIdentity | "unknown" | undefined {
     try {
       return (
-        guestProcess(named, this.#places) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest)
+        guestProcess(named, this.#paths) ?? findGuestProcesses([named], this.#readCommandLines()).get(named.guest)
       );
     } catch {
       return "unknown";

@@ -5,11 +5,11 @@
 import { readUtf8 } from "@berth/runtime/state/read-file";
 import { type Connection, LibvirtError } from "node-libvirt";
 import type { GuestProbes, GuestSignal, GuestWiring, PingResult } from "../guest-probes.ts";
-import { devicesOf, rootOf, stated } from "./migration/running-disks.ts";
+import { devicesOf, rootOf, childAttribute } from "./migration/running-disks.ts";
 import { agentInterfaces, arpAddresses, usableAddresses } from "./reported-addresses.ts";
 
 const commandSeconds = 5;
-const endless = { deadlineMs: Number.POSITIVE_INFINITY };
+const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 
 export class LibvirtGuestProbes implements GuestProbes {
   readonly #reads: Connection;
@@ -24,21 +24,21 @@ export class LibvirtGuestProbes implements GuestProbes {
   async wiring(name: string): Promise<GuestWiring> {
     const { domains } = this.#reads;
     const root = rootOf(await domains.xml(await domains.lookupByName(name)));
-    const cards = devicesOf(root, "interface");
+    const nics = devicesOf(root, "interface");
     // The kernel does not know the uplinks of an Open vSwitch bridge.
-    const plugged = cards.filter(
-      (card) => stated(card, "link", "state") !== "down" && stated(card, "virtualport", "type") !== "openvswitch",
+    const plugged = nics.filter(
+      (nic) => childAttribute(nic, "link", "state") !== "down" && childAttribute(nic, "virtualport", "type") !== "openvswitch",
     );
     const devices = plugged.flatMap(
-      (card) => stated(card, "source", card.attributes.get("type") === "direct" ? "dev" : "bridge") ?? [],
+      (nic) => childAttribute(nic, "source", nic.attributes.get("type") === "direct" ? "dev" : "bridge") ?? [],
     );
     return {
-      macs: cards.flatMap((card) => stated(card, "mac", "address")?.toLowerCase() ?? []),
+      macs: nics.flatMap((nic) => childAttribute(nic, "mac", "address")?.toLowerCase() ?? []),
       devices: [...new Set(devices)],
       isAgentConnected: devicesOf(root, "channel").some(
         (channel) =>
-          stated(channel, "target", "name") === "org.qemu.guest_agent.0" &&
-          stated(channel, "target", "state") === "connected",
+          childAttribute(channel, "target", "name") === "org.qemu.guest_agent.0" &&
+          childAttribute(channel, "target", "state") === "connected",
       ),
     };
   }
@@ -48,17 +48,17 @@ export class LibvirtGuestProbes implements GuestProbes {
     if (source === "arp") return arpAddresses(readUtf8("/proc/net/arp", "state"), macs);
     const domain = await this.#reads.domains.lookupByName(name);
     await using own = source === "agent" ? await this.#open() : undefined;
-    return usableAddresses(await (own ?? this.#reads).domains.interfaceAddresses(domain, source, endless), macs);
+    return usableAddresses(await (own ?? this.#reads).domains.interfaceAddresses(domain, source, noDeadline), macs);
   }
 
-  async addressesInTime(name: string, macs: readonly string[]) {
+  async agentAddressesWithTimeout(name: string, macs: readonly string[]) {
     return usableAddresses(agentInterfaces(await this.#command(name, "guest-network-get-interfaces")), macs);
   }
 
   async #command(name: string, execute: string) {
     await using connection = await this.#open();
     const domain = await connection.domains.lookupByName(name);
-    return await connection.guestAgent.command(domain, JSON.stringify({ execute }), commandSeconds, undefined, endless);
+    return await connection.guestAgent.command(domain, JSON.stringify({ execute }), commandSeconds, undefined, noDeadline);
   }
 
   /**

@@ -7,8 +7,8 @@ import { readUtf8 } from "@berth/runtime/state/read-file";
 import { locatePath, type PathStatus, statPaths } from "@berth/storage";
 import { type Connection, connect } from "node-libvirt";
 import type { FitContext, HostFit, Requirement, Shortfall } from "../host-fit.ts";
-import { isAnswer, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
-import { rootOf, stated } from "./migration/running-disks.ts";
+import { isDaemonError, isLibvirtCode, libvirtFailure } from "./libvirt-failure.ts";
+import { rootOf, childAttribute } from "./migration/running-disks.ts";
 import { diskRequirements, hostRequirements } from "./requirements.ts";
 import { seedToolShortfall } from "./seed-image.ts";
 
@@ -52,7 +52,7 @@ export async function findShortfalls(
   const paths = files.flatMap((each) => [pathOf(each) ?? [], (each.kind === "path" && each.unless) || []].flat());
   const probe = new HostProbe(connection, context.promisedNetworks);
   const others = new Set(requirements.filter((each) => each.kind !== "path" && each.kind !== "volume"));
-  const [statuses, answers] = await Promise.all([
+  const [statuses, results] = await Promise.all([
     statPaths(paths, context.disks),
     Promise.all([...others].map(async (each) => [each, await probe.check(each)] as const)),
   ]);
@@ -61,7 +61,7 @@ export async function findShortfalls(
     const shortfall = fileShortfall(file, pathOf(file), statuses);
     if (shortfall !== undefined && !isHidden(pathOf(file), context)) found.set(file, shortfall);
   }
-  for (const [requirement, shortfall] of answers) if (shortfall !== undefined) found.set(requirement, shortfall);
+  for (const [requirement, shortfall] of results) if (shortfall !== undefined) found.set(requirement, shortfall);
   return found;
 }
 
@@ -104,7 +104,7 @@ function fileShortfall(
 class HostProbe {
   readonly #libvirt: Connection;
   readonly #promisedNetworks: ReadonlySet<string>;
-  readonly #answers = new Map<string, Promise<unknown>>();
+  readonly #results = new Map<string, Promise<unknown>>();
 
   constructor(connection: Connection, promisedNetworks: ReadonlySet<string>) {
     this.#libvirt = connection;
@@ -131,14 +131,14 @@ class HostProbe {
       }
     }).catch((error: unknown) => {
       // Any other libvirt error, such as from a restarting sub-daemon, does not prove that something is missing.
-      if (!isAnswer(error)) throw error;
+      if (!isDaemonError(error)) throw error;
       return undefined;
     });
   }
 
-  #once<Answer>(key: string, ask: () => Promise<Answer>): Promise<Answer> {
-    if (!this.#answers.has(key)) this.#answers.set(key, ask());
-    return this.#answers.get(key) as Promise<Answer>;
+  #once<Result>(key: string, query: () => Promise<Result>): Promise<Result> {
+    if (!this.#results.has(key)) this.#results.set(key, query());
+    return this.#results.get(key) as Promise<Result>;
   }
 
   async #network(name: string): Promise<Shortfall | undefined> {
@@ -150,7 +150,7 @@ class HostProbe {
     }
     // A network in bridge mode is active even if its host bridge does not exist.
     const root = rootOf(await networks.xml(network));
-    const bridge = stated(root, "forward", "mode") === "bridge" ? stated(root, "bridge", "name") : undefined;
+    const bridge = childAttribute(root, "forward", "mode") === "bridge" ? childAttribute(root, "bridge", "name") : undefined;
     return bridge === undefined ? undefined : networkDevice(bridge);
   }
 
@@ -173,7 +173,7 @@ class HostProbe {
       );
       return undefined;
     } catch (error) {
-      if (!isAnswer(error)) throw error;
+      if (!isDaemonError(error)) throw error;
       if (!parserDomains.includes(error.libvirt?.domain ?? 0) || !error.message.includes(`'${model}'`))
         return undefined;
       return {
@@ -199,7 +199,7 @@ class HostProbe {
       await host.compareHypervisorCpu(machine, cpu, { failIncompatible: true });
       return undefined;
     } catch (error) {
-      if (!isAnswer(error) || isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
+      if (!isDaemonError(error) || isLibvirtCode(error, "VIR_ERR_NO_SUPPORT", "VIR_ERR_OPERATION_UNSUPPORTED")) throw error;
       const remedy = "give the guest a CPU model that both hosts have (`virsh hypervisor-cpu-baseline`)";
       return { why: error.message, remedy };
     }

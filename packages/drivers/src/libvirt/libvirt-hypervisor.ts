@@ -16,7 +16,7 @@ import type {
   XmlView,
 } from "../hypervisor.ts";
 import { watchDefinitionFiles } from "./definition-files.ts";
-import { DefinitionTexts } from "./definition-texts.ts";
+import { DefinitionXmlReader } from "./definition-texts.ts";
 import { rebootDomain } from "./domain-reboot.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { failedDisks } from "./failed-disks.ts";
@@ -82,7 +82,7 @@ class LibvirtHypervisor implements Hypervisor {
   readonly #changes: LibvirtChanges;
   readonly #halts: HaltedGuests;
   readonly #clocks: GuestClocks;
-  readonly #texts: DefinitionTexts;
+  readonly #xmlReader: DefinitionXmlReader;
   readonly #listeners = new Set<(event: LifecycleEvent) => void>();
   #alive = true;
   #receivesEvents = false;
@@ -93,14 +93,14 @@ class LibvirtHypervisor implements Hypervisor {
   #networkHandles: ReadonlyMap<string, Network> = new Map();
   #capabilities: Promise<string> | undefined;
 
-  constructor(components: { readonly uri: string; readonly reads: Connection }) {
-    this.uri = components.uri;
-    this.#reads = components.reads;
+  constructor(deps: { readonly uri: string; readonly reads: Connection }) {
+    this.uri = deps.uri;
+    this.#reads = deps.reads;
     this.#changes = new LibvirtChanges({ stops: this.#stops }, { uri: this.uri });
     this.#halts = new HaltedGuests(this.uri);
     this.#clocks = new GuestClocks({ reads: this.#reads, open: () => connect(this.uri) });
     if (this.uri.startsWith("qemu")) this.guestProbes = new LibvirtGuestProbes(this.#reads, () => connect(this.uri));
-    this.#texts = new DefinitionTexts({
+    this.#xmlReader = new DefinitionXmlReader({
       reads: this.#reads,
       changes: this.#changes,
       cache: this.#cache,
@@ -172,11 +172,11 @@ class LibvirtHypervisor implements Hypervisor {
   }
 
   domainXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults> {
-    return this.#translated(() => this.#texts.ofDomains(names, view, options));
+    return this.#translated(() => this.#xmlReader.ofDomains(names, view, options));
   }
 
   networkXml(names: readonly string[], view: XmlView, options?: XmlOptions): Promise<XmlResults> {
-    return this.#translated(() => this.#texts.ofNetworks(names, view, options));
+    return this.#translated(() => this.#xmlReader.ofNetworks(names, view, options));
   }
 
   readDefinition(xml: string): Promise<ReadDefinition> {
@@ -242,7 +242,7 @@ class LibvirtHypervisor implements Hypervisor {
       try {
         await this.#changes.perform(step, signal, mayBegin);
       } finally {
-        this.#forget(step);
+        this.#invalidate(step);
       }
     });
   }
@@ -275,15 +275,15 @@ class LibvirtHypervisor implements Hypervisor {
   }
 
   /** Invalidates cached data after a step without waiting for its event. Most steps also require a full poll. */
-  #forget(step: Step): void {
+  #invalidate(step: Step): void {
     if (!statesOnly.has(step.kind)) this.#networks = undefined;
     const handle = "network" in step ? this.#networkHandles.get(step.network) : this.#domainHandles.get(step.domain);
     if (handle !== undefined) this.#cache.invalidate(handle.uuid);
   }
 
-  async #translated<Result>(act: () => Promise<Result>): Promise<Result> {
+  async #translated<Result>(action: () => Promise<Result>): Promise<Result> {
     try {
-      return await act();
+      return await action();
     } catch (error) {
       // The socket's close event may come later, and the next poll must not reuse this connection.
       if (isLibvirtCode(error, "CONNECTION_LOST", "CONNECTION_CLOSED")) this.#alive = false;

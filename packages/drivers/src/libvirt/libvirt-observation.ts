@@ -2,7 +2,7 @@ import type { DomainCause, ObservedDomain, ObservedNetwork } from "@berth/model"
 import type { Connection, Domain, Network } from "node-libvirt";
 import { type DomainWithState, readDomainStates } from "./domain-states.ts";
 import type { HaltedGuests } from "./halted-guests.ts";
-import { isAnswer } from "./libvirt-failure.ts";
+import { isDaemonError } from "./libvirt-failure.ts";
 
 export interface LibvirtObservation {
   readonly domains: readonly ObservedDomain[];
@@ -128,7 +128,7 @@ export async function withSizes(
         const memory = { current: memoryKib, maximum: memoryMaximumKib };
         return { ...domain, vcpus: { current: vcpus, maximum: vcpus }, memoryKib: memory };
       } catch (error) {
-        if (isAnswer(error)) return domain;
+        if (isDaemonError(error)) return domain;
         throw error;
       }
     }),

@@ -13,7 +13,7 @@ import {
   LibvirtError,
 } from "node-libvirt";
 import type { NamedGuest } from "../fence-driver.ts";
-import { type Execute, type ReleaseWay, releaseDisks, releaseWayOf, takeDisks } from "./disk-release.ts";
+import { type Execute, type ReleaseMethod, releaseDisks, releaseMethodOf, reacquireDisks } from "./disk-release.ts";
 
 export interface DomainReading {
   readonly name: string;
@@ -40,7 +40,7 @@ export interface LibvirtPower {
 }
 
 /** Timeout of a poll: a hundred times its usual duration, and a third of K1. */
-const lookDeadlineMs = 150;
+const pollDeadlineMs = 150;
 /**
  * Timeout after which a call fails and its connection is replaced. It is no less than K1, when the guest is killed in
  * any case.
@@ -63,54 +63,54 @@ const connectDeadlineMs = 2_000;
 export function openLibvirtPower(uri: string): LibvirtPower {
   const keepAlive = { intervalMs: 1_000, count: 2 };
   const options = { delayMinimumMs: 50, delayMaximumMs: reconnectMs, deadlineMs: connectDeadlineMs, keepAlive };
-  const calls = Array.from({ length: callConnections }, () => ({ keeper: keepConnected(uri, options), underWay: 0 }));
-  return new ManyConnections({ looks: keepConnected(uri, options), calls });
+  const calls = Array.from({ length: callConnections }, () => ({ keeper: keepConnected(uri, options), inFlight: 0 }));
+  return new PooledLibvirtPower({ polls: keepConnected(uri, options), calls });
 }
 
-interface Lane {
+interface PooledConnection {
   readonly keeper: ConnectionKeeper;
-  underWay: number;
+  inFlight: number;
 }
 
 /** Reasons for pauses that libvirt makes for its own jobs, and ends by itself. */
-const passingPauses = new Set(["migration", "save", "dump", "snapshot", "starting-up", "postcopy"]);
+const temporaryPauses = new Set(["migration", "save", "dump", "snapshot", "starting-up", "postcopy"]);
 
-class ManyConnections implements LibvirtPower {
-  readonly #looks: ConnectionKeeper;
-  readonly #calls: readonly Lane[];
+class PooledLibvirtPower implements LibvirtPower {
+  readonly #polls: ConnectionKeeper;
+  readonly #calls: readonly PooledConnection[];
   readonly #handles = new Map<GuestId, Domain>();
   readonly #retired = new WeakSet<Connection>();
-  readonly #ways = new Map<string, Promise<ReleaseWay>>();
+  readonly #releaseMethods = new Map<string, Promise<ReleaseMethod>>();
   /**
    * The connection on which the last poll failed. Its replacement counts as up, because the next poll may not come
    * until a lease expires.
    */
   #failed: Connection | undefined;
 
-  constructor(components: { readonly looks: ConnectionKeeper; readonly calls: readonly Lane[] }) {
-    this.#looks = components.looks;
-    this.#calls = components.calls;
+  constructor(deps: { readonly polls: ConnectionKeeper; readonly calls: readonly PooledConnection[] }) {
+    this.#polls = deps.polls;
+    this.#calls = deps.calls;
   }
 
   get up(): boolean {
-    const looks = this.#usable(this.#looks);
-    return looks !== undefined && looks !== this.#failed && this.#freeLane() !== undefined;
+    const polls = this.#usable(this.#polls);
+    return polls !== undefined && polls !== this.#failed && this.#leastBusy() !== undefined;
   }
 
   async activeDomains(): Promise<readonly DomainReading[] | undefined> {
-    const connection = this.#usable(this.#looks);
+    const connection = this.#usable(this.#polls);
     if (connection === undefined) return undefined;
     try {
       const stats = await connection.domains.allStats(
         { state: true },
         { active: true, noWait: true },
-        { deadlineMs: lookDeadlineMs },
+        { deadlineMs: pollDeadlineMs },
       );
       this.#failed = undefined;
       this.#handles.clear();
       return stats.map(({ domain, state }) => {
         this.#handles.set(domain.name, domain);
-        const paused = passingPauses.has(state?.reason ?? "") ? "unknown" : "paused";
+        const paused = temporaryPauses.has(state?.reason ?? "") ? "unknown" : "paused";
         return { name: domain.name, uuid: domain.uuid, state: state?.state === "paused" ? paused : "running" };
       });
     } catch (error) {
@@ -121,26 +121,26 @@ class ManyConnections implements LibvirtPower {
   }
 
   suspend(guest: NamedGuest): Promise<CallOutcome> {
-    return this.#call(guest, async (connection, domain, patience) => {
+    return this.#call(guest, async (connection, domain, callOptions) => {
       // libvirt sends nothing to QEMU if it considers the guest paused, which it does before the last I/O request has
       // completed, so `stop` is sent directly as well. The calls run concurrently because responses are slow on an
       // overloaded host; their order does not matter.
       await Promise.all([
-        connection.domains.suspend(domain, patience),
-        connection.monitor.execute(domain, "stop", undefined, patience),
+        connection.domains.suspend(domain, callOptions),
+        connection.monitor.execute(domain, "stop", undefined, callOptions),
       ]);
       return true;
     });
   }
 
   releaseDisks(guest: NamedGuest, program: string, cancel: AbortSignal): Promise<CallOutcome> {
-    return this.#ask(guest, program, async (execute, way) => {
-      const unlessCancelled: Execute = async (command, args) => {
+    return this.#withMonitor(guest, program, async (execute, method) => {
+      const unlessCanceled: Execute = async (command, args) => {
         cancel.throwIfAborted();
         return execute(command, args);
       };
       try {
-        return await releaseDisks(unlessCancelled, way);
+        return await releaseDisks(unlessCanceled, method);
       } catch (error) {
         if (cancel.aborted && error === cancel.reason) return false;
         throw error;
@@ -149,54 +149,54 @@ class ManyConnections implements LibvirtPower {
   }
 
   reacquireDisks(guest: NamedGuest, program: string, staysPaused: boolean): Promise<CallOutcome> {
-    return this.#ask(guest, program, (execute, way) => takeDisks(execute, way, staysPaused));
+    return this.#withMonitor(guest, program, (execute, method) => reacquireDisks(execute, method, staysPaused));
   }
 
-  #ask(
+  #withMonitor(
     guest: NamedGuest,
     program: string,
-    work: (execute: Execute, way: ReleaseWay) => Promise<boolean>,
+    work: (execute: Execute, method: ReleaseMethod) => Promise<boolean>,
   ): Promise<CallOutcome> {
-    return this.#call(guest, async ({ monitor }, domain, patience) => {
-      const execute: Execute = (command, args) => monitor.execute(domain, command, args, patience);
-      const way = this.#ways.get(program) ?? releaseWayOf(execute);
-      this.#ways.set(program, way);
-      way.catch(() => this.#ways.delete(program));
-      return await work(execute, await way);
+    return this.#call(guest, async ({ monitor }, domain, callOptions) => {
+      const execute: Execute = (command, args) => monitor.execute(domain, command, args, callOptions);
+      const method = this.#releaseMethods.get(program) ?? releaseMethodOf(execute);
+      this.#releaseMethods.set(program, method);
+      method.catch(() => this.#releaseMethods.delete(program));
+      return await work(execute, await method);
     });
   }
 
   async #call(
     { guest, uuid }: NamedGuest,
-    work: (connection: Connection, domain: Domain, patience: CallOptions) => Promise<boolean>,
+    work: (connection: Connection, domain: Domain, callOptions: CallOptions) => Promise<boolean>,
   ): Promise<CallOutcome> {
-    const lane = this.#freeLane();
-    const connection = lane === undefined ? undefined : this.#usable(lane.keeper);
-    if (lane === undefined || connection === undefined) return "failed";
-    const patience = { signal: AbortSignal.timeout(callDeadlineMs) };
-    lane.underWay += 1;
+    const pooled = this.#leastBusy();
+    const connection = pooled === undefined ? undefined : this.#usable(pooled.keeper);
+    if (pooled === undefined || connection === undefined) return "failed";
+    const callOptions = { signal: AbortSignal.timeout(callDeadlineMs) };
+    pooled.inFlight += 1;
     try {
       // libvirt's drivers find a domain by UUID, so a handle built from a known UUID saves the lookup call.
       const byUuid = uuid === "" ? undefined : { name: guest, uuid, id: -1 };
-      const domain = byUuid ?? this.#handles.get(guest) ?? (await connection.domains.lookupByName(guest, patience));
-      return (await work(connection, domain, patience)) ? "done" : "failed";
+      const domain = byUuid ?? this.#handles.get(guest) ?? (await connection.domains.lookupByName(guest, callOptions));
+      return (await work(connection, domain, callOptions)) ? "done" : "failed";
     } catch (error) {
       this.#handles.delete(guest);
       this.#retire(connection, error);
       // Only the QEMU driver has a monitor. Guests of other drivers hold no disk locks.
       return error instanceof LibvirtError && error.code === "VIR_ERR_NO_SUPPORT" ? "done" : "failed";
     } finally {
-      lane.underWay -= 1;
+      pooled.inFlight -= 1;
     }
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#looks, ...this.#calls.map(({ keeper }) => keeper)].map((keeper) => keeper.close()));
+    await Promise.all([this.#polls, ...this.#calls.map(({ keeper }) => keeper)].map((keeper) => keeper.close()));
   }
 
-  #freeLane(): Lane | undefined {
+  #leastBusy(): PooledConnection | undefined {
     const usable = this.#calls.filter(({ keeper }) => this.#usable(keeper) !== undefined);
-    return usable.toSorted((a, b) => a.underWay - b.underWay)[0];
+    return usable.toSorted((a, b) => a.inFlight - b.inFlight)[0];
   }
 
   #usable(keeper: ConnectionKeeper): Connection | undefined {

@@ -1,26 +1,26 @@
-import { childNamed, elementsOf, pairChildren, parseXml, readProcessors, writeXml } from "@berth/domain-xml";
+import { childNamed, elementsOf, pairChildren, parseXml, parseCpuList, writeXml } from "@berth/domain-xml";
 import type { DomainStep, Step } from "@berth/planner";
 import type { Connection, Domain } from "node-libvirt";
-import { isAnswer } from "./libvirt-failure.ts";
+import { isDaemonError } from "./libvirt-failure.ts";
 
 /** Timeout of a call that involves the guest's process. The process responds in milliseconds unless it hangs. */
-const answerDeadlineMs = 10_000;
+const guestDeadlineMs = 10_000;
 
 /** libvirt's numeric disk limits. A limit that a call omits keeps its value, so removed limits are set to 0. */
 const diskLimits = ["bytes", "iops"].flatMap((unit) =>
-  ["total", "read", "write"].flatMap((way) => [`${way}_${unit}_sec`, `${way}_${unit}_sec_max`]),
+  ["total", "read", "write"].flatMap((direction) => [`${direction}_${unit}_sec`, `${direction}_${unit}_sec_max`]),
 );
 
-const deadline = { deadlineMs: answerDeadlineMs };
+const deadline = { deadlineMs: guestDeadlineMs };
 const live = { live: true };
 
-type Ask<Kind> = (
+type LiveCall<Kind> = (
   connection: Connection,
   domain: Domain,
   step: Extract<DomainStep, { readonly kind: Kind }>,
 ) => Promise<void>;
 
-const calls: { readonly [Kind in LiveKind]: Ask<Kind> } = {
+const calls: { readonly [Kind in LiveKind]: LiveCall<Kind> } = {
   "set-vcpus": ({ domains }, domain, { count, live: now, config }) =>
     domains.setVcpus(domain, count, { live: now, config }, deadline),
   "set-memory": ({ domains }, domain, { kib, live: now, config }) =>
@@ -47,7 +47,7 @@ const calls: { readonly [Kind in LiveKind]: Ask<Kind> } = {
     for (const id of add) await domains.addIoThread(domain, id, live, deadline);
   },
   "pin-thread": ({ domains }, domain, step) => {
-    const processors = processorsOf(step);
+    const processors = cpusOf(step);
     if (step.of === "emulator") return domains.pinEmulator(domain, processors, live, deadline);
     const pin = step.of === "vcpu" ? domains.pinVcpu : domains.pinIoThread;
     return pin(domain, step.thread, processors, live, deadline);
@@ -72,15 +72,15 @@ export function isLiveStep(step: Step): step is LiveStep {
 
 /** Applies a step to the running guest. The persistent definition has already been updated. */
 export async function changeLive(connection: Connection, domain: Domain, step: LiveStep): Promise<void> {
-  await (calls[step.kind] as Ask<LiveKind>)(connection, domain, step);
+  await (calls[step.kind] as LiveCall<LiveKind>)(connection, domain, step);
 }
 
 /** Size of the CPU mask that removes a pinning. The kernel ignores CPUs that the host does not have. */
-const processorsMax = 1024;
+const cpusMax = 1024;
 
-function processorsOf({ processors }: { readonly processors?: string }): readonly number[] {
-  const stated = processors === undefined ? undefined : readProcessors(processors);
-  return stated === undefined ? Array.from({ length: processorsMax }, (_, index) => index) : [...stated];
+function cpusOf({ processors }: { readonly processors?: string }): readonly number[] {
+  const stated = processors === undefined ? undefined : parseCpuList(processors);
+  return stated === undefined ? Array.from({ length: cpusMax }, (_, index) => index) : [...stated];
 }
 
 /**
@@ -88,11 +88,11 @@ function processorsOf({ processors }: { readonly processors?: string }): readonl
  * restart. If that fails, libvirt picks a free address.
  */
 async function attach({ domains }: Connection, domain: Domain, xml: string): Promise<void> {
-  const placed = deviceLike(xml, await domains.xml(domain, { inactive: true, secure: true }));
+  const withAddress = deviceLike(xml, await domains.xml(domain, { inactive: true, secure: true }));
   try {
-    await domains.attachDevice(domain, placed ?? xml, { live: true }, deadline);
+    await domains.attachDevice(domain, withAddress ?? xml, { live: true }, deadline);
   } catch (error) {
-    if (placed === undefined || !isAnswer(error)) throw error;
+    if (withAddress === undefined || !isDaemonError(error)) throw error;
     await domains.attachDevice(domain, xml, { live: true }, deadline);
   }
 }

@@ -1,7 +1,7 @@
 import type { XmlElement } from "@berth/domain-xml";
 import type { Connection } from "node-libvirt";
-import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
-import { devicesOf, rootOf, stated } from "./migration/running-disks.ts";
+import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
+import { devicesOf, rootOf, childAttribute } from "./migration/running-disks.ts";
 
 /**
  * Refreshes `logical` pools that do not list one of the domain's volumes. Such a pool lists only the volumes that were
@@ -10,7 +10,7 @@ import { devicesOf, rootOf, stated } from "./migration/running-disks.ts";
  */
 export async function listActivatedVolumes({ pools, volumes }: Connection, domain: XmlElement): Promise<void> {
   for (const disk of devicesOf(domain, "disk")) {
-    const [poolName, volume] = [stated(disk, "source", "pool"), stated(disk, "source", "volume")];
+    const [poolName, volume] = [childAttribute(disk, "source", "pool"), childAttribute(disk, "source", "volume")];
     if (poolName === undefined || volume === undefined) continue;
     try {
       const pool = await pools.lookupByName(poolName);
@@ -19,7 +19,7 @@ export async function listActivatedVolumes({ pools, volumes }: Connection, domai
         if (rootOf(await pools.xml(pool)).attributes.get("type") === "logical") await pools.refresh(pool);
       });
     } catch (error) {
-      if (!isAnswer(error)) throw error;
+      if (!isDaemonError(error)) throw error;
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { NetworkStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Network } from "node-libvirt";
-import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
 
 export async function performNetworkStep(connection: Connection, step: NetworkStep): Promise<void> {
   const { networks } = connection;
@@ -45,13 +45,13 @@ async function unlessAlready(
   connection: Connection,
   network: Network,
   active: boolean,
-  act: () => Promise<void>,
+  action: () => Promise<void>,
 ): Promise<void> {
   try {
-    await act();
+    await action();
   } catch (error) {
     // Drivers use different error codes, so the state decides. A transient network disappears when it stops.
-    if (!isAnswer(error)) throw error;
+    if (!isDaemonError(error)) throw error;
     const found = await findNetwork(connection, network.name);
     const isActive = found !== undefined && (await connection.networks.isActive(found));
     if (isActive !== active) throw error;

@@ -15,14 +15,14 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { Connection, Domain } from "node-libvirt";
-import { isAnswer } from "./libvirt-failure.ts";
+import { isDaemonError } from "./libvirt-failure.ts";
 
 /** Defines the XML as it is or, if libvirt rejects it, without a newer libvirt's additions. */
 export async function defineDomain({ domains }: Pick<Connection, "domains">, xml: string): Promise<Domain> {
   try {
     return await domains.define(xml);
   } catch (error) {
-    const parse = isAnswer(error) ? parseXml(xml) : undefined;
+    const parse = isDaemonError(error) ? parseXml(xml) : undefined;
     if (parse?.ok !== true) throw error;
     const older = withoutAdditions(parse.root);
     if (older === parse.root) throw error;

@@ -30,7 +30,7 @@ export class QemuFreezer {
     this.#files.set(guest, files);
     if (this.#storage.isRemote(guest, target) || isOnReplica(target.pid)) this.#allLocal.delete(guest);
     else this.#allLocal.add(guest);
-    this.#askMounts(files);
+    this.#probeMounts(files);
     return true;
   }
 
@@ -41,7 +41,7 @@ export class QemuFreezer {
     if (!states.has("T")) return { kind: "executing" };
     const files = this.#files.get(guest) ?? writableFiles(target.pid);
     this.#files.set(guest, files);
-    const mounts = this.#askMounts(files);
+    const mounts = this.#probeMounts(files);
     const waits = states.has("D") || mounts.has("waits");
     const isUnsettled = states.has("R") || mounts.has("unknown");
     return {
@@ -68,7 +68,7 @@ export class QemuFreezer {
    * Probes the files' remote mounts. Thread states are not enough: with `io='native'` or `io_uring`, no thread blocks
    * on its requests.
    */
-  #askMounts(files: readonly WritableFile[]): ReadonlySet<string> {
+  #probeMounts(files: readonly WritableFile[]): ReadonlySet<string> {
     return new Set(files.flatMap(({ remoteMount, path }) => (remoteMount ? this.#probes.ask(remoteMount, path) : [])));
   }
 }

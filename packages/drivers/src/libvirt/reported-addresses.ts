@@ -11,15 +11,15 @@ export interface ReportedInterface {
 }
 
 /** Ignored addresses: unspecified, loopback, link-local, multicast and broadcast. */
-const useless = new BlockList();
-useless.addSubnet("0.0.0.0", 8);
-useless.addSubnet("127.0.0.0", 8);
-useless.addSubnet("169.254.0.0", 16);
-useless.addSubnet("224.0.0.0", 4);
-useless.addAddress("255.255.255.255");
-useless.addSubnet("::", 127, "ipv6");
-useless.addSubnet("fe80::", 10, "ipv6");
-useless.addSubnet("ff00::", 8, "ipv6");
+const ignored = new BlockList();
+ignored.addSubnet("0.0.0.0", 8);
+ignored.addSubnet("127.0.0.0", 8);
+ignored.addSubnet("169.254.0.0", 16);
+ignored.addSubnet("224.0.0.0", 4);
+ignored.addAddress("255.255.255.255");
+ignored.addSubnet("::", 127, "ipv6");
+ignored.addSubnet("fe80::", 10, "ipv6");
+ignored.addSubnet("ff00::", 8, "ipv6");
 
 const examinedMax = 256;
 
@@ -36,11 +36,11 @@ export function usableAddresses(interfaces: readonly ReportedInterface[], macs: 
  * @param response the guest agent's response to `guest-network-get-interfaces`
  * @throws if the response is malformed
  */
-export function agentInterfaces(answer: string | null | undefined): readonly ReportedInterface[] {
-  type Card = { "hardware-address"?: unknown; "ip-addresses"?: { "ip-address": unknown }[] };
-  return (JSON.parse(answer ?? "") as { return: Card[] }).return.map((card) => ({
-    mac: String(card["hardware-address"]),
-    addresses: (card["ip-addresses"] ?? []).map((entry) => ({ address: String(entry["ip-address"]) })),
+export function agentInterfaces(response: string | null | undefined): readonly ReportedInterface[] {
+  type AgentInterface = { "hardware-address"?: unknown; "ip-addresses"?: { "ip-address": unknown }[] };
+  return (JSON.parse(response ?? "") as { return: AgentInterface[] }).return.map((nic) => ({
+    mac: String(nic["hardware-address"]),
+    addresses: (nic["ip-addresses"] ?? []).map((entry) => ({ address: String(entry["ip-address"]) })),
   }));
 }
 
@@ -61,5 +61,5 @@ function canonical(address: string): string | undefined {
   // `isIP` alone accepts a zone of any length.
   if (!/^[\d.:a-f]{2,45}$/i.test(address) || isIP(address) === 0) return undefined;
   const family = isIP(address) === 4 ? "ipv4" : "ipv6";
-  return useless.check(address, family) ? undefined : new SocketAddress({ address, family }).address;
+  return ignored.check(address, family) ? undefined : new SocketAddress({ address, family }).address;
 }

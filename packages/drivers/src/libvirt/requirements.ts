@@ -18,7 +18,7 @@ import {
   type XmlElement,
 } from "@berth/domain-xml";
 import type { Requirement } from "../host-fit.ts";
-import { devicesOf, stated } from "./migration/running-disks.ts";
+import { devicesOf, childAttribute } from "./migration/running-disks.ts";
 import { withoutAdditions } from "./older-libvirt.ts";
 
 export function diskRequirements(domain: XmlElement): Requirement[] {
@@ -27,14 +27,14 @@ export function diskRequirements(domain: XmlElement): Requirement[] {
     if (isOptional(disk) || isSeedPath(readDisk(disk)?.place ?? "")) return [];
     const isMedium = ["cdrom", "floppy"].includes(attributeOf(disk, "device") ?? "");
     const isWritten = !isMedium && childNamed(disk, "readonly") === undefined;
-    const owner = isWritten ? { disk: stated(disk, "target", "dev") ?? "" } : {};
+    const owner = isWritten ? { disk: childAttribute(disk, "target", "dev") ?? "" } : {};
     return chainOf(disk).flatMap((image, depth): Requirement[] => {
       const source = readDisk(image);
       const what = depth > 0 ? "backing image" : isMedium ? "medium" : "disk";
       if (source?.type === "volume") return [{ kind: "volume", what, volume: source.place, ...owner }];
       const isPath = source !== undefined && ["file", "block", "dir"].includes(source.type);
       // The path of a passed file descriptor is only a label.
-      return isPath && !stated(image, "source", "fdgroup") ? pathRequirement(what, source.place, owner) : [];
+      return isPath && !childAttribute(image, "source", "fdgroup") ? pathRequirement(what, source.place, owner) : [];
     });
   });
 }
@@ -52,14 +52,14 @@ export function hostRequirements(domain: XmlElement): Requirement[] {
     ...devicesOf(domain, "hostdev").flatMap(hostDeviceRequirements),
     ...modelRequirements(withoutAdditions(domain)),
     ...(cloudSeedOf(domain) === undefined ? [] : [{ kind: "seed-tool" } as const]),
-    ...shares.flatMap((share) => pathRequirement("shared directory", stated(share, "source", "dir"))),
+    ...shares.flatMap((share) => pathRequirement("shared directory", childAttribute(share, "source", "dir"))),
     ...pathRequirement("emulator", text("devices", "emulator")),
     ...pathRequirement("firmware", text("os", "loader")),
     ...["kernel", "initrd", "dtb"].flatMap((name) => pathRequirement(name, text("os", name))),
     {
       kind: "machine",
       machine: machineOf(domain),
-      needsEfi: stated(domain, "os", "firmware") === "efi" && !text("os", "loader"),
+      needsEfi: childAttribute(domain, "os", "firmware") === "efi" && !text("os", "loader"),
       ...comparedCpu(domain),
     },
   ];
@@ -92,7 +92,7 @@ function modelRequirements(domain: XmlElement): Requirement[] {
 
 /** Whether libvirt drops the device at boot if its source is missing. `requisite` allows that only in a migration. */
 function isOptional(device: XmlElement): boolean {
-  return stated(device, "source", "startupPolicy") === "optional";
+  return childAttribute(device, "source", "startupPolicy") === "optional";
 }
 
 function chainOf(image: XmlElement): XmlElement[] {
@@ -104,14 +104,14 @@ function pathRequirement(what: string, path: string | undefined, owner: { disk?:
   return path?.startsWith("/") ? [{ kind: "path", what, path, ...owner }] : [];
 }
 
-function interfaceRequirements(card: XmlElement): Requirement[] {
-  const type = attributeOf(card, "type");
+function interfaceRequirements(nic: XmlElement): Requirement[] {
+  const type = attributeOf(nic, "type");
   // In live XML an interface has the type that its network resolves to, so the network name is checked first.
-  const network = stated(card, "source", "network");
+  const network = childAttribute(nic, "source", "network");
   if (network !== undefined) return [{ kind: "network", name: network }];
-  if (type === "hostdev") return pciRequirement(card);
-  if (type === "vdpa") return pathRequirement("vDPA device", stated(card, "source", "dev"));
-  const name = type === "direct" ? stated(card, "source", "dev") : stated(card, "source", "bridge");
+  if (type === "hostdev") return pciRequirement(nic);
+  if (type === "vdpa") return pathRequirement("vDPA device", childAttribute(nic, "source", "dev"));
+  const name = type === "direct" ? childAttribute(nic, "source", "dev") : childAttribute(nic, "source", "bridge");
   return name === undefined ? [] : [{ kind: "network-device", name }];
 }
 
@@ -129,12 +129,12 @@ function hostDeviceRequirements(device: XmlElement): Requirement[] {
     case "pci":
       return pciRequirement(device);
     case "mdev":
-      return [{ kind: "host-device", bus: "mdev", id: normalUuid(stated(source, "address", "uuid") ?? "") ?? "" }];
+      return [{ kind: "host-device", bus: "mdev", id: normalUuid(childAttribute(source, "address", "uuid") ?? "") ?? "" }];
     case "usb": {
-      const ids = ["vendor", "product"].flatMap((name) => stated(source, name, "id") ?? []);
+      const ids = ["vendor", "product"].flatMap((name) => childAttribute(source, name, "id") ?? []);
       if (ids.length === 2) return [{ kind: "host-device", bus: "usb", id: ids.map((id) => hex(id, 4)).join(":") }];
-      const place = ["bus", "device"].map((name) => String(Number(stated(source, "address", name))).padStart(3, "0"));
-      return pathRequirement("USB device", `/dev/bus/usb/${place.join("/")}`);
+      const address = ["bus", "device"].map((name) => String(Number(childAttribute(source, "address", name))).padStart(3, "0"));
+      return pathRequirement("USB device", `/dev/bus/usb/${address.join("/")}`);
     }
     default:
       return [];

@@ -5,7 +5,7 @@ import { attributeOf, childNamed, childrenNamed, descend, newElement, parseXml, 
 import type { DiskSource } from "@berth/storage";
 import { type Connection, connect, type StoragePool } from "node-libvirt";
 import type { PoolLayout } from "../pool-volumes.ts";
-import { isAnswer, libvirtFailure, unreachable } from "./libvirt-failure.ts";
+import { isDaemonError, libvirtFailure, unreachable } from "./libvirt-failure.ts";
 
 /**
  * The longest timeout that a timer supports. A call on a pool blocks while that pool's storage hangs, and occupies a
@@ -28,7 +28,7 @@ export async function readStoragePools(uri: string, signal: AbortSignal): Promis
     for (const pool of await connection.pools.list({ active: true })) {
       const layout = await readPool(connection, pool).catch((error: unknown) => {
         // The pool was stopped in the meantime.
-        if (!isAnswer(error)) throw error;
+        if (!isDaemonError(error)) throw error;
       });
       if (layout !== undefined) layouts.set(pool.name, layout);
     }

@@ -4,7 +4,7 @@ import type { GrowthStep, VolumeStep } from "@berth/planner";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { Connection, StoragePool } from "node-libvirt";
-import { isAnswer, isLibvirtCode } from "./libvirt-failure.ts";
+import { isDaemonError, isLibvirtCode } from "./libvirt-failure.ts";
 
 /** Timeout for creating a volume. A qcow2 image takes milliseconds, but much longer on a busy disk. */
 const createDeadlineMs = 300_000;
@@ -18,14 +18,14 @@ const guestDeadlineMs = 10_000;
  */
 export class VolumePerformer {
   readonly #connection: Connection;
-  readonly #turn = new Semaphore(1);
+  readonly #mutex = new Semaphore(1);
 
-  constructor(components: { readonly connection: Connection }) {
-    this.#connection = components.connection;
+  constructor(deps: { readonly connection: Connection }) {
+    this.#connection = deps.connection;
   }
 
   perform(step: VolumeStep | GrowthStep): Promise<void> {
-    return this.#turn.run(() => (step.kind === "create-volume" ? this.#createVolume(step) : this.#grow(step)));
+    return this.#mutex.run(() => (step.kind === "create-volume" ? this.#createVolume(step) : this.#grow(step)));
   }
 
   async #grow({ domain, path, capacityBytes, live }: GrowthStep): Promise<void> {
@@ -95,7 +95,7 @@ export async function volumeCapacity({ volumes }: Connection, path: string): Pro
   try {
     return (await volumes.info(await volumes.lookupByPath(path))).capacityBytes;
   } catch (error) {
-    if (isAnswer(error)) return undefined;
+    if (isDaemonError(error)) return undefined;
     throw error;
   }
 }

@@ -10,7 +10,7 @@ export class XmlCache {
   readonly #entries = new Map<string, { readonly [View in XmlView]?: CachedXml }>();
   readonly #passesUntilRefresh: number;
   #passes = 0;
-  #look = 0;
+  #poll = 0;
   /** Invalidation count by UUID, so that XML requested before an event is not cached after it. */
   readonly #generations = new Map<string, number>();
 
@@ -26,23 +26,23 @@ export class XmlCache {
 
   /** Marks the start of a poll, full or brief. XML that is read from now on counts as fresh. */
   beginPoll(): void {
-    this.#look += 1;
+    this.#poll += 1;
   }
 
   /** @param isFresh - accept only XML that was read since the last poll began */
   get(uuid: string, view: XmlView, fingerprint: string, isFresh = false): string | undefined {
     const entry = this.#entries.get(uuid)?.[view];
-    if (isFresh && entry?.look !== this.#look) return undefined;
+    if (isFresh && entry?.poll !== this.#poll) return undefined;
     return entry?.fingerprint === fingerprint ? entry.xml : undefined;
   }
 
   /** Fetches XML and caches it, unless the domain was invalidated in the meantime. */
   async read(uuid: string, view: XmlView, fingerprint: string, fetch: () => Promise<string>): Promise<string> {
     const generation = this.#generations.get(uuid);
-    const look = this.#look;
+    const poll = this.#poll;
     const xml = await fetch();
     if (this.#generations.get(uuid) === generation) {
-      this.#entries.set(uuid, { ...this.#entries.get(uuid), [view]: { fingerprint, xml, look } });
+      this.#entries.set(uuid, { ...this.#entries.get(uuid), [view]: { fingerprint, xml, poll } });
     }
     return xml;
   }
@@ -58,9 +58,9 @@ export class XmlCache {
   }
 
   /** Drops entries of objects that no longer exist, so that the cache stays bounded. */
-  retain(isThere: (uuid: string) => boolean): void {
-    for (const uuid of this.#entries.keys()) if (!isThere(uuid)) this.#entries.delete(uuid);
-    for (const uuid of this.#generations.keys()) if (!isThere(uuid)) this.#generations.delete(uuid);
+  retain(exists: (uuid: string) => boolean): void {
+    for (const uuid of this.#entries.keys()) if (!exists(uuid)) this.#entries.delete(uuid);
+    for (const uuid of this.#generations.keys()) if (!exists(uuid)) this.#generations.delete(uuid);
   }
 }
 
@@ -68,5 +68,5 @@ interface CachedXml {
   readonly fingerprint: string;
   readonly xml: string;
   /** The number of the poll during which the XML was read. */
-  readonly look: number;
+  readonly poll: number;
 }

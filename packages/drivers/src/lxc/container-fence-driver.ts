@@ -23,7 +23,7 @@ export function openContainerFenceDriver(paths: Paths): FenceDriver {
   return new ContainerFenceDriver(paths);
 }
 
-interface Traces {
+interface FoundContainer {
   /** All cgroups that may belong to the guest: fencing one too many is better than missing the right one. */
   readonly groups: readonly ContainerGroup[];
   /** The PID of the guest's helper, if that is alive and no cgroup is known to belong to the guest. */
@@ -51,7 +51,7 @@ class ContainerFenceDriver implements FenceDriver {
   }
 
   has(named: NamedGuest): boolean {
-    const { groups, helper } = this.#tracesOf(named);
+    const { groups, helper } = this.#find(named);
     if (helper !== undefined || groups.some(({ owner }) => owner !== undefined)) return true;
     // A cgroup with a merely similar name must not keep a virtual machine from reaching its own driver.
     return groups.length > 0 && guestProcess(named, this.#paths) === undefined;
@@ -60,7 +60,7 @@ class ContainerFenceDriver implements FenceDriver {
   async poll(guests: readonly NamedGuest[]): Promise<readonly DeadManObservation[]> {
     return guests.map((named) => {
       const { guest } = named;
-      const { groups, helper } = this.#tracesOf(named);
+      const { groups, helper } = this.#find(named);
       const [first] = groups;
       if (!this.up || helper !== undefined) return { guest, state: "unknown" };
       if (first === undefined) return { guest, state: "off" };
@@ -71,10 +71,10 @@ class ContainerFenceDriver implements FenceDriver {
   }
 
   async suspend(named: NamedGuest): Promise<CallOutcome> {
-    const { groups, helper } = this.#tracesOf(named);
+    const { groups, helper } = this.#find(named);
     const isComplete = this.up && helper === undefined;
-    const ends = await Promise.allSettled(groups.map(freeze));
-    return isComplete && ends.every(({ status }) => status === "fulfilled") ? "done" : "failed";
+    const results = await Promise.allSettled(groups.map(freeze));
+    return isComplete && results.every(({ status }) => status === "fulfilled") ? "done" : "failed";
   }
 
   /** Containers hold no disk locks. */
@@ -91,7 +91,7 @@ class ContainerFenceDriver implements FenceDriver {
   sever(): void {}
 
   kill(named: NamedGuest): CallOutcome {
-    const { groups, helper } = this.#tracesOf(named);
+    const { groups, helper } = this.#find(named);
     const killed = groups.map(killContainer);
     try {
       // The helper is not killed: it exits after its container, and until then shows that the container may be alive.
@@ -104,10 +104,10 @@ class ContainerFenceDriver implements FenceDriver {
 
   async close(): Promise<void> {}
 
-  #tracesOf({ guest: name, uuid }: NamedGuest): Traces {
+  #find({ guest: name, uuid }: NamedGuest): FoundContainer {
     this.#refresh();
     const groups = groupsOf({ name, uuid }, this.#found.groups);
-    const record = this.#found.records.find((one) => isSameContainer(one, { name, uuid }));
+    const record = this.#found.records.find((candidate) => isSameContainer(candidate, { name, uuid }));
     if (record === undefined || groups.some(({ owner }) => owner !== undefined)) return { groups, helper: undefined };
     try {
       return { groups, helper: isHelperOf(record.id, record.name) ? record.id : undefined };

@@ -111,7 +111,7 @@ function processesIn(directory: string): readonly number[] {
 /** Scans up to three times, because one scan can miss a process that moves between child cgroups. */
 function anyProcessOf(directory: string): number | undefined {
   let [pid] = processesIn(directory);
-  for (let pass = 0; pid === undefined && pass < 3; pass += 1) [pid] = treeOf(directory).flatMap(processesIn);
+  for (let attempt = 0; pid === undefined && attempt < 3; attempt += 1) [pid] = treeOf(directory).flatMap(processesIn);
   return pid;
 }
 
@@ -129,10 +129,10 @@ export function freezerState({ folder: directory }: ContainerGroup): FreezerStat
 
 /** Asks the kernel to freeze or thaw all processes of a cgroup. File system errors propagate. */
 export function setFrozen({ folder: directory }: Pick<ContainerGroup, "folder">, frozen: boolean): void {
-  const [file, word] = existsSync(join(directory, "freezer.state"))
+  const [file, value] = existsSync(join(directory, "freezer.state"))
     ? ["freezer.state", frozen ? "FROZEN" : "THAWED"]
     : ["cgroup.freeze", frozen ? "1" : "0"];
-  writeFileSync(join(directory, file), word, { flag: "r+" });
+  writeFileSync(join(directory, file), value, { flag: "r+" });
 }
 
 /**
@@ -159,9 +159,9 @@ export function kill(pid: number): void {
   if (pid > 0) unlessGone(() => process.kill(pid, "SIGKILL"));
 }
 
-function unlessGone(act: () => void): void {
+function unlessGone(action: () => void): void {
   try {
-    act();
+    action();
   } catch (error) {
     if (!isGone(error)) throw error;
   }

@@ -4,8 +4,8 @@ import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 
 /** Whether the process is the helper of the named container. Throws if procfs is temporarily unreadable. */
 export function isHelperOf(pid: number, name: string): boolean {
-  const words = (readTextOrUndefined(`/proc/${pid}/cmdline`) ?? "").split("\0");
-  return words[0]?.endsWith("/libvirt_lxc") === true && words[words.indexOf("--name") + 1] === name;
+  const args = (readTextOrUndefined(`/proc/${pid}/cmdline`) ?? "").split("\0");
+  return args[0]?.endsWith("/libvirt_lxc") === true && args[args.indexOf("--name") + 1] === name;
 }
 
 /**

@@ -25,7 +25,7 @@ type StepOf<Kind extends DomainStep["kind"]> = Extract<DomainStep, { readonly ki
 /** Timeout for a container's processes to exit. They take milliseconds, unless one is blocked on a disk. */
 const endDeadlineMs = 20_000;
 const pollMs = 20;
-const askAgainMs = 200;
+const shutdownRetryMs = 200;
 
 export interface ContainerHypervisorDependencies extends ContainerPaths {
   readonly libvirt: Hypervisor;
@@ -59,7 +59,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     this.#missed = new Set();
     const domains = matched.map(([domain, match]): ObservedDomain => {
       const { run, cause: _cause, unknownReason: _reason, ...rest } = domain;
-      if (match.doubt !== undefined) return { ...rest, state: "unknown", unknownReason: match.doubt };
+      if (match.unknownReason !== undefined) return { ...rest, state: "unknown", unknownReason: match.unknownReason };
       const { group } = match;
       if (group !== undefined)
         return { ...rest, state: freezerState(group) === "frozen" ? "paused" : "running", run: run ?? group.pid };
@@ -125,7 +125,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
   async #shutDown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<void> {
     const group = this.#groupOf(step.domain);
     if (group === undefined || freezerState(group) === "thawed") {
-      const refusal = await this.#ask(step, signal);
+      const refusal = await this.#requestShutdown(step, signal);
       const isOverdue = refusal?.code === "ABORTED" && step.askOnly !== true && signal?.aborted !== true;
       const hasEnded = group !== undefined && this.#groupOf(step.domain) === undefined;
       if (refusal !== undefined && !isOverdue && !hasEnded) throw refusal;
@@ -140,8 +140,8 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
    * no reason to use force.
    * @returns the error if the container has not shut down
    */
-  async #ask(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<AgentError | undefined> {
-    for (const endMs = performance.now() + step.timeoutMs; ; await delay(askAgainMs)) {
+  async #requestShutdown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<AgentError | undefined> {
+    for (const endMs = performance.now() + step.timeoutMs; ; await delay(shutdownRetryMs)) {
       const timeoutMs = Math.max(0, endMs - performance.now());
       const refusal = await refusalOf(this.libvirt.perform({ ...step, timeoutMs, askOnly: true }, signal));
       if (refusal?.code !== "ABORTED" || signal?.aborted === true || performance.now() >= endMs) return refusal;
@@ -158,9 +158,9 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
       // libvirt fails if processes exit while it kills them, and succeeds on the next attempt.
       const refusal = await refusalOf(this.libvirt.perform(step));
       if (refusal !== undefined && refusal.code !== "OPERATION_FAILED") throw refusal;
-      const left = this.#groupOf(step.domain);
-      if (left === undefined && refusal === undefined) return;
-      if ((left !== undefined && !killContainer(left)) || performance.now() > endMs)
+      const remaining = this.#groupOf(step.domain);
+      if (remaining === undefined && refusal === undefined) return;
+      if ((remaining !== undefined && !killContainer(remaining)) || performance.now() > endMs)
         throw refusal ?? new AgentError("OPERATION_FAILED", `the kernel refused to kill '${step.domain}'`);
     }
   }
@@ -173,8 +173,8 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     const candidates = groupsOf({ name, uuid: "" }, findContainers(this.#paths).groups);
     if (candidates.every(({ owner }) => owner !== undefined)) return;
     this.#domains = (await this.libvirt.observe({ brief: true })).domains;
-    const { doubt } = this.#match(name, findContainers(this.#paths).groups);
-    if (doubt !== undefined) throw new AgentError("OPERATION_FAILED", `the state of '${name}' is unknown: ${doubt}`);
+    const { unknownReason } = this.#match(name, findContainers(this.#paths).groups);
+    if (unknownReason !== undefined) throw new AgentError("OPERATION_FAILED", `the state of '${name}' is unknown: ${unknownReason}`);
   }
 
   #groupOf(name: string): ContainerGroup | undefined {
@@ -185,7 +185,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
    * Finds a guest's cgroup. An ownerless cgroup is attributed to the guest only if its name matches no other inactive
    * guest.
    */
-  #match(name: string, groups: readonly ContainerGroup[]): { group?: ContainerGroup; doubt?: string } {
+  #match(name: string, groups: readonly ContainerGroup[]): { group?: ContainerGroup; unknownReason?: string } {
     const ownerOf = ({ owner, machine }: ContainerGroup) =>
       owner?.name ??
       this.#domains.find((one) => one.run !== undefined && machineName(one.run, one.name) === machine)?.name;
@@ -200,7 +200,7 @@ export class ContainerHypervisor extends LibvirtBasedHypervisor {
     );
     if (rival === undefined) return { group };
     return {
-      doubt: `libvirt has lost track of the processes in ${group.folder}, which may belong to ${name} or ${rival.name}; end them`,
+      unknownReason: `libvirt has lost track of the processes in ${group.folder}, which may belong to ${name} or ${rival.name}; end them`,
     };
   }
 }

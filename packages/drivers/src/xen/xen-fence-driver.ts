@@ -6,7 +6,7 @@ import type { FenceDriver, NamedGuest, TrackedGuest } from "../fence-driver.ts";
 import { domainOf, type XenDomain, Xl } from "./xl.ts";
 
 /** How long a poll waits for pending pauses, so that it sees their effect. A Xen pause never waits for a disk. */
-const pausePatienceMs = 1_000;
+const pauseWaitMs = 1_000;
 
 /** Listing Xen's guests takes time, so this driver receives all guests and delegates those that are not Xen's. */
 export class XenFenceDriver implements FenceDriver {
@@ -18,9 +18,9 @@ export class XenFenceDriver implements FenceDriver {
   #domains: readonly XenDomain[] = [];
   #problem: string | undefined;
 
-  constructor(components: { readonly rest: FenceDriver; readonly xl?: Xl }) {
-    this.#rest = components.rest;
-    this.#xl = components.xl ?? new Xl();
+  constructor(deps: { readonly rest: FenceDriver; readonly xl?: Xl }) {
+    this.#rest = deps.rest;
+    this.#xl = deps.xl ?? new Xl();
     void this.#list();
   }
 
@@ -34,7 +34,7 @@ export class XenFenceDriver implements FenceDriver {
   }
 
   async poll(guests: readonly TrackedGuest[]): Promise<readonly DeadManObservation[]> {
-    await settledWithin(pausePatienceMs, ...this.#pausing);
+    await settledWithin(pauseWaitMs, ...this.#pausing);
     const domains = await this.#list();
     const own: DeadManObservation[] = [];
     const others: TrackedGuest[] = [];
@@ -45,13 +45,13 @@ export class XenFenceDriver implements FenceDriver {
         own.push({ guest: named.guest, state: domain.state === "paused" ? "paused" : "running" });
       else others.push(named);
     }
-    const seen = others.length === 0 ? [] : await this.#rest.poll(others);
-    if (domains !== undefined) return [...own, ...seen];
-    return seen.map((one) => (one.state === "off" ? { ...one, state: "unknown" } : one));
+    const observations = others.length === 0 ? [] : await this.#rest.poll(others);
+    if (domains !== undefined) return [...own, ...observations];
+    return observations.map((observation) => (observation.state === "off" ? { ...observation, state: "unknown" } : observation));
   }
 
   async suspend(named: NamedGuest): Promise<CallOutcome> {
-    const pausing = this.#order("pause", named);
+    const pausing = this.#command("pause", named);
     this.#pausing.add(pausing);
     const outcome = await pausing;
     this.#pausing.delete(pausing);
@@ -85,7 +85,7 @@ export class XenFenceDriver implements FenceDriver {
     const { guest } = named;
     if (!this.#killing.has(guest)) {
       this.#killing.add(guest);
-      void this.#order("destroy", named).then((outcome) => {
+      void this.#command("destroy", named).then((outcome) => {
         this.#killing.delete(guest);
         if (outcome === "failed") this.#survivors.add(guest);
       });
@@ -99,13 +99,13 @@ export class XenFenceDriver implements FenceDriver {
   }
 
   /** Pauses or destroys a Xen guest. Returns undefined for a guest of another hypervisor. */
-  async #order(what: "pause" | "destroy", named: NamedGuest): Promise<CallOutcome | undefined> {
+  async #command(what: "pause" | "destroy", named: NamedGuest): Promise<CallOutcome | undefined> {
     const isFresh = (await this.#list()) !== undefined;
     const domain = this.#known(named);
     if (domain === undefined) return undefined;
     // Xen counts pauses, so a second pause would remain after the operator's `virsh resume` of the first.
     if (what === "pause" && isFresh && domain.state === "paused") return "done";
-    return this.#xl.order(what, domain).then(
+    return this.#xl.command(what, domain).then(
       () => "done",
       () => "failed",
     );

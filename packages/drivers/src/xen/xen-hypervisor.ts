@@ -11,13 +11,13 @@ import { XenSteps } from "./xen-steps.ts";
 import { domainOf, type XenDomain, Xl } from "./xl.ts";
 
 /** Cache lifetime of Xen's memory figures, as long as the set of running guests is unchanged. */
-const memoryBelievedMs = 30_000;
+const memoryCacheMs = 30_000;
 
 export class XenHypervisor extends LibvirtBasedHypervisor {
   readonly #xl: Xl;
   readonly #steps: XenSteps;
   /** Names of Xen guests that libvirt did not list at the last poll. */
-  #strays: readonly string[] = [];
+  #unmanaged: readonly string[] = [];
   #info = { text: "", runs: "", untilMs: 0 };
 
   constructor({ libvirt, xl = new Xl() }: { readonly libvirt: Hypervisor; readonly xl?: Xl }) {
@@ -29,25 +29,25 @@ export class XenHypervisor extends LibvirtBasedHypervisor {
   /** Corrects libvirt's observation, which includes dom0 and misses pauses and starts made with `xl`. */
   async observe(options?: PollOptions): Promise<Observation> {
     const { domains, networks } = await this.libvirt.observe(options);
-    const living = await this.#xl.domains();
-    const unknown = new Set(living);
+    const xenDomains = await this.#xl.domains();
+    const unknown = new Set(xenDomains);
     const known = domains.flatMap((domain): ObservedDomain[] => {
       if (domain.run === 0) return [];
-      const own = domainOf(living, domain.name, domain.uuid);
+      const own = domainOf(xenDomains, domain.name, domain.uuid);
       if (own !== undefined) unknown.delete(own);
       if (own === undefined || own.state === "ended") return [domain];
       const { unknownReason: _reason, ...rest } = domain;
       return [{ ...rest, state: own.state, run: own.id }];
     });
-    this.#strays = [...unknown].map(({ name }) => name);
-    return { domains: [...known, ...[...unknown].map(asTransient)], networks, memory: await this.#memory(living) };
+    this.#unmanaged = [...unknown].map(({ name }) => name);
+    return { domains: [...known, ...[...unknown].map(asTransient)], networks, memory: await this.#memory(xenDomains) };
   }
 
   override domainXml: Hypervisor["domainXml"] = async (names, view, options) => {
-    const answers = await this.libvirt.domainXml(names, view, options);
+    const results = await this.libvirt.domainXml(names, view, options);
     const why = "it was created with xl, and libvirt has no definition of it: `virsh define` it, or shut it down once";
-    const strays = this.#strays.filter((name) => names.includes(name) && !answers.texts.has(name));
-    return { ...answers, refused: new Map([...answers.refused, ...strays.map((name) => [name, why] as const)]) };
+    const unmanaged = this.#unmanaged.filter((name) => names.includes(name) && !results.texts.has(name));
+    return { ...results, refused: new Map([...results.refused, ...unmanaged.map((name) => [name, why] as const)]) };
   };
 
   async perform(step: Step, signal?: AbortSignal, mayBegin?: () => void): Promise<void> {
@@ -72,11 +72,11 @@ export class XenHypervisor extends LibvirtBasedHypervisor {
     return super.close();
   }
 
-  async #memory(living: readonly XenDomain[]): Promise<GuestMemory> {
-    const runs = living.map(({ id }) => id).join();
+  async #memory(xenDomains: readonly XenDomain[]): Promise<GuestMemory> {
+    const runs = xenDomains.map(({ id }) => id).join();
     if (runs !== this.#info.runs || performance.now() > this.#info.untilMs)
-      this.#info = { text: await this.#xl.info(), runs, untilMs: performance.now() + memoryBelievedMs };
-    return guestMemory(this.#info.text, living);
+      this.#info = { text: await this.#xl.info(), runs, untilMs: performance.now() + memoryCacheMs };
+    return guestMemory(this.#info.text, xenDomains);
   }
 }
 

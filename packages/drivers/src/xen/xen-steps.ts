@@ -16,9 +16,9 @@ const pollMs = 500;
 /**
  * How long to wait for libvirt's destroy before using `xl`. After an ignored `virsh shutdown`, libvirt would take 60 s.
  */
-const destroyPatienceMs = 10_000;
+const destroyWaitMs = 10_000;
 /** Number of polls to wait for libvirt to notice a destroy that it did not perform. */
-const learningLooks = 20;
+const libvirtCatchUpPolls = 20;
 /** The maximum pause count of a Xen domain. */
 const pausesMax = 255;
 
@@ -28,9 +28,9 @@ export class XenSteps {
   /** Shutdown requests that their guests have not acknowledged, by domain ID. */
   readonly #requests = new Map<number, AbortController>();
 
-  constructor(components: { readonly libvirt: Hypervisor; readonly xl: Xl }) {
-    this.#libvirt = components.libvirt;
-    this.#xl = components.xl;
+  constructor(deps: { readonly libvirt: Hypervisor; readonly xl: Xl }) {
+    this.#libvirt = deps.libvirt;
+    this.#xl = deps.xl;
   }
 
   async start(step: StepOf<"start-domain">): Promise<void> {
@@ -44,7 +44,7 @@ export class XenSteps {
     const refusal = await refusalOf(this.#libvirt.perform(step));
     const domain = await this.#find(step);
     if (domain === undefined && refusal !== undefined) throw refusal;
-    if (domain?.state === "running") await this.#xl.order("pause", domain);
+    if (domain?.state === "running") await this.#xl.command("pause", domain);
   }
 
   /**
@@ -59,7 +59,7 @@ export class XenSteps {
       if (domain === undefined && refusal !== undefined) throw refusal;
       if (domain?.state !== "paused") return;
       mayBegin();
-      await this.#xl.order("unpause", domain);
+      await this.#xl.command("unpause", domain);
     }
     throw new AgentError("OPERATION_FAILED", `'${step.domain}' is paused again as often as it is resumed`);
   }
@@ -70,9 +70,9 @@ export class XenSteps {
    */
   async shutDown(step: StepOf<"shutdown-domain">, signal: AbortSignal | undefined): Promise<void> {
     const endMs = performance.now() + step.timeoutMs;
-    const asked = await this.#find(step);
-    if (asked?.state === "running") this.#ask(asked);
-    let domain = asked;
+    const initial = await this.#find(step);
+    if (initial?.state === "running") this.#requestShutdown(initial);
+    let domain = initial;
     while (domain !== undefined && domain.state !== "paused" && performance.now() < endMs && !signal?.aborted) {
       await delay(Math.min(pollMs, endMs - performance.now()), undefined, { signal }).catch(() => {});
       domain = await this.#find(step);
@@ -80,17 +80,17 @@ export class XenSteps {
     if (domain !== undefined && (step.askOnly === true || signal?.aborted === true))
       throw new AgentError("ABORTED", `'${step.domain}' has not shut down yet`);
     await this.destroy({ ...step, kind: "destroy-domain" });
-    if (asked !== undefined) this.#requests.get(asked.id)?.abort();
+    if (initial !== undefined) this.#requests.get(initial.id)?.abort();
   }
 
   async destroy(step: StepOf<"destroy-domain">): Promise<void> {
     const byLibvirt = refusalOf(this.#libvirt.perform(step));
-    await settledWithin(destroyPatienceMs, byLibvirt);
-    const left = await this.#find(step);
-    const failure = left && (await refusalOf(this.#xl.order("destroy", left)));
+    await settledWithin(destroyWaitMs, byLibvirt);
+    const remaining = await this.#find(step);
+    const failure = remaining && (await refusalOf(this.#xl.command("destroy", remaining)));
     let refusal = await byLibvirt;
     if (failure !== undefined && (await this.#find(step)) !== undefined) throw failure;
-    for (let looks = 0; refusal?.code === "OPERATION_FAILED" && looks < learningLooks; looks += 1) {
+    for (let polls = 0; refusal?.code === "OPERATION_FAILED" && polls < libvirtCatchUpPolls; polls += 1) {
       await delay(pollMs);
       refusal = await refusalOf(this.#libvirt.perform(step));
     }
@@ -103,12 +103,12 @@ export class XenSteps {
   }
 
   /** Requests a shutdown. A failed request is treated like an ignored one: the timeout expires. */
-  #ask(domain: XenDomain): void {
+  #requestShutdown(domain: XenDomain): void {
     if (this.#requests.has(domain.id)) return;
     const request = new AbortController();
     this.#requests.set(domain.id, request);
     const forget = () => this.#requests.delete(domain.id);
-    this.#xl.askToShutDown(domain, request.signal).then(forget, forget);
+    this.#xl.requestShutdown(domain, request.signal).then(forget, forget);
   }
 
   async #find(step: { readonly domain: string }): Promise<XenDomain | undefined> {

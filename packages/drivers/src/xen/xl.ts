@@ -5,11 +5,11 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { AgentError } from "@berth/runtime/agent-error";
-import { hypervisorFact } from "./control-domain.ts";
+import { readHypervisorProperty } from "./control-domain.ts";
 
 /** Runs `xl` with these arguments. Never rejects. */
 export type RunXl = (
-  words: readonly string[],
+  args: readonly string[],
   signal?: AbortSignal,
 ) => Promise<{ readonly failed: boolean; readonly out: string; readonly complaints: string }>;
 
@@ -28,8 +28,8 @@ export class Xl {
   #last: Promise<unknown> = Promise.resolve();
   #next: Promise<readonly XenDomain[]> | undefined;
 
-  constructor(components: { readonly run?: RunXl } = {}) {
-    this.#run = components.run ?? runHere;
+  constructor(deps: { readonly run?: RunXl } = {}) {
+    this.#run = deps.run ?? runXl;
   }
 
   /**
@@ -39,35 +39,35 @@ export class Xl {
   domains(): Promise<readonly XenDomain[]> {
     this.#next ??= this.#last.then(async () => {
       this.#next = undefined;
-      return readDomainList(await this.#must(["list", "-v"], AbortSignal.timeout(listDeadlineMs)));
+      return readDomainList(await this.#runChecked(["list", "-v"], AbortSignal.timeout(listDeadlineMs)));
     });
     this.#last = this.#next.catch(() => {});
     return this.#next;
   }
 
   /** Xen counts pauses: each needs its own `unpause`. */
-  async order(what: "pause" | "unpause" | "destroy", { id }: XenDomain): Promise<void> {
-    await this.#must([what, String(id)]);
+  async command(what: "pause" | "unpause" | "destroy", { id }: XenDomain): Promise<void> {
+    await this.#runChecked([what, String(id)]);
   }
 
   /**
    * Resolves when the guest has acknowledged the request, or fails after a minute. A guest without Xen drivers gets a
    * power button event.
    */
-  async askToShutDown({ id }: XenDomain, signal: AbortSignal): Promise<void> {
-    await this.#must(["shutdown", "-F", String(id)], signal);
+  async requestShutdown({ id }: XenDomain, signal: AbortSignal): Promise<void> {
+    await this.#runChecked(["shutdown", "-F", String(id)], signal);
   }
 
   info(): Promise<string> {
-    return this.#must(["info"], AbortSignal.timeout(listDeadlineMs));
+    return this.#runChecked(["info"], AbortSignal.timeout(listDeadlineMs));
   }
 
-  async #must(words: readonly string[], signal?: AbortSignal): Promise<string> {
-    const { failed, out, complaints } = await this.#run(words, signal);
+  async #runChecked(args: readonly string[], signal?: AbortSignal): Promise<string> {
+    const { failed, out, complaints } = await this.#run(args, signal);
     // `xl pause` and `xl unpause` exit with 0 even if they fail.
-    const isRefused = words[0]?.endsWith("pause") === true && complaints.includes("libxl: error");
+    const isRefused = args[0]?.endsWith("pause") === true && complaints.includes("libxl: error");
     if (!failed && !isRefused) return out;
-    throw new AgentError("OPERATION_FAILED", `xl ${words.join(" ")}: ${complaints.trim().split("\n")[0]}`);
+    throw new AgentError("OPERATION_FAILED", `xl ${args.join(" ")}: ${complaints.trim().split("\n")[0]}`);
   }
 }
 
@@ -88,11 +88,11 @@ const domainLine = /^(.*?) +(\d+) +(\d+) +\d+ +([-a-zA-Z?]{6}) +[\d.]+ +([-0-9a-
  */
 export function readDomainList(text: string): readonly XenDomain[] {
   const [head = "", ...lines] = text.trimEnd().split("\n");
-  const unread = (line: string) => new AgentError("OPERATION_FAILED", `xl list: cannot read ${JSON.stringify(line)}`);
-  if (lines.length === 0) throw unread(head);
+  const unreadable = (line: string) => new AgentError("OPERATION_FAILED", `xl list: cannot read ${JSON.stringify(line)}`);
+  if (lines.length === 0) throw unreadable(head);
   return lines.flatMap((line) => {
     const [, name = "", id, mib, flags = "", uuid = ""] = domainLine.exec(line) ?? [];
-    if (id === undefined) throw unread(line);
+    if (id === undefined) throw unreadable(line);
     if (id === "0" || flags[5] === "d") return [];
     const state = flags[2] === "p" ? "paused" : flags[3] === "s" ? "ended" : "running";
     return [{ id: Number(id), name, uuid, memoryKib: Number(mib) * 1024, state }];
@@ -104,18 +104,18 @@ export function domainOf(domains: readonly XenDomain[], name: string, uuid = "")
   return domains.find((domain) => domain.uuid === uuid) ?? domains.find((domain) => domain.name === name);
 }
 
-const runHere: RunXl = (words, signal) =>
+const runXl: RunXl = (args, signal) =>
   new Promise((resolve) => {
     // A clean environment: Xen's scripts must not inherit the service's variables, and cron's PATH lacks sbin.
     const env = { PATH: "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" };
     const options = { env, signal, timeout: callDeadlineMs, killSignal: "SIGKILL" } as const;
-    execFile(program(), words, options, (cause, out, said) => {
-      resolve({ failed: cause !== null, out, complaints: said || (cause?.message ?? "") });
+    execFile(program(), args, options, (cause, out, stderr) => {
+      resolve({ failed: cause !== null, out, complaints: stderr || (cause?.message ?? "") });
     });
   });
 
 /** Returns the real `xl` binary. Debian's `xl` is a wrapper script that starts several programs to find it. */
 function program(): string {
-  const debians = `/usr/lib/xen-${hypervisorFact("version/major")}.${hypervisorFact("version/minor")}/bin/xl`;
-  return existsSync(debians) ? debians : "xl";
+  const debianPath = `/usr/lib/xen-${readHypervisorProperty("version/major")}.${readHypervisorProperty("version/minor")}/bin/xl`;
+  return existsSync(debianPath) ? debianPath : "xl";
 }

@@ -8,7 +8,7 @@ test("hides a terminated instance only for as long as the instance lists can lag
   const listed = [{ InstanceId: "i-1", State: { Name: "running" }, Tags: [{ Key: guestTag, Value: "seed/web" }] }];
   const client = { instances: async () => listed } as unknown as CloudClient;
   const list = new InstanceList({ client }, { seed: "seed" });
-  list.terminated("i-1");
+  list.recordTerminated("i-1");
   vi.advanceTimersByTime(299_000);
   expect(await list.of("web")).toEqual([]);
   vi.advanceTimersByTime(2_000);

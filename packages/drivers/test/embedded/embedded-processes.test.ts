@@ -62,31 +62,31 @@ async function frozenLockHolder(): Promise<ChildProcess> {
 describe("a state file that several processes share", () => {
   it("reports another process's changes to a guest as lifecycle events, in order", async () => {
     const [mine, other] = [open(), await runningGuest("web")];
-    const heard: LifecycleEvent[] = [];
-    onTestFinished(await mine.onLifecycle((event) => void heard.push(event)));
-    const changes = () => heard.map(({ change }) => change);
+    const events: LifecycleEvent[] = [];
+    onTestFinished(await mine.onLifecycle((event) => void events.push(event)));
+    const changes = () => events.map(({ change }) => change);
     const step = async (kind: "suspend-domain" | "resume-domain" | "destroy-domain" | "undefine-domain") => {
-      const before = heard.length;
+      const before = events.length;
       await other.perform(stepOf({ kind, domain: "web" }));
-      await expect.poll(() => heard.length).toBeGreaterThan(before);
+      await expect.poll(() => events.length).toBeGreaterThan(before);
     };
     await step("suspend-domain");
     await step("resume-domain");
     await step("destroy-domain");
     await step("undefine-domain");
     expect(changes()).toEqual(["suspended", "resumed", "stopped", "undefined"]);
-    expect(heard[0]?.domain).toBe("web");
+    expect(events[0]?.domain).toBe("web");
   });
 
   it("reports a process's own step only once", async () => {
     const mine = await runningGuest("web");
-    const heard: string[] = [];
-    onTestFinished(await mine.onLifecycle(({ change }) => void heard.push(change)));
+    const events: string[] = [];
+    onTestFinished(await mine.onLifecycle(({ change }) => void events.push(change)));
     const other = open();
     await mine.perform(stepOf({ kind: "suspend-domain", domain: "web" }));
     await other.perform(stepOf({ kind: "resume-domain", domain: "web" }));
-    await expect.poll(() => heard).toContain("resumed");
-    expect(heard).toEqual(["suspended", "resumed"]);
+    await expect.poll(() => events).toContain("resumed");
+    expect(events).toEqual(["suspended", "resumed"]);
   });
 
   it("delays a start by the configured duration, and leaves the guest off until then", async () => {

@@ -4,19 +4,19 @@ import {
   type BlockGraph,
   type Execute,
   releaseDisks,
-  releaseWayOf,
-  takeDisks,
+  releaseMethodOf,
+  reacquireDisks,
 } from "../../src/libvirt/disk-release.ts";
 
 /** A fake QEMU monitor that responds from a table and records the commands it receives. */
-function monitor(answers: Readonly<Record<string, unknown>>): { execute: Execute; told: string[] } {
-  const told: string[] = [];
+function monitor(responses: Readonly<Record<string, unknown>>): { execute: Execute; sent: string[] } {
+  const sent: string[] = [];
   const execute: Execute = async (command, args) => {
-    told.push(args === undefined ? command : `${command} ${JSON.stringify(args)}`);
-    const answer = answers[command];
-    return Array.isArray(answer) && command === "query-block-jobs" ? answer.shift() : answer;
+    sent.push(args === undefined ? command : `${command} ${JSON.stringify(args)}`);
+    const response = responses[command];
+    return Array.isArray(response) && command === "query-block-jobs" ? response.shift() : response;
   };
-  return { execute, told };
+  return { execute, sent };
 }
 
 const commands = (...names: readonly string[]) => ({ "query-commands": names.map((name) => ({ name })) });
@@ -30,8 +30,8 @@ test.each([
   ["an older QEMU", ["xen-save-devices-state", "x-debug-query-block-graph"], "save-devices"],
   ["a QEMU without the block graph query", ["xen-save-devices-state"], "none"],
   ["a QEMU with neither command", ["stop"], "none"],
-])("detects the disk release method of %s from its commands", async (_title, names, way) => {
-  expect(await releaseWayOf(monitor(commands(...names)).execute)).toBe(way);
+])("detects the disk release method of %s from its commands", async (_title, names, method) => {
+  expect(await releaseMethodOf(monitor(commands(...names)).execute)).toBe(method);
 });
 
 /** A qcow2 disk as QEMU 10.0 lists it, reduced to the relevant fields. */
@@ -45,15 +45,15 @@ const nodes = (format: boolean | undefined, file: boolean | undefined) => ({
 test.each([
   ["the file below an inactive format is still active", nodes(false, true)],
   ["QEMU does not report whether a node is active", nodes(false, undefined)],
-])("reports a failed release although the command succeeds, if %s", async (_title, answer) => {
-  expect(await releaseDisks(monitor({ "query-block-jobs": [[]], ...answer }).execute, "set-active")).toBe(false);
+])("reports a failed release although the command succeeds, if %s", async (_title, response) => {
+  expect(await releaseDisks(monitor({ "query-block-jobs": [[]], ...response }).execute, "set-active")).toBe(false);
 });
 
 test("set-active: cancels block jobs and waits for them before it deactivates the disks", async () => {
   const jobs = [[{ device: "copy-1", status: "running" }], [{ device: "copy-1", status: "running" }], []];
-  const { execute, told } = monitor({ "query-block-jobs": jobs, ...nodes(false, false) });
+  const { execute, sent } = monitor({ "query-block-jobs": jobs, ...nodes(false, false) });
   expect(await releaseDisks(execute, "set-active")).toBe(true);
-  expect(told).toEqual([
+  expect(sent).toEqual([
     "query-block-jobs",
     'block-job-cancel {"device":"copy-1","force":true}',
     "query-block-jobs",
@@ -65,12 +65,12 @@ test("set-active: cancels block jobs and waits for them before it deactivates th
 });
 
 test("does not cancel or wait for a concluded block job", async () => {
-  const { execute, told } = monitor({
+  const { execute, sent } = monitor({
     "query-block-jobs": [[{ device: "copy-1", status: "concluded" }]],
     ...nodes(false, false),
   });
   expect(await releaseDisks(execute, "set-active")).toBe(true);
-  expect(told.join()).not.toContain("cancel");
+  expect(sent.join()).not.toContain("cancel");
 });
 
 test.each([
@@ -79,30 +79,30 @@ test.each([
   ["succeeds without a save if all disks are read-only", graph(["consistent-read"]), false, true],
   ["succeeds without a save if the guest has no disks", graph(), false, true],
   ["reports failure and does not retry after a partial release", graph(["write"], []), false, false],
-])("save-devices: %s", async (_title, answer, asked, released) => {
-  const { execute, told } = monitor({ "query-block-jobs": [[]], "x-debug-query-block-graph": answer });
+])("save-devices: %s", async (_title, response, saved, released) => {
+  const { execute, sent } = monitor({ "query-block-jobs": [[]], "x-debug-query-block-graph": response });
   expect(await releaseDisks(execute, "save-devices")).toBe(released);
-  expect(told.some((line) => line.startsWith("xen-save-devices-state"))).toBe(asked);
+  expect(sent.some((line) => line.startsWith("xen-save-devices-state"))).toBe(saved);
 });
 
 test("save-devices: reports success once the block graph shows no writer", async () => {
-  const answers = { "query-block-jobs": [[]], "x-debug-query-block-graph": graph(["write"]) };
-  const { execute } = monitor(answers);
+  const responses = { "query-block-jobs": [[]], "x-debug-query-block-graph": graph(["write"]) };
+  const { execute } = monitor(responses);
   const obeying: Execute = (command, args) => {
-    if (command === "xen-save-devices-state") answers["x-debug-query-block-graph"] = graph([]);
+    if (command === "xen-save-devices-state") responses["x-debug-query-block-graph"] = graph([]);
     return execute(command, args);
   };
   expect(await releaseDisks(obeying, "save-devices")).toBe(true);
 });
 
-const refused = (answers: Readonly<Record<string, unknown>>) => {
-  const { execute, told } = monitor(answers);
+const refused = (responses: Readonly<Record<string, unknown>>) => {
+  const { execute, sent } = monitor(responses);
   const refusing: Execute = async (command, args) => {
-    const answer = await execute(command, args);
-    if (answer === "refused") throw new LibvirtError("QEMU_REFUSED", command);
-    return answer;
+    const response = await execute(command, args);
+    if (response === "refused") throw new LibvirtError("QEMU_REFUSED", command);
+    return response;
   };
-  return { execute: refusing, told };
+  return { execute: refusing, told: sent };
 };
 const disks = { "query-block": [{ inserted: { "node-name": "disk-1" } }, {}, { inserted: { "node-name": "disk-2" } }] };
 
@@ -111,18 +111,18 @@ test.each([
   ["is yet to be resumed", "paused", false, graph([]), false],
   ["stays paused", "paused", true, graph(["write"]), true],
   ["stays paused, with a disk that another host has locked", "paused", true, graph(["write"], []), false],
-])("save-devices: reports whether disks are reacquired for a guest that %s", async (_title, status, staysPaused, held, taken) => {
-  const answers = { "query-status": { status }, ...disks, "block-export-add": "refused" };
-  const { execute, told } = refused({ ...answers, "x-debug-query-block-graph": held });
-  expect(await takeDisks(execute, "save-devices", staysPaused)).toBe(taken);
-  expect(told.filter((line) => line.startsWith("block-export-add"))).toHaveLength(staysPaused ? 2 : 0);
-  expect(told.some((line) => line.startsWith("chardev-remove"))).toBe(taken);
+])("save-devices: reports whether disks are reacquired for a guest that %s", async (_title, status, staysPaused, held, reacquired) => {
+  const responses = { "query-status": { status }, ...disks, "block-export-add": "refused" };
+  const { execute, told: sent } = refused({ ...responses, "x-debug-query-block-graph": held });
+  expect(await reacquireDisks(execute, "save-devices", staysPaused)).toBe(reacquired);
+  expect(sent.filter((line) => line.startsWith("block-export-add"))).toHaveLength(staysPaused ? 2 : 0);
+  expect(sent.some((line) => line.startsWith("chardev-remove"))).toBe(reacquired);
 });
 
 test("set-active: reactivates the disks of a guest that stays paused", async () => {
-  const { execute, told } = refused({ "query-status": { status: "paused" } });
-  expect(await takeDisks(execute, "set-active", true)).toBe(true);
-  expect(told).toEqual([
+  const { execute, told: sent } = refused({ "query-status": { status: "paused" } });
+  expect(await reacquireDisks(execute, "set-active", true)).toBe(true);
+  expect(sent).toEqual([
     "query-status",
     'blockdev-set-active {"active":true}',
     expect.stringMatching(/^chardev-remove/),

@@ -6,21 +6,21 @@ const domain = (name: string): Domain => ({ name, uuid: `uuid-${name}`, id: 1 })
 
 /** A fake libvirt driver without bulk statistics, whose lists reflect guests that change state between the calls. */
 function listingDriver(lists: Readonly<Record<string, readonly string[]>>, own: Readonly<Record<string, string>>) {
-  const asked: string[] = [];
+  const queries: string[] = [];
   const domains = {
     allStats: async () => {
-      asked.push("statistics");
+      queries.push("statistics");
       throw new LibvirtError("VIR_ERR_NO_SUPPORT", "not supported");
     },
     list: async (filter: object = { all: true }) => (lists[Object.keys(filter)[0] ?? ""] ?? []).map(domain),
     state: async ({ name }: Domain) => {
-      asked.push(name);
+      queries.push(name);
       const state = own[name];
       if (state === undefined) throw new LibvirtError("VIR_ERR_NO_DOMAIN", "gone");
       return { state, reason: "unknown" };
     },
   };
-  return { connection: { domains } as unknown as Connection, asked };
+  return { connection: { domains } as unknown as Connection, queries };
 }
 
 test("reads states from filtered lists without bulk statistics, and queries guests that changed in between", async () => {
@@ -31,13 +31,13 @@ test("reads states from filtered lists without bulk statistics, and queries gues
     shutoff: ["off", "stopped-between"],
   };
   const own = { "started-between": "running", "stopped-between": "shutoff" };
-  const { connection, asked } = listingDriver(lists, own);
+  const { connection, queries } = listingDriver(lists, own);
   const found = (await readDomainStates(connection)).map(({ domain: { name }, state }) => [name, state?.state]);
   expect(Object.fromEntries(found)).toEqual({
     ...{ runs: "running", paused: "paused", off: "shutoff" },
     ...{ "started-between": "running", "stopped-between": "shutoff" },
   });
-  expect(asked).toEqual(["statistics", "started-between", "stopped-between", "vanished"]);
+  expect(queries).toEqual(["statistics", "started-between", "stopped-between", "vanished"]);
   await readDomainStates(connection);
-  expect(asked.filter((what) => what === "statistics")).toHaveLength(1);
+  expect(queries.filter((what) => what === "statistics")).toHaveLength(1);
 });

@@ -3,23 +3,23 @@ import { expect, test } from "vitest";
 import { LibvirtGuestProbes } from "../../src/libvirt/libvirt-guest-probes.ts";
 import { arpAddresses, usableAddresses } from "../../src/libvirt/reported-addresses.ts";
 
-const card = (mac: string, ...addresses: string[]) => ({ mac, addresses: addresses.map((address) => ({ address })) });
+const nic = (mac: string, ...addresses: string[]) => ({ mac, addresses: addresses.map((address) => ({ address })) });
 
 test("keeps only well-formed, routable addresses, without duplicates and IPv4 first", () => {
-  const useless = ["127.0.0.1", "::1", "::", "0.0.0.0", "169.254.3.4", "FE80::1", "ff02::1", "::ffff:127.0.0.1"];
+  const unroutable = ["127.0.0.1", "::1", "::", "0.0.0.0", "169.254.3.4", "FE80::1", "ff02::1", "::ffff:127.0.0.1"];
   const malformed = ["", "<b>", "192.0.2.1\u001b[2J", "2001:db8::2%eth0", "1.2.3.999", "1".repeat(9_999)];
-  const reported = card("a", ...useless, ...malformed, "2001:DB8:0::1", "2001:db8::1", "192.0.2.1");
+  const reported = nic("a", ...unroutable, ...malformed, "2001:DB8:0::1", "2001:db8::1", "192.0.2.1");
   expect(usableAddresses([reported], ["a"])).toEqual(["192.0.2.1", "2001:db8::1"]);
 });
 
 test("reports at most eight addresses per guest", () => {
   const many = Array.from({ length: 2_000 }, (_, index) => `2001:db8::${index + 1}`);
-  expect(usableAddresses([card("a", ...many)], ["a"])).toEqual(many.slice(0, 8));
+  expect(usableAddresses([nic("a", ...many)], ["a"])).toEqual(many.slice(0, 8));
 });
 
 test("uses interfaces that are not in the definition only if no defined interface has an address", () => {
-  expect(usableAddresses([card("b", "172.17.0.1"), card("A", "192.0.2.1")], ["a"])).toEqual(["192.0.2.1"]);
-  expect(usableAddresses([card("b", "192.0.2.2"), card("a", "fe80::1")], ["a"])).toEqual(["192.0.2.2"]);
+  expect(usableAddresses([nic("b", "172.17.0.1"), nic("A", "192.0.2.1")], ["a"])).toEqual(["192.0.2.1"]);
+  expect(usableAddresses([nic("b", "192.0.2.2"), nic("a", "fe80::1")], ["a"])).toEqual(["192.0.2.2"]);
 });
 
 test("reads the resolved ARP entries of the guest's own interfaces", () => {
@@ -48,16 +48,16 @@ test.each([
 });
 
 test("reads the guest agent's addresses with a timeout, and rejects a malformed response", async () => {
-  const read = (answer: string) => {
+  const read = (response: string) => {
     const connection = {
       domains: { lookupByName: async () => ({}) },
-      guestAgent: { command: async (_domain: unknown, _line: string, seconds: number) => seconds === 5 && answer },
+      guestAgent: { command: async (_domain: unknown, _line: string, seconds: number) => seconds === 5 && response },
       [Symbol.asyncDispose]: async () => {},
     } as unknown as Connection;
-    return new LibvirtGuestProbes(connection, async () => connection).addressesInTime("g", ["a"]);
+    return new LibvirtGuestProbes(connection, async () => connection).agentAddressesWithTimeout("g", ["a"]);
   };
-  const card = (mac: string, ip: string) => ({ "hardware-address": mac, "ip-addresses": [{ "ip-address": ip }] });
-  const cards = [{ name: "sit0" }, card("b", "172.17.0.1"), card("a", "192.0.2.1")];
-  expect(await read(JSON.stringify({ return: cards }))).toEqual(["192.0.2.1"]);
+  const nic = (mac: string, ip: string) => ({ "hardware-address": mac, "ip-addresses": [{ "ip-address": ip }] });
+  const nics = [{ name: "sit0" }, nic("b", "172.17.0.1"), nic("a", "192.0.2.1")];
+  expect(await read(JSON.stringify({ return: nics }))).toEqual(["192.0.2.1"]);
   await expect(read('{"return":[null]}')).rejects.toThrow();
 });

@@ -40,13 +40,13 @@ test("the cache reports changes, and survives an unreachable hypervisor", async 
 
 test("a hung request delays only the first caller and is not repeated, and its late response is used", async () => {
   vi.useFakeTimers();
-  const answer = Promise.withResolvers<typeof tank>();
-  const read = vi.fn(() => answer.promise);
+  const response = Promise.withResolvers<typeof tank>();
+  const read = vi.fn(() => response.promise);
   const pools = new PoolVolumes(read);
   const first = pools.refresh();
   await vi.advanceTimersByTimeAsync(2_000);
   expect([await first, await pools.refresh(), read.mock.calls.length]).toEqual([false, false, 1]);
-  answer.resolve(tank);
+  response.resolve(tank);
   await vi.advanceTimersByTimeAsync(0);
   expect(await pools.refresh()).toBe(true);
 });

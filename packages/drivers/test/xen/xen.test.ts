@@ -50,7 +50,7 @@ describe("the xl domain list", () => {
 
 test("memory that dom0 can spare counts as free unless dom0_mem is set", () => {
   const guests = readDomainList(list(line("web1", 1, "-b----")));
-  const memory = (words: string) => guestMemory(`free_memory   : 1\nxen_commandline   : ${words}\n`, guests, 5000);
+  const memory = (commandLine: string) => guestMemory(`free_memory   : 1\nxen_commandline   : ${commandLine}\n`, guests, 5000);
   expect(memory("dom0_mem=1G")).toEqual({ freeKib: 1024, totalKib: 1024 + 32_768 });
   expect(memory("placeholder")).toEqual({ freeKib: 6024, totalKib: 6024 + 32_768 });
 });
@@ -63,12 +63,12 @@ describe("a guest that libvirt reports as off and whose state Xen cannot report"
     ["prints nothing", printed("")],
     ["prints a partial list", printed(list("web1    1    32\n"))],
   ])("fails each poll while xl %s, and is reported as running once xl recovers", async (_how, fault) => {
-    let answer = fault;
-    const run: RunXl = async ([word]) => (word === "list" ? answer : printed("free_memory   : 1\n"));
+    let response = fault;
+    const run: RunXl = async ([subcommand]) => (subcommand === "list" ? response : printed("free_memory   : 1\n"));
     const hypervisor = new XenHypervisor({ libvirt: libvirt as unknown as Hypervisor, xl: new Xl({ run }) });
     for (const options of [{}, { brief: true }, { skipMonitor: true }, { sizes: true }])
       await expect(hypervisor.observe(options)).rejects.toMatchObject({ code: "OPERATION_FAILED" });
-    answer = printed(list(line("web1", 1, "r-----")));
+    response = printed(list(line("web1", 1, "r-----")));
     expect((await hypervisor.observe()).domains).toMatchObject([{ name: "web1", state: "running" }]);
   });
 });
@@ -78,8 +78,8 @@ describe("the Xen fence driver", () => {
   const driverWith = (run: RunXl) =>
     new XenFenceDriver({ rest: openContainerFenceDriver({ cgroupRoot: "/no/groups" }), xl: new Xl({ run }) });
   const refusing = (failed: boolean) =>
-    driverWith(async ([word]) =>
-      word === "list" ? printed(list(line("web1", 1, "r-----"))) : { failed, out: "", complaints: "libxl: error: no" },
+    driverWith(async ([subcommand]) =>
+      subcommand === "list" ? printed(list(line("web1", 1, "r-----"))) : { failed, out: "", complaints: "libxl: error: no" },
     );
 
   test("reports guests as unknown and itself as degraded while xl fails", async () => {

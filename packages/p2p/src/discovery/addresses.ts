@@ -29,14 +29,14 @@ export function reachableAddresses(listen: readonly string[], own: readonly OwnA
   const found = listen.flatMap((address) => {
     const match = portPattern.exec(address);
     if (match === null) return [address];
-    const [, version, where, port] = match;
+    const [, version, ip, port] = match;
     if (port === "0") return [];
-    if (where !== "0.0.0.0" && where !== "::") return [address];
+    if (ip !== "0.0.0.0" && ip !== "::") return [address];
     const family = version === "4" ? "IPv4" : "IPv6";
     return own
-      .filter((one) => one.family === family && !one.internal && !hostInternal.test(one.interfaceName))
-      .filter((one) => !one.address.startsWith("fe80:"))
-      .map((one) => `/ip${version}/${one.address}/tcp/${port}`);
+      .filter((entry) => entry.family === family && !entry.internal && !hostInternal.test(entry.interfaceName))
+      .filter((entry) => !entry.address.startsWith("fe80:"))
+      .map((entry) => `/ip${version}/${entry.address}/tcp/${port}`);
   });
   return [...new Set(found)];
 }
@@ -56,7 +56,7 @@ export function hostOf(address: Multiaddr): string {
 }
 
 /** Returns the address in canonical form and without the peer id. */
-export function dialledAddress(address: Multiaddr): string {
+export function dialedAddress(address: Multiaddr): string {
   return address.toString().replace(/\/p2p\/[^/]+$/, "");
 }
 
@@ -68,7 +68,7 @@ export function hostNetworks(own: readonly OwnAddress[] = ownAddresses()): strin
   const all = own.filter(({ family }) => family === "IPv4");
   const outside = all.filter(({ internal, interfaceName }) => !internal && !hostInternal.test(interfaceName));
   const first = new Map(
-    (outside.length > 0 ? outside : all).toReversed().map((one) => [one.interfaceName, one.address]),
+    (outside.length > 0 ? outside : all).toReversed().map((entry) => [entry.interfaceName, entry.address]),
   );
   return [...first.values()];
 }
@@ -84,13 +84,13 @@ export function withNextPort(addresses: readonly string[]): string[] {
 /**
  * The supported protocol stacks. multiaddr also accepts Unix socket paths and many transports that no agent supports.
  */
-const dialled = /^(ip4|ip6|ip6zone\/ip6|dns|dns4|dns6)\/tcp$/;
+const supportedProtocols = /^(ip4|ip6|ip6zone\/ip6|dns|dns4|dns6)\/tcp$/;
 
 /**
  * Returns why an address cannot be dialed or listened on, or undefined if it is valid. Applies to input from both
  * operators and peers.
  */
-export function faultOfAddress(address: string): string | undefined {
+export function addressError(address: string): string | undefined {
   let protocols: string;
   try {
     protocols = multiaddr(address)
@@ -101,11 +101,11 @@ export function faultOfAddress(address: string): string | undefined {
     return `"${address}" is not an address: ${reasonOf(error)}`;
   }
   if (!protocols.endsWith("tcp")) return `"${address}" does not end in a TCP port`;
-  return dialled.test(protocols) ? undefined : `"${address}" is not an IP address or DNS name with a TCP port`;
+  return supportedProtocols.test(protocols) ? undefined : `"${address}" is not an IP address or DNS name with a TCP port`;
 }
 
-export function faultOfAddresses(addresses: readonly string[]): string | undefined {
-  return addresses.map(faultOfAddress).find((fault) => fault !== undefined);
+export function firstAddressError(addresses: readonly string[]): string | undefined {
+  return addresses.map(addressError).find((fault) => fault !== undefined);
 }
 
 /**
@@ -113,10 +113,10 @@ export function faultOfAddresses(addresses: readonly string[]): string | undefin
  *
  * @throws AgentError CONFIG_INVALID
  */
-export function checkAddresses(addresses: readonly string[], of?: string): void {
-  const fault = faultOfAddresses(addresses);
+export function checkAddresses(addresses: readonly string[], setting?: string): void {
+  const fault = firstAddressError(addresses);
   if (fault === undefined) return;
-  throw new AgentError("CONFIG_INVALID", of === undefined ? fault : `${of}: ${fault}`, {
+  throw new AgentError("CONFIG_INVALID", setting === undefined ? fault : `${setting}: ${fault}`, {
     remedy: `write it like /ip4/192.0.2.7/tcp/${defaultPort}`,
   });
 }

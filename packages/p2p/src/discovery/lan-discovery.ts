@@ -4,8 +4,8 @@ import type { PeerId } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
-import { dialledAddress, faultOfAddress, withoutHostInternal } from "./addresses.ts";
-import { LanQuestions } from "./lan-questions.ts";
+import { dialedAddress, addressError, withoutHostInternal } from "./addresses.ts";
+import { MdnsClient } from "./lan-questions.ts";
 
 /** The standard mDNS port. */
 const defaultPort = 5353;
@@ -13,13 +13,13 @@ const defaultPort = 5353;
  * Only in fleets up to this size do all hosts respond while a member is missing. In larger fleets the responses would
  * flood the network.
  */
-const answeringMax = 32;
+const respondersMax = 32;
 /**
  * Delays before discovery starts and stops. An ordinary restart is over within the first; peers may still be querying
  * during the second.
  */
-const beginsAfterMs = 5_000;
-const endsAfterMs = 60_000;
+const startDelayMs = 5_000;
+const stopDelayMs = 60_000;
 /** Limit on discovered addresses per member, against forged responses. */
 const addressesMax = 8;
 
@@ -50,7 +50,7 @@ export type LanMode = "off" | "answers" | "asks";
 export function wantedMode({ heard, all }: { readonly heard: number; readonly all: number }): LanMode {
   if (heard === all) return "off";
   if (heard === 0) return "asks";
-  return all < answeringMax ? "answers" : "off";
+  return all < respondersMax ? "answers" : "off";
 }
 
 /**
@@ -63,7 +63,7 @@ export class LanDiscovery {
   readonly #found = new Map<string, readonly string[]>();
   readonly #switch: LanSwitch;
   #deps: LanDependencies | undefined;
-  #running: LanQuestions | undefined;
+  #running: MdnsClient | undefined;
 
   constructor(init: LanDiscoveryInit) {
     this.#init = init;
@@ -93,9 +93,9 @@ export class LanDiscovery {
   }
 
   /** Call at every tick, with the number of reachable peers. */
-  look(nowMs: number, peers: { readonly heard: number; readonly all: number }): void {
+  tick(nowMs: number, peers: { readonly heard: number; readonly all: number }): void {
     if (this.#init.always || this.#deps === undefined) return;
-    const mode = this.#switch.look(nowMs, wantedMode(peers));
+    const mode = this.#switch.update(nowMs, wantedMode(peers));
     if (mode !== undefined) void this.#run(mode);
   }
 
@@ -108,31 +108,31 @@ export class LanDiscovery {
     // The fleet's name must not be broadcast, and its hash separates fleets just as well.
     const label = createHash("sha256").update(`berth-lan ${fleet}`).digest("hex").slice(0, 16);
     const { peerId, addressManager } = this.#deps;
-    this.#running = new LanQuestions({
+    this.#running = new MdnsClient({
       service: `_berth-${label}._udp.local`,
       port: port ?? defaultPort,
-      asks: mode === "asks",
+      repeatsQuery: mode === "asks",
       peerId: peerId.toString(),
-      addresses: () => withoutHostInternal(addressManager.getAddresses().map(dialledAddress)),
-      onAnswer: (peer, addresses) => this.#heard(peer, addresses),
+      addresses: () => withoutHostInternal(addressManager.getAddresses().map(dialedAddress)),
+      onResponse: (peer, addresses) => this.#onResponse(peer, addresses),
     });
     this.#running.start();
   }
 
-  #heard(peerId: string, addresses: readonly string[]): void {
+  #onResponse(peerId: string, addresses: readonly string[]): void {
     const { members, tally } = this.#init;
     const member = members().peer(peerId);
     if (member === undefined) return;
     const known = this.#found.get(member.peerId) ?? [];
     // Earlier releases announce the address of virbr0, at which this host would dial itself.
-    const told = withoutHostInternal(addresses).filter((address) => faultOfAddress(address) === undefined);
-    const news = told.filter((address) => !known.includes(address) && !member.addresses.includes(address));
-    if (news.length === 0) return;
-    this.#found.set(member.peerId, [...new Set([...news, ...known])].slice(0, addressesMax));
-    tally.count("discovered", news.length);
+    const announced = withoutHostInternal(addresses).filter((address) => addressError(address) === undefined);
+    const added = announced.filter((address) => !known.includes(address) && !member.addresses.includes(address));
+    if (added.length === 0) return;
+    this.#found.set(member.peerId, [...new Set([...added, ...known])].slice(0, addressesMax));
+    tally.count("discovered", added.length);
     tally.info(
       "discovered",
-      `${member.hostId} was discovered at ${news.join(", ")} on the local network`,
+      `${member.hostId} was discovered at ${added.join(", ")} on the local network`,
       member.hostId,
     );
   }
@@ -154,13 +154,13 @@ export class LanSwitch {
   }
 
   /** Returns the new mode if it has changed. */
-  look(nowMs: number, wanted: LanMode): LanMode | undefined {
+  update(nowMs: number, wanted: LanMode): LanMode | undefined {
     if (wanted !== this.#wanted) {
       this.#wanted = wanted;
       this.#sinceMs = nowMs;
     }
     const rank = ["off", "answers", "asks"];
-    const delayMs = rank.indexOf(wanted) > rank.indexOf(this.#mode) ? beginsAfterMs : endsAfterMs;
+    const delayMs = rank.indexOf(wanted) > rank.indexOf(this.#mode) ? startDelayMs : stopDelayMs;
     if (wanted === this.#mode || nowMs - this.#sinceMs < delayMs) return undefined;
     this.#mode = wanted;
     return wanted;

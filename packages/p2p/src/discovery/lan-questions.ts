@@ -12,48 +12,48 @@ const intervalMs = 10_000;
 /** Size limit of a string in a TXT record (RFC 6763, 6.1). */
 const recordBytes = 255;
 
-export interface LanQuestionsInit {
+export interface MdnsClientInit {
   /** The service name to query. Only hosts with the same service name respond. */
   readonly service: string;
   readonly port: number;
   /** Whether to repeat the query periodically. Otherwise the host queries once and then only responds. */
-  readonly asks: boolean;
+  readonly repeatsQuery: boolean;
   readonly peerId: string;
   readonly addresses: () => readonly string[];
   /** Called with a responder's addresses, without the trailing peer id. */
-  readonly onAnswer: (peerId: string, addresses: readonly string[]) => void;
+  readonly onResponse: (peerId: string, addresses: readonly string[]) => void;
 }
 
-export class LanQuestions {
-  readonly #init: LanQuestionsInit;
+export class MdnsClient {
+  readonly #init: MdnsClientInit;
   /** One socket per network, keyed by local address. */
   readonly #sockets = new Map<string, MulticastDNS>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(init: LanQuestionsInit) {
+  constructor(init: MdnsClientInit) {
     this.#init = init;
   }
 
   start(): void {
-    this.#look();
-    this.#timer = setInterval(() => this.#look(), intervalMs);
+    this.#scanNetworks();
+    this.#timer = setInterval(() => this.#scanNetworks(), intervalMs);
   }
 
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     const sockets = [...this.#sockets.values()];
     this.#sockets.clear();
-    await Promise.all(sockets.map(closed));
+    await Promise.all(sockets.map(closeSocket));
   }
 
-  #look(): void {
+  #scanNetworks(): void {
     const networks = hostNetworks();
     for (const [network, socket] of this.#sockets) {
       if (networks.includes(network)) {
-        if (this.#init.asks) this.#ask(socket);
+        if (this.#init.repeatsQuery) this.#query(socket);
       } else {
         this.#sockets.delete(network);
-        void closed(socket);
+        void closeSocket(socket);
       }
     }
     for (const network of networks) if (!this.#sockets.has(network)) this.#sockets.set(network, this.#open(network));
@@ -65,23 +65,23 @@ export class LanQuestions {
     // The port is in use or the network is gone. The next scan retries, and the member list is used meanwhile.
     socket.on("error", () => {
       if (this.#sockets.get(network) === socket) this.#sockets.delete(network);
-      void closed(socket);
+      void closeSocket(socket);
     });
-    socket.on("query", (query) => this.#answer(socket, query));
-    socket.on("response", (response) => this.#hear(response));
-    this.#ask(socket);
+    socket.on("query", (query) => this.#respond(socket, query));
+    socket.on("response", (response) => this.#onResponse(response));
+    this.#query(socket);
     return socket;
   }
 
-  #ask(socket: MulticastDNS): void {
+  #query(socket: MulticastDNS): void {
     socket.query({ questions: [{ name: this.#init.service, type: "PTR" }] });
   }
 
-  #answer(socket: MulticastDNS, { questions = [] }: QueryPacket): void {
+  #respond(socket: MulticastDNS, { questions = [] }: QueryPacket): void {
     const { service, peerId, addresses } = this.#init;
     if (questions[0]?.name !== service) return;
     const name = `${peerId}.${service}`;
-    const texts = told(addresses())
+    const texts = addressesToAnnounce(addresses())
       .map((address) => `dnsaddr=${address}/p2p/${peerId}`)
       .filter((text) => text.length <= recordBytes);
     if (texts.length === 0) return;
@@ -92,15 +92,15 @@ export class LanQuestions {
     ]);
   }
 
-  #hear({ answers = [], additionals = [] }: ResponsePacket): void {
-    const { service, onAnswer } = this.#init;
+  #onResponse({ answers = [], additionals = [] }: ResponsePacket): void {
+    const { service, onResponse: onAnswer } = this.#init;
     if (!answers.some(({ name, type }) => type === "PTR" && name === service)) return;
     const texts = [...answers, ...additionals].flatMap((record) => (record.type === "TXT" ? record.data : []));
     const found = texts.flatMap((text) => {
       const [, address, peerId] = /^dnsaddr=(.+)\/p2p\/([^/]+)$/.exec(text.toString()) ?? [];
       return address === undefined || peerId === undefined ? [] : [{ address, peerId }];
     });
-    for (const [peerId, group] of Map.groupBy(found, (one) => one.peerId))
+    for (const [peerId, group] of Map.groupBy(found, (entry) => entry.peerId))
       onAnswer(
         peerId,
         group.map(({ address }) => address),
@@ -112,12 +112,12 @@ export class LanQuestions {
  * Selects the private addresses. Loopback addresses are used only if there are no others, as on a machine without a
  * network.
  */
-function told(addresses: readonly string[]): readonly string[] {
+function addressesToAnnounce(addresses: readonly string[]): readonly string[] {
   const local = addresses.filter((address) => isPrivate(multiaddr(address)));
   const others = local.filter((address) => !/^\/ip4\/127\.|^\/ip6\/::1\//.test(address));
   return others.length === 0 ? local : others;
 }
 
-function closed(socket: MulticastDNS): Promise<void> {
+function closeSocket(socket: MulticastDNS): Promise<void> {
   return new Promise((resolve) => socket.destroy(resolve));
 }

@@ -10,22 +10,22 @@ import { defaultPort, hostNetworks } from "./addresses.ts";
 /** How long a member must be unreachable before its name is looked up. An ordinary restart is over by then. */
 const delayMs = 5_000;
 /** Interval between lookups of the same name. */
-const againMs = 30_000;
+const retryMs = 30_000;
 
 /** Resolves a name to its addresses. Throws if the name has none. */
 export type Resolve = (name: string) => Promise<readonly { readonly address: string; readonly family: number }[]>;
 
-interface Known {
-  readonly silentSinceMs: number;
-  askedMs: number;
+interface LookupState {
+  readonly unreachableSinceMs: number;
+  lookedUpMs: number;
   addresses: readonly string[];
 }
 
 /** Looks up one name at a time, because each query to an unresponsive name server blocks a thread of the pool. */
 export class NameLookup {
   readonly #resolve: Resolve;
-  readonly #silent = new Map<HostId, Known>();
-  #asking = false;
+  readonly #unreachable = new Map<HostId, LookupState>();
+  #isResolving = false;
 
   constructor(components: { readonly resolve: Resolve }) {
     this.#resolve = components.resolve;
@@ -33,49 +33,49 @@ export class NameLookup {
 
   /** Returns the member's resolved addresses that are not already in the member list. */
   addressesOf({ hostId, addresses }: Member): readonly string[] {
-    return this.#silent.get(hostId)?.addresses.filter((address) => !addresses.includes(address)) ?? [];
+    return this.#unreachable.get(hostId)?.addresses.filter((address) => !addresses.includes(address)) ?? [];
   }
 
   /** Call at every tick, with the unreachable members. */
-  look(nowMs: number, silent: readonly Member[]): void {
-    if (silent.length === 0 && this.#silent.size === 0) return;
-    const hosts = new Set(silent.map(({ hostId }) => hostId));
-    for (const host of this.#silent.keys()) if (!hosts.has(host)) this.#silent.delete(host);
-    for (const { hostId } of silent) {
-      if (this.#silent.has(hostId)) continue;
-      this.#silent.set(hostId, { silentSinceMs: nowMs, askedMs: Number.NEGATIVE_INFINITY, addresses: [] });
+  tick(nowMs: number, unreachable: readonly Member[]): void {
+    if (unreachable.length === 0 && this.#unreachable.size === 0) return;
+    const hosts = new Set(unreachable.map(({ hostId }) => hostId));
+    for (const host of this.#unreachable.keys()) if (!hosts.has(host)) this.#unreachable.delete(host);
+    for (const { hostId } of unreachable) {
+      if (this.#unreachable.has(hostId)) continue;
+      this.#unreachable.set(hostId, { unreachableSinceMs: nowMs, lookedUpMs: Number.NEGATIVE_INFINITY, addresses: [] });
     }
-    const due = silent.find(({ hostId }) => isDue(this.#silent.get(hostId), nowMs));
-    if (due !== undefined && !this.#asking) void this.#ask(due, nowMs);
+    const due = unreachable.find(({ hostId }) => isDue(this.#unreachable.get(hostId), nowMs));
+    if (due !== undefined && !this.#isResolving) void this.#lookUp(due, nowMs);
   }
 
-  async #ask(member: Member, nowMs: number): Promise<void> {
-    const known = this.#silent.get(member.hostId);
+  async #lookUp(member: Member, nowMs: number): Promise<void> {
+    const known = this.#unreachable.get(member.hostId);
     if (known === undefined) return;
-    this.#asking = true;
-    known.askedMs = nowMs;
+    this.#isResolving = true;
+    known.lookedUpMs = nowMs;
     try {
       const found = await this.#resolve(member.hostId);
-      known.addresses = found.filter(isElsewhere).flatMap(({ address, family }) => {
+      known.addresses = found.filter(isRemote).flatMap(({ address, family }) => {
         return portsOf(member).map((port) => `/ip${family}/${address}/tcp/${port}`);
       });
     } catch {
       // If the name does not resolve, only the addresses in the member list are used.
     } finally {
-      this.#asking = false;
+      this.#isResolving = false;
     }
   }
 }
 
-function isDue(known: Known | undefined, nowMs: number): boolean {
-  return known !== undefined && nowMs - known.silentSinceMs >= delayMs && nowMs - known.askedMs >= againMs;
+function isDue(known: LookupState | undefined, nowMs: number): boolean {
+  return known !== undefined && nowMs - known.unreachableSinceMs >= delayMs && nowMs - known.lookedUpMs >= retryMs;
 }
 
 /**
  * Excludes this machine's addresses. Debian maps a host's own name to 127.0.1.1, and a copied `/etc/hosts` does so for
  * another host's name.
  */
-function isElsewhere({ address }: { readonly address: string }): boolean {
+function isRemote({ address }: { readonly address: string }): boolean {
   return !/^127\.|^::1$|^fe80:/.test(address) && !hostNetworks().includes(address);
 }
 

@@ -9,7 +9,7 @@ import type { PeerId } from "@libp2p/interface";
 import type { Multiaddr } from "@multiformats/multiaddr";
 
 /** One run of a host's agent, as announced in its hello. `life` is the number of the agent run. */
-export interface Greeting {
+export interface AnnouncedRun {
   readonly life: number;
   /** The IP address that the hello came from. */
   readonly at: string;
@@ -17,73 +17,73 @@ export interface Greeting {
 
 /** Two concurrent agent runs with the same host key. */
 export interface Clones {
-  readonly kept: Greeting;
-  readonly refused: Greeting;
+  readonly kept: AnnouncedRun;
+  readonly refused: AnnouncedRun;
 }
 
 /**
  * The conclusion from a hello. `moved` means a new run at another address, so the previous address should be probed.
  */
-export type GreetingVerdict =
+export type HelloVerdict =
   | { readonly kind: "ordinary" }
-  | { readonly kind: "moved"; readonly former: Greeting }
+  | { readonly kind: "moved"; readonly former: AnnouncedRun }
   | { readonly kind: "clones"; readonly clones: Clones };
 
 /** Number of agent runs remembered per host. */
 const runsMax = 8;
 /** How long a clone is reported after its last activity. */
-const toldMs = 120_000;
+const reportMs = 120_000;
 
 /** Whether a connection comes from a second machine with the key of a reachable member. */
 export type ClonePredicate = (peerId: PeerId, address: Multiaddr) => boolean;
 
-interface Known {
+interface HostRuns {
   /** The host's agent runs, in order of first appearance. */
-  runs: readonly Greeting[];
-  current: Greeting;
+  runs: readonly AnnouncedRun[];
+  current: AnnouncedRun;
   clones?: Clones;
   seenMs: number;
 }
 
 export class CloneDetector {
-  readonly #known = new Map<HostId, Known>();
+  readonly #known = new Map<HostId, HostRuns>();
 
   /**
    * Records a hello and classifies it.
    *
    * @param isPreviousReachable whether the previous run was reachable until this hello
    */
-  greeted(host: HostId, greeting: Greeting, isFormerHeard: boolean, nowMs: number): GreetingVerdict {
+  onHello(host: HostId, run: AnnouncedRun, isPreviousReachable: boolean, nowMs: number): HelloVerdict {
     const known = this.#known.get(host);
     if (known === undefined) {
-      this.#known.set(host, { runs: [greeting], current: greeting, seenMs: nowMs });
+      this.#known.set(host, { runs: [run], current: run, seenMs: nowMs });
       return { kind: "ordinary" };
     }
     const { current, runs } = known;
-    known.current = greeting;
-    if (current.life === greeting.life) return { kind: "ordinary" };
-    if (!isFormerHeard) delete known.clones;
-    if (runs.some(({ life }) => life === greeting.life)) {
-      if (!isFormerHeard) return { kind: "ordinary" };
+    known.current = run;
+    if (current.life === run.life) return { kind: "ordinary" };
+    if (!isPreviousReachable) delete known.clones;
+    if (runs.some(({ life }) => life === run.life)) {
+      if (!isPreviousReachable) return { kind: "ordinary" };
       const isFirst =
-        runs.findIndex(({ life }) => life === greeting.life) < runs.findIndex(({ life }) => life === current.life);
-      known.clones = isFirst ? { kept: greeting, refused: current } : { kept: current, refused: greeting };
+        runs.findIndex(({ life }) => life === run.life) < runs.findIndex(({ life }) => life === current.life);
+      known.clones = isFirst ? { kept: run, refused: current } : { kept: current, refused: run };
       known.seenMs = nowMs;
       return { kind: "clones", clones: known.clones };
     }
-    known.runs = [...runs, greeting].slice(-runsMax);
+    known.runs = [...runs, run].slice(-runsMax);
     // The agent of the accepted machine was restarted.
-    if (known.clones?.kept.at === greeting.at) known.clones = { ...known.clones, kept: greeting };
-    return current.at === greeting.at || !isFormerHeard ? { kind: "ordinary" } : { kind: "moved", former: current };
+    if (known.clones?.kept.at === run.at) known.clones = { ...known.clones, kept: run };
+    return current.at === run.at || !isPreviousReachable ? { kind: "ordinary" } : { kind: "moved", former: current };
   }
 
   /**
    * Whether a connection with this host's key comes from the clone. `isReachable` is whether the first machine is
    * reachable.
    */
-  refuses(host: HostId, at: string, isHeard: boolean, nowMs: number): boolean {
+  refuses(host: HostId, at: string, isReachable: boolean, nowMs: number): boolean {
     const known = this.#known.get(host);
-    if (known?.clones === undefined || !isHeard) return false;
+    if (known?.clones === undefined || !isReachable) return false;
     const { kept, refused } = known.clones;
     if (refused.at !== at || kept.at === at || known.current.at !== kept.at) return false;
     known.seenMs = nowMs;
@@ -93,6 +93,6 @@ export class CloneDetector {
   /** Returns the two machines that share the host's key, if the clone was active recently. */
   clonesOf(host: HostId, nowMs: number): Clones | undefined {
     const known = this.#known.get(host);
-    return known !== undefined && nowMs - known.seenMs < toldMs ? known.clones : undefined;
+    return known !== undefined && nowMs - known.seenMs < reportMs ? known.clones : undefined;
   }
 }

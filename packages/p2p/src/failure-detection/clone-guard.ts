@@ -11,7 +11,7 @@ import type { PeerLinks } from "../transport/peer-links.ts";
 import type { AwakeClock } from "./awake-clock.ts";
 import { CloneDetector, type Clones } from "./clone-detector.ts";
 import type { PeerRecord } from "./peer-record.ts";
-import { cut } from "./silent-links.ts";
+import { abortConnections } from "./silent-links.ts";
 
 /**
  * An agent run seen within this time counts as alive when another run sends its hello. Longer than the heartbeat
@@ -30,19 +30,19 @@ export interface CloneGuardDependencies {
 /** When two machines have the same key, keeps the link to the first and refuses the second. */
 export class CloneGuard {
   readonly #deps: CloneGuardDependencies;
-  readonly #watch = new CloneDetector();
+  readonly #detector = new CloneDetector();
 
   constructor(deps: CloneGuardDependencies) {
     this.#deps = deps;
   }
 
   /** Call with each hello, before the peer record counts the hello as activity. */
-  greeted({ member, connection }: PeerLink, { life }: Hello, record: PeerRecord): void {
+  onHello({ member, connection }: PeerLink, { life }: Hello, record: PeerRecord): void {
     const { clock, tally, connections } = this.#deps;
     const now = clock.nowMs;
-    const isFormerHeard = record.state === "up" && record.silentMs(now) < aliveMs;
-    const verdict = this.#watch.greeted(member.hostId, { life, at: hostOf(connection.remoteAddr) }, isFormerHeard, now);
-    if (verdict.kind === "moved") void this.#askFormer(member, verdict.former.at);
+    const isPreviousReachable = record.state === "up" && record.silentMs(now) < aliveMs;
+    const verdict = this.#detector.onHello(member.hostId, { life, at: hostOf(connection.remoteAddr) }, isPreviousReachable, now);
+    if (verdict.kind === "moved") void this.#dialPrevious(member, verdict.former.at);
     if (verdict.kind !== "clones") return;
     const { kept, refused } = verdict.clones;
     tally.warn(
@@ -51,24 +51,24 @@ export class CloneGuard {
       member.hostId,
     );
     if (kept.at === refused.at) return;
-    const ofSecond = connections(member).filter(({ remoteAddr }) => hostOf(remoteAddr) === refused.at);
-    cut(ofSecond, "another machine with the same key connected first");
+    const cloneConnections = connections(member).filter(({ remoteAddr }) => hostOf(remoteAddr) === refused.at);
+    abortConnections(cloneConnections, "another machine with the same key connected first");
   }
 
   /** Whether a connection comes from the member's clone. */
-  refuses({ hostId }: Member, address: Multiaddr, isHeard: boolean): boolean {
-    return this.#watch.refuses(hostId, hostOf(address), isHeard, this.#deps.clock.nowMs);
+  refuses({ hostId }: Member, address: Multiaddr, isReachable: boolean): boolean {
+    return this.#detector.refuses(hostId, hostOf(address), isReachable, this.#deps.clock.nowMs);
   }
 
   clonesOf({ hostId }: Member): Clones | undefined {
-    return this.#watch.clonesOf(hostId, this.#deps.clock.nowMs);
+    return this.#detector.clonesOf(hostId, this.#deps.clock.nowMs);
   }
 
   /**
    * Dials the member's previous address. If a clone has taken over the link, the original would otherwise never be
    * dialed again.
    */
-  async #askFormer(member: Member, at: string): Promise<void> {
+  async #dialPrevious(member: Member, at: string): Promise<void> {
     const { node, links } = this.#deps;
     const addresses = member.addresses.map((address) => multiaddr(`${address}/p2p/${member.peerId}`));
     const former = addresses.filter((address) => hostOf(address) === at);

@@ -10,7 +10,7 @@ import type { Suspicions } from "./suspicions.ts";
 /** A peer whose link is replaced within this time is not reported down. */
 const replaceMs = 200;
 
-export interface SilenceWatchDependencies extends Pick<SilentLinksDependencies, "onBroken"> {
+export interface FailureDetectorDependencies extends Pick<SilentLinksDependencies, "onBroken"> {
   readonly clock: AwakeClock;
   readonly timing: PeerTiming;
   readonly links: PeerLinks;
@@ -24,31 +24,31 @@ export interface SilenceWatchDependencies extends Pick<SilentLinksDependencies, 
 
 /** Detects unreachable peers and handles their connections. */
 export class FailureDetector {
-  readonly #deps: SilenceWatchDependencies;
+  readonly #deps: FailureDetectorDependencies;
   readonly #silent: SilentLinks;
   #due: NodeJS.Timeout | undefined;
 
-  constructor(deps: SilenceWatchDependencies) {
+  constructor(deps: FailureDetectorDependencies) {
     this.#deps = deps;
     this.#silent = new SilentLinks(deps);
   }
 
   /** Checks every peer, and schedules an extra check for a deadline that falls before the next tick. */
-  look(now: number): void {
+  check(now: number): void {
     const { clock, timing, suspicions, records } = this.#deps;
     clearTimeout(this.#due);
     let dueMs = Number.POSITIVE_INFINITY;
     for (const record of records()) {
-      this.#lookAt(record, now);
+      this.#checkPeer(record, now);
       if (record.state === "up") dueMs = Math.min(dueMs, suspicions.dueMs(record, now));
     }
     if (dueMs - now >= timing.tickMs) return;
     // Add a millisecond, so that the deadline has passed when the timer fires.
-    this.#due = setTimeout(() => this.look(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
+    this.#due = setTimeout(() => this.check(clock.nowMs), Math.max(0, dueMs - now) + 1).unref();
   }
 
   /** Reports a peer as down, unless it is already down. */
-  tellDown(record: PeerRecord, reason: PeerDown["reason"]): void {
+  reportDown(record: PeerRecord, reason: PeerDown["reason"]): void {
     const { clock, suspicions, onDown } = this.#deps;
     const now = clock.nowMs;
     const event = record.down(now, reason, suspicions.sinceMs(record, now));
@@ -59,33 +59,33 @@ export class FailureDetector {
     clearTimeout(this.#due);
   }
 
-  #lookAt(record: PeerRecord, now: number): void {
+  #checkPeer(record: PeerRecord, now: number): void {
     const { links, suspicions } = this.#deps;
     if (record.state === "down") {
-      suspicions.lookAtDown(record, now);
-      if (links.get(record.member.hostId)?.hello !== undefined) this.#silent.look(record, now);
-    } else if (record.state === "up" && suspicions.isGone(record, now)) {
-      this.tellDown(record, "silent");
-      this.#silent.look(record, now);
+      suspicions.checkDownPeer(record, now);
+      if (links.get(record.member.hostId)?.hello !== undefined) this.#silent.check(record, now);
+    } else if (record.state === "up" && suspicions.hasTimedOut(record, now)) {
+      this.reportDown(record, "silent");
+      this.#silent.check(record, now);
     } else if (record.lostMs !== undefined && now - record.lostMs > replaceMs) {
-      this.tellDown(record, "closed");
+      this.reportDown(record, "closed");
     } else {
-      this.#lookAtLink(record, now);
+      this.#checkLink(record, now);
     }
   }
 
   /** Closes a broken link before its peer is down, where waiting would only cost lease time. */
-  #lookAtLink(record: PeerRecord, now: number): void {
+  #checkLink(record: PeerRecord, now: number): void {
     const { links, timing, hasUntriedAddress } = this.#deps;
     const link = links.get(record.member.hostId);
     if (link === undefined) return;
     if (record.suspectedMs !== undefined) {
       if (hasUntriedAddress(record.member))
-        void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.tickMs / 2);
-    } else if (link.unechoedMs > suspicionMs(timing, links.beatPauseMs)) {
+        void this.#silent.closeIfRetransmitting(record, link.connection, now, timing.tickMs / 2);
+    } else if (link.unechoedMs > suspicionMs(timing, links.heartbeatIntervalMs)) {
       // Only the outbound direction may be blocked, as by an MTU black hole. The peer then assumes that this host is
       // busy and keeps the connection.
-      void this.#silent.cutIfRetransmitting(record, link.connection, now, timing.confirmMs);
+      void this.#silent.closeIfRetransmitting(record, link.connection, now, timing.confirmMs);
     }
   }
 }

@@ -20,13 +20,13 @@ const mapped = "0000000000000000FFFF0000";
  * - `repeated`: some were retransmitted and are still not acknowledged.
  * - `repeated-large`: the same, with enough bytes outstanding for a packet that may exceed the path's MTU.
  */
-export type Arrival = "arrived" | "under-way" | "repeated" | "repeated-large";
+export type DeliveryState = "arrived" | "under-way" | "repeated" | "repeated-large";
 
 /** Up to this many bytes fit into one packet at IPv6's minimum MTU of 1,280 bytes. */
 const largeBytes = 1_200;
 
 /** Delivery states, keyed by remote address and port. */
-export type KernelAcks = ReadonlyMap<string, Arrival>;
+export type KernelAcks = ReadonlyMap<string, DeliveryState>;
 
 /**
  * Reads the delivery state of every TCP connection of this host. The result is empty if the kernel has no such table.
@@ -44,32 +44,32 @@ export async function readKernelAcks(): Promise<KernelAcks> {
 }
 
 /** Delivery states from best to worst. */
-const arrivals: readonly Arrival[] = ["arrived", "under-way", "repeated", "repeated-large"];
+const deliveryStates: readonly DeliveryState[] = ["arrived", "under-way", "repeated", "repeated-large"];
 
 /**
  * Parses the lines of `/proc/net/tcp` and `tcp6`. If two connections have the same remote endpoint, the worse state is
  * used.
  */
 export function parseKernelAcks(text: string): KernelAcks {
-  const acks = new Map<string, Arrival>();
+  const acks = new Map<string, DeliveryState>();
   for (const line of text.split("\n")) {
-    const [, , remote, state, queues, , repeats] = line.trim().split(/\s+/);
+    const [, , remote, state, queues, , retransmissions] = line.trim().split(/\s+/);
     if (state !== established || remote === undefined || queues === undefined) continue;
-    const arrival = arrivalOf(Number.parseInt(queues, 16), Number.parseInt(repeats ?? "", 16));
+    const delivery = deliveryStateOf(Number.parseInt(queues, 16), Number.parseInt(retransmissions ?? "", 16));
     const key = keyOfHex(remote);
-    if (arrivals.indexOf(arrival) >= arrivals.indexOf(acks.get(key) ?? "arrived")) acks.set(key, arrival);
+    if (deliveryStates.indexOf(delivery) >= deliveryStates.indexOf(acks.get(key) ?? "arrived")) acks.set(key, delivery);
   }
   return acks;
 }
 
-function arrivalOf(unacknowledgedBytes: number, retransmissions: number): Arrival {
+function deliveryStateOf(unacknowledgedBytes: number, retransmissions: number): DeliveryState {
   if (unacknowledgedBytes === 0) return "arrived";
   if (!(retransmissions > 0)) return "under-way";
   return unacknowledgedBytes > largeBytes ? "repeated-large" : "repeated";
 }
 
 /** Returns a connection's delivery state, or undefined if it is not in the table, as when it was dialed by name. */
-export function arrivalAt(acks: KernelAcks, remote: Multiaddr): Arrival | undefined {
+export function deliveryStateAt(acks: KernelAcks, remote: Multiaddr): DeliveryState | undefined {
   const [ip, port] = remote.getComponents();
   if (ip?.value === undefined || port?.value === undefined || (ip.name !== "ip4" && ip.name !== "ip6"))
     return undefined;
@@ -83,10 +83,10 @@ export function arrivalAt(acks: KernelAcks, remote: Multiaddr): Arrival | undefi
 function keyOfHex(text: string): string {
   const [address = "", port = ""] = text.replace(mapped, "").split(":");
   const bytes = Buffer.from(address, "hex");
-  const isShort = bytes.length === 4;
+  const isIPv4 = bytes.length === 4;
   const words = bytes.swap32();
-  const ip = isShort ? [...words].join(".") : words.toString("hex").match(/..../g)?.join(":");
-  return keyOf(ip ?? "", isShort ? "ipv4" : "ipv6", String(Number.parseInt(port, 16)));
+  const ip = isIPv4 ? [...words].join(".") : words.toString("hex").match(/..../g)?.join(":");
+  return keyOf(ip ?? "", isIPv4 ? "ipv4" : "ipv6", String(Number.parseInt(port, 16)));
 }
 
 /** Returns a canonical key for an endpoint, whichever notation the address uses. */

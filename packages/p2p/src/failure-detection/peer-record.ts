@@ -7,26 +7,26 @@ import { directRate, TokenBucket } from "../transport/token-bucket.ts";
 export class PeerRecord {
   readonly sequence = new GossipSequence();
   /** Rate limit for the member's gossip. */
-  readonly allowance = new TokenBucket();
+  readonly gossipBucket = new TokenBucket();
   /** Rate limit for frames on the member's link. */
-  readonly direct = new TokenBucket(directRate);
+  readonly linkBucket = new TokenBucket(directRate);
   /** When the peer was probed, directly and through others; undefined while it is reachable. */
   suspectedMs: number | undefined;
   /** When other hosts were last asked to probe the peer. */
-  askedMs = Number.NEGATIVE_INFINITY;
+  indirectProbeMs = Number.NEGATIVE_INFINITY;
   /** When it was last decided to keep the link although no frames arrive on it. */
   keptMs = Number.NEGATIVE_INFINITY;
   /** When the kernel's delivery state was last read for this peer while it was still up. */
-  kernelAskedMs = Number.NEGATIVE_INFINITY;
+  kernelCheckedMs = Number.NEGATIVE_INFINITY;
   /** When the link was lost. Undefined while a link exists, and before the first link. */
   lostMs: number | undefined;
   #member: Member;
   #state: MemberStatus["state"] = "down";
   #sinceMs: number;
-  #heardMs: number | undefined;
+  #receivedMs: number | undefined;
   #features: readonly string[] = [];
   /** Other hosts that reached the peer, and when they did. */
-  readonly #heardBy = new Map<HostId, number>();
+  readonly #reachableFrom = new Map<HostId, number>();
 
   constructor(member: Member, nowMs: number) {
     this.#member = member;
@@ -49,21 +49,21 @@ export class PeerRecord {
     return this.#features;
   }
 
-  heard(nowMs: number): void {
-    this.#heardMs = nowMs;
+  recordActivity(nowMs: number): void {
+    this.#receivedMs = nowMs;
     this.suspectedMs = undefined;
-    if (this.#heardBy.size > 0) this.#heardBy.clear();
+    if (this.#reachableFrom.size > 0) this.#reachableFrom.clear();
   }
 
   /** Records another host's probe reply: when that host last reached this peer, or undefined if it cannot. */
-  heardThrough(host: HostId, atMs: number | undefined): void {
-    if (atMs === undefined) this.#heardBy.delete(host);
-    else this.#heardBy.set(host, atMs);
+  recordProbeReply(host: HostId, atMs: number | undefined): void {
+    if (atMs === undefined) this.#reachableFrom.delete(host);
+    else this.#reachableFrom.set(host, atMs);
   }
 
   /** Returns the hosts that have reached the peer since `sinceMs`. */
   reachableFromSince(sinceMs: number): HostId[] {
-    return [...this.#heardBy].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
+    return [...this.#reachableFrom].filter(([, atMs]) => atMs >= sinceMs).map(([host]) => host);
   }
 
   stateAgeMs(nowMs: number): number {
@@ -71,7 +71,7 @@ export class PeerRecord {
   }
 
   silentMs(nowMs: number): number {
-    return nowMs - (this.#heardMs ?? this.#sinceMs);
+    return nowMs - (this.#receivedMs ?? this.#sinceMs);
   }
 
   /**
@@ -79,14 +79,14 @@ export class PeerRecord {
    * link was only silent, and there was no new hello.
    */
   up(nowMs: number, features: readonly string[], isSameLink: boolean): PeerUp | undefined {
-    const wasHeard = this.#heardMs !== undefined;
+    const wasReachable = this.#receivedMs !== undefined;
     const downMs = nowMs - this.#sinceMs;
     this.#features = features;
     this.lostMs = undefined;
-    this.heard(nowMs);
+    this.recordActivity(nowMs);
     if (this.#state === "up") return undefined;
     this.#enter("up", nowMs);
-    return { kind: "up", host: this.#member.hostId, ...(wasHeard && { downMs }), isSameLink, features };
+    return { kind: "up", host: this.#member.hostId, ...(wasReachable && { downMs }), isSameLink, features };
   }
 
   /**
@@ -117,7 +117,7 @@ export class PeerRecord {
       member: this.#member,
       state: this.#state,
       stateAgeMs: this.stateAgeMs(nowMs),
-      ...(this.#heardMs !== undefined && { heardAgeMs: nowMs - this.#heardMs }),
+      ...(this.#receivedMs !== undefined && { heardAgeMs: nowMs - this.#receivedMs }),
       ...(link?.roundTripMs !== undefined && { roundTripMs: link.roundTripMs }),
       features: this.#features,
       queuedBytes: link?.queuedBytes ?? 0,

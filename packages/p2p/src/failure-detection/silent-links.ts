@@ -2,10 +2,10 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection } from "@libp2p/interface";
 import type { Member } from "../peer-network.ts";
 import type { PeerTiming } from "../peer-timing.ts";
-import { type Arrival, arrivalAt, type KernelAcks, readKernelAcks } from "./kernel-acks.ts";
+import { type DeliveryState, deliveryStateAt, type KernelAcks, readKernelAcks } from "./kernel-acks.ts";
 import type { PeerRecord } from "./peer-record.ts";
 
-const silence = "closed because the peer stopped responding";
+const timeoutReason = "closed because the peer stopped responding";
 
 export interface SilentLinksDependencies {
   readonly timing: Pick<PeerTiming, "suspectMs" | "keptMs">;
@@ -32,29 +32,29 @@ export class SilentLinks {
   }
 
   /** Call when a peer that is still connected is declared down, and at every tick while it stays connected. */
-  look(record: PeerRecord, nowMs: number): void {
+  check(record: PeerRecord, nowMs: number): void {
     const { timing, connections } = this.#deps;
     if (nowMs - record.keptMs < timing.suspectMs) return;
     record.keptMs = nowMs;
     // After `keptMs` the connection may be stuck somewhere that neither kernel sees, such as in a proxy.
-    if (record.stateAgeMs(nowMs) >= timing.keptMs) cut(connections(record.member), silence);
-    else void this.#cutIfBroken(record);
+    if (record.stateAgeMs(nowMs) >= timing.keptMs) abortConnections(connections(record.member), timeoutReason);
+    else void this.#closeIfBroken(record);
   }
 
   /**
    * Closes the connection of a peer that is still up, if the kernel is retransmitting on it. The kernel is queried at
    * most once per `intervalMs`.
    */
-  async cutIfRetransmitting(
+  async closeIfRetransmitting(
     record: PeerRecord,
     connection: Connection,
     nowMs: number,
     intervalMs: number,
   ): Promise<void> {
-    if (nowMs - record.kernelAskedMs < intervalMs) return;
-    record.kernelAskedMs = nowMs;
-    const arrival = arrivalAt(await this.#acks(), connection.remoteAddr);
-    if (isRepeated(arrival)) this.#cutBroken(record, connection, arrival);
+    if (nowMs - record.kernelCheckedMs < intervalMs) return;
+    record.kernelCheckedMs = nowMs;
+    const delivery = deliveryStateAt(await this.#acks(), connection.remoteAddr);
+    if (isRetransmitting(delivery)) this.#closeBroken(record, connection, delivery);
   }
 
   #acks(): Promise<KernelAcks> {
@@ -65,29 +65,29 @@ export class SilentLinks {
     return this.#reading;
   }
 
-  #cutBroken({ member }: PeerRecord, connection: Connection, arrival: Arrival | undefined): void {
-    if (connection.status === "open") this.#deps.onBroken?.(member, connection, arrival === "repeated-large");
-    cut([connection], silence);
+  #closeBroken({ member }: PeerRecord, connection: Connection, delivery: DeliveryState | undefined): void {
+    if (connection.status === "open") this.#deps.onBroken?.(member, connection, delivery === "repeated-large");
+    abortConnections([connection], timeoutReason);
   }
 
-  async #cutIfBroken(record: PeerRecord): Promise<void> {
+  async #closeIfBroken(record: PeerRecord): Promise<void> {
     const held = this.#deps.connections(record.member);
     const acks = await this.#acks();
     if (record.state === "up") return;
-    const arrivals = held.map((connection) => ({ connection, arrival: arrivalAt(acks, connection.remoteAddr) }));
-    for (const { connection, arrival } of arrivals) {
-      if (isRepeated(arrival)) this.#cutBroken(record, connection, arrival);
-      else if (arrival === undefined) cut([connection], silence);
+    const deliveries = held.map((connection) => ({ connection, arrival: deliveryStateAt(acks, connection.remoteAddr) }));
+    for (const { connection, arrival: delivery } of deliveries) {
+      if (isRetransmitting(delivery)) this.#closeBroken(record, connection, delivery);
+      else if (delivery === undefined) abortConnections([connection], timeoutReason);
     }
     // An acknowledgment may still be pending, so check again at the next tick.
-    if (arrivals.some(({ arrival }) => arrival === "under-way")) record.keptMs = Number.NEGATIVE_INFINITY;
+    if (deliveries.some(({ arrival: delivery }) => delivery === "under-way")) record.keptMs = Number.NEGATIVE_INFINITY;
   }
 }
 
-function isRepeated(arrival: Arrival | undefined): boolean {
-  return arrival === "repeated" || arrival === "repeated-large";
+function isRetransmitting(delivery: DeliveryState | undefined): boolean {
+  return delivery === "repeated" || delivery === "repeated-large";
 }
 
-export function cut(connections: readonly Connection[], why: string): void {
+export function abortConnections(connections: readonly Connection[], why: string): void {
   for (const connection of connections) connection.abort(new AgentError("ABORTED", why));
 }

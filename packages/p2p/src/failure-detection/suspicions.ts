@@ -14,7 +14,7 @@ import type { PeerLinks } from "../transport/peer-links.ts";
 import type { PeerRecord } from "./peer-record.ts";
 
 /** Number of hosts asked to probe a suspect. More than one, because some may be partitioned from it too. */
-const witnessesMax = 3;
+const indirectProbesMax = 3;
 
 export interface SuspicionsDependencies {
   readonly self: HostId;
@@ -37,8 +37,8 @@ export class Suspicions {
    */
   sinceMs(record: PeerRecord, nowMs: number): number {
     const { suspectMs, confirmMs, tickMs } = this.#deps.timing;
-    const lastHeardMs = nowMs - record.silentMs(nowMs);
-    return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastHeardMs + this.#deps.links.beatPauseMs + tickMs);
+    const lastReceivedMs = nowMs - record.silentMs(nowMs);
+    return Math.max(nowMs - 2 * (suspectMs + confirmMs), lastReceivedMs + this.#deps.links.heartbeatIntervalMs + tickMs);
   }
 
   /** Returns the earliest time at which checking a peer that is up can change its state. */
@@ -46,31 +46,31 @@ export class Suspicions {
     const { timing, links } = this.#deps;
     const { suspectedMs } = record;
     if (suspectedMs !== undefined) return suspectedMs + timing.confirmMs;
-    return nowMs - record.silentMs(nowMs) + suspicionMs(timing, links.beatPauseMs);
+    return nowMs - record.silentMs(nowMs) + suspicionMs(timing, links.heartbeatIntervalMs);
   }
 
   /** Probes the peer if it is overdue, and returns true if the probe has timed out. */
-  isGone(record: PeerRecord, nowMs: number): boolean {
+  hasTimedOut(record: PeerRecord, nowMs: number): boolean {
     const { timing, links } = this.#deps;
-    if (record.suspectedMs === undefined && record.silentMs(nowMs) > suspicionMs(timing, links.beatPauseMs)) {
+    if (record.suspectedMs === undefined && record.silentMs(nowMs) > suspicionMs(timing, links.heartbeatIntervalMs)) {
       this.#suspect(record, nowMs);
     }
     if (record.suspectedMs === undefined) return false;
-    if (nowMs - record.askedMs > timing.confirmMs / 2) this.#askOthers(record, nowMs);
+    if (nowMs - record.indirectProbeMs > timing.confirmMs / 2) this.#probeIndirectly(record, nowMs);
     return nowMs - record.suspectedMs >= timing.confirmMs;
   }
 
   /** Periodically asks other hosts to probe a peer that is down. The replies are used for status output. */
-  lookAtDown(record: PeerRecord, nowMs: number): void {
+  checkDownPeer(record: PeerRecord, nowMs: number): void {
     const { suspectMs, confirmMs } = this.#deps.timing;
-    if (nowMs - record.askedMs > suspectMs + confirmMs) this.#askOthers(record, nowMs);
+    if (nowMs - record.indirectProbeMs > suspectMs + confirmMs) this.#probeIndirectly(record, nowMs);
   }
 
   /**
    * Responds to a peer's probe. If the target has been quiet here too, this host probes it immediately instead of
    * waiting.
    */
-  answer(from: PeerLink, { host }: Probe, nowMs: number): void {
+  onProbe(from: PeerLink, { host }: Probe, nowMs: number): void {
     const { self, record, timing, links } = this.#deps;
     if (host === self) {
       from.sendProbe({ t: "probed", host, heardMs: 0 });
@@ -78,17 +78,17 @@ export class Suspicions {
     }
     const asked = record(host);
     if (asked === undefined) return;
-    const isHeard = asked.state === "up" && asked.suspectedMs === undefined;
-    from.sendProbe({ t: "probed", host, ...(isHeard && { heardMs: asked.silentMs(nowMs) }) });
+    const isReachable = asked.state === "up" && asked.suspectedMs === undefined;
+    from.sendProbe({ t: "probed", host, ...(isReachable && { heardMs: asked.silentMs(nowMs) }) });
     // Probe the target unless it was seen very recently, because its next heartbeat may be a long way off.
     const isStale = asked.silentMs(nowMs) > timing.turnMs;
-    if (isHeard && isStale && links.beatPauseMs > timing.beatMs) this.#suspect(asked, nowMs);
+    if (isReachable && isStale && links.heartbeatIntervalMs > timing.beatMs) this.#suspect(asked, nowMs);
   }
 
   /** Handles a probe reply. A reply about the sender itself has already counted as activity. */
-  take(from: HostId, { host, heardMs }: ProbeReply, nowMs: number): void {
+  onProbeReply(from: HostId, { host, heardMs }: ProbeReply, nowMs: number): void {
     if (host === from) return;
-    this.#deps.record(host)?.heardThrough(from, heardMs === undefined ? undefined : nowMs - heardMs);
+    this.#deps.record(host)?.recordProbeReply(from, heardMs === undefined ? undefined : nowMs - heardMs);
   }
 
   #suspect(record: PeerRecord, nowMs: number): void {
@@ -98,14 +98,14 @@ export class Suspicions {
     tally.count("suspected");
     const link = links.get(hostId);
     if (link?.can("probe") === true) link.sendProbe({ t: "probe", host: hostId });
-    this.#askOthers(record, nowMs);
+    this.#probeIndirectly(record, nowMs);
   }
 
-  #askOthers(record: PeerRecord, nowMs: number): void {
+  #probeIndirectly(record: PeerRecord, nowMs: number): void {
     const { hostId } = record.member;
-    record.askedMs = nowMs;
+    record.indirectProbeMs = nowMs;
     const others = this.#deps.links.all().filter((link) => link.member.hostId !== hostId && link.can("probe"));
-    for (let asked = 0; asked < witnessesMax && others.length > 0; asked += 1) {
+    for (let asked = 0; asked < indirectProbesMax && others.length > 0; asked += 1) {
       const [link] = others.splice(Math.floor(Math.random() * others.length), 1);
       link?.sendProbe({ t: "probe", host: hostId });
     }

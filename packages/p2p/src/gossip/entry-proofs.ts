@@ -9,12 +9,12 @@ import type { PeerTally } from "../peer-tally.ts";
 import { RecentMap } from "./recent-map.ts";
 
 /** Size of the cache of verified entries. After a reconnect, every peer sends the same entries again. */
-const provedMax = 16_384;
+const verifiedMax = 16_384;
 /**
  * Size of the cache of this host's own signatures. Entries are sent again after digest exchanges, on connect and on
  * request.
  */
-const rememberedMax = 8_192;
+const signedMax = 8_192;
 
 /**
  * Signs and verifies gossip entries. Entries are relayed, so only a signature proves their origin. It covers the fleet,
@@ -26,10 +26,10 @@ export class EntryProofs {
   readonly #self: HostId;
   readonly #key: HostKey;
   readonly #tally: PeerTally;
-  readonly #made = new RecentMap<string, Pick<GossipEntry, "life" | "seq"> & { readonly proof: string }>(rememberedMax);
+  readonly #signed = new RecentMap<string, Pick<GossipEntry, "life" | "seq"> & { readonly proof: string }>(signedMax);
   readonly #publicKeys = new Map<string, KeyObject>();
   /** For each origin and key, a digest of the signed bytes and signature of the last entry that was verified. */
-  readonly #proved = new RecentMap<string, string>(provedMax);
+  readonly #verified = new RecentMap<string, string>(verifiedMax);
 
   constructor(init: { readonly fleet: string; readonly self: HostId; readonly key: HostKey }, tally: PeerTally) {
     this.#fleet = init.fleet;
@@ -51,21 +51,21 @@ export class EntryProofs {
    */
   checked(from: HostId, message: Message, members: MemberList): Message {
     if (message.kind !== "gossip-push") return message;
-    const entries = message.entries.filter((entry) => entry.origin === from || this.#isProved(entry, members, from));
-    for (const { origin, key, body } of entries) if (body === null) this.#proved.delete(entryId(origin, key));
+    const entries = message.entries.filter((entry) => entry.origin === from || this.#isVerified(entry, members, from));
+    for (const { origin, key, body } of entries) if (body === null) this.#verified.delete(entryId(origin, key));
     return entries.length === message.entries.length ? message : { ...message, entries };
   }
 
   #sign(entry: GossipEntry): GossipEntry {
-    const known = this.#made.get(entry.key);
+    const known = this.#signed.get(entry.key);
     if (known?.life === entry.life && known.seq === entry.seq) return { ...entry, proof: known.proof };
     const proof = sign(null, this.#signedBytes(entry), this.#key.signer).toString("base64");
-    if (entry.body === null) this.#made.delete(entry.key);
-    else this.#made.set(entry.key, { life: entry.life, seq: entry.seq, proof });
+    if (entry.body === null) this.#signed.delete(entry.key);
+    else this.#signed.set(entry.key, { life: entry.life, seq: entry.seq, proof });
     return { ...entry, proof };
   }
 
-  #isProved(entry: GossipEntry, members: MemberList, from: HostId): boolean {
+  #isVerified(entry: GossipEntry, members: MemberList, from: HostId): boolean {
     const peerId = entry.origin === this.#self ? this.#key.peerId : members.host(entry.origin)?.peerId;
     // The origin has left the fleet. The sender may not know that yet, so no warning is logged.
     if (peerId === undefined) return false;
@@ -73,9 +73,9 @@ export class EntryProofs {
     const bytes = this.#signedBytes(entry);
     const id = entryId(entry.origin, entry.key);
     const digest = hash("sha256", Buffer.concat([bytes, proof, Buffer.from(peerId)]), "base64");
-    if (proof.length === 64 && this.#proved.get(id) === digest) return true;
+    if (proof.length === 64 && this.#verified.get(id) === digest) return true;
     if (proof.length === 64 && verify(null, bytes, this.#publicKey(peerId), proof)) {
-      this.#proved.set(id, digest);
+      this.#verified.set(id, digest);
       return true;
     }
     this.#tally.warn(
@@ -90,9 +90,9 @@ export class EntryProofs {
     const known = this.#publicKeys.get(peerId);
     if (known !== undefined) return known;
     const raw = peerIdFromString(peerId).publicKey?.raw ?? new Uint8Array(32);
-    const made = publicKeyOf(raw);
-    this.#publicKeys.set(peerId, made);
-    return made;
+    const publicKey = publicKeyOf(raw);
+    this.#publicKeys.set(peerId, publicKey);
+    return publicKey;
   }
 
   #signedBytes(entry: GossipEntry): Uint8Array {

@@ -2,7 +2,7 @@ import type { HostId } from "@berth/claims";
 import type { Connection, Stream } from "@libp2p/interface";
 import { lpStream } from "@libp2p/utils";
 import type { MemberList } from "../identity/member-list.ts";
-import { crowding, pullMs, readBufferBytes } from "../peer-limits.ts";
+import { timeoutScale, pullMs, readBufferBytes } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { pullSchema } from "../schemas/frame-schema.ts";
@@ -10,10 +10,10 @@ import { decodeFrame, encodeFrame, frameBytesMax } from "../schemas/wire-codec.t
 import type { PeerNode } from "../transport/libp2p-node.ts";
 import type { ProtocolNames } from "../transport/protocol-names.ts";
 import type { GossipHistory } from "./gossip-history.ts";
-import type { Hole } from "./gossip-sequence.ts";
+import type { Gap } from "./gossip-sequence.ts";
 
 /** Limit on batches per response. */
-const answersMax = 64;
+const responseBatchesMax = 64;
 /**
  * Limit on concurrent pulls. A host that misses batches from many peers is overloaded, and each pull costs a stream.
  */
@@ -41,14 +41,14 @@ export class GapPulls {
   async start(): Promise<void> {
     const { node, names } = this.#deps;
     for (const major of names.majors) {
-      await node.handle(names.pulls(major), (stream, connection) => void this.#answer(stream, connection), {
+      await node.handle(names.pulls(major), (stream, connection) => void this.#respond(stream, connection), {
         maxInboundStreams: 2,
         maxOutboundStreams: 2,
       });
     }
   }
 
-  hasRoomFor(host: HostId): boolean {
+  canPull(host: HostId): boolean {
     return !this.#pulling.has(host) && this.#pulling.size < pullsMax;
   }
 
@@ -56,17 +56,17 @@ export class GapPulls {
    * Pulls the batches of a gap. Those that arrive are delivered like gossip; the rest are requested again at the next
    * check.
    */
-  async pull(member: Member, connection: Connection, major: number, hole: Hole): Promise<void> {
+  async pull(member: Member, connection: Connection, major: number, gap: Gap): Promise<void> {
     if (this.#pulling.has(member.hostId)) return;
     this.#pulling.add(member.hostId);
     const { names, tally } = this.#deps;
-    const signal = this.#limit();
+    const signal = this.#timeout();
     let stream: Stream | undefined;
     try {
       stream = await connection.newStream(names.pulls(major), { signal });
       const frames = lpStream(stream, framing);
-      await frames.write(encodeFrame({ t: "pull", ...hole }), { signal });
-      for (let left = Math.min(answersMax, hole.to - hole.from + 1); left > 0; left -= 1) {
+      await frames.write(encodeFrame({ t: "pull", ...gap }), { signal });
+      for (let left = Math.min(responseBatchesMax, gap.to - gap.from + 1); left > 0; left -= 1) {
         const bytes = await frames.read({ signal });
         tally.count("gap-pulled");
         this.#deps.onBatch(member, bytes.subarray());
@@ -80,24 +80,24 @@ export class GapPulls {
     }
   }
 
-  #limit(): AbortSignal {
-    return AbortSignal.timeout(pullMs * crowding(this.#deps.members().others.length));
+  #timeout(): AbortSignal {
+    return AbortSignal.timeout(pullMs * timeoutScale(this.#deps.members().others.length));
   }
 
-  async #answer(stream: Stream, connection: Connection): Promise<void> {
+  async #respond(stream: Stream, connection: Connection): Promise<void> {
     const { members, history, tally } = this.#deps;
-    const signal = this.#limit();
+    const signal = this.#timeout();
     try {
       const frames = lpStream(stream, framing);
-      const asked = decodeFrame((await frames.read({ signal })).subarray(), pullSchema);
-      if (asked.kind === "ok") {
-        const { life, from, to } = asked.value;
-        const found = life === history.life ? history.range(from, Math.min(to, from + answersMax - 1)) : [];
+      const request = decodeFrame((await frames.read({ signal })).subarray(), pullSchema);
+      if (request.kind === "ok") {
+        const { life, from, to } = request.value;
+        const found = life === history.life ? history.range(from, Math.min(to, from + responseBatchesMax - 1)) : [];
         for (const bytes of found.filter(({ length }) => length <= frameBytesMax))
           await frames.write(bytes, { signal });
       } else {
         tally.warn(
-          asked.kind,
+          request.kind,
           "invalid request for missed gossip",
           members().peer(connection.remotePeer.toString())?.hostId,
         );

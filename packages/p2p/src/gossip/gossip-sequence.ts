@@ -5,14 +5,14 @@
 import type { GossipPosition } from "../schemas/frame-schema.ts";
 
 /** A gap younger than this may still be filled by reordered gossip. */
-const holeMs = 200;
+const gapDelayMs = 200;
 /** A larger jump in sequence numbers means a bogus number or hours of suspension. It is left to the digest exchange. */
 const jumpMax = 1_024;
 /** Number of pulls for one gap before it is left to the digest exchange. */
 const pullsMax = 3;
 
 /** An inclusive range of missing sequence numbers in the agent run `life`. Its fields are sent in a pull request. */
-export interface Hole {
+export interface Gap {
   readonly life: number;
   readonly from: number;
   readonly to: number;
@@ -28,7 +28,7 @@ export class GossipSequence {
   #life = 0;
   #upTo = 0;
   #highest = 0;
-  #holeSinceMs: number | undefined;
+  #gapSinceMs: number | undefined;
   #pulls = 0;
   #lost = 0;
   #pullsWithoutGossip = 0;
@@ -56,7 +56,7 @@ export class GossipSequence {
    * Handles the agent run and position in the origin's hello. Batches from before a newly seen run's position are not
    * requested.
    */
-  greet(position: GossipPosition): void {
+  onHello(position: GossipPosition): void {
     if (position.life === this.#life) this.announce(position);
     else this.#begin(position.life, position.seq);
     this.#pullsWithoutGossip = 0;
@@ -79,20 +79,20 @@ export class GossipSequence {
     this.#above.add(seq);
     if (via === "gossip") this.arrived();
     else this.#pulled.add(seq);
-    this.#close();
+    this.#advance();
     return "new";
   }
 
   /** Returns the oldest gap if it is due to be pulled. Each call that returns a gap counts as a pull. */
-  takeHole(nowMs: number, crowding = 1): Hole | undefined {
+  takeGap(nowMs: number, timeoutScale = 1): Gap | undefined {
     if (this.#highest <= this.#upTo) {
-      this.#holeSinceMs = undefined;
+      this.#gapSinceMs = undefined;
       this.#pulls = 0;
       return undefined;
     }
-    this.#holeSinceMs ??= nowMs;
-    if (nowMs - this.#holeSinceMs < holeMs * crowding) return undefined;
-    this.#holeSinceMs = nowMs;
+    this.#gapSinceMs ??= nowMs;
+    if (nowMs - this.#gapSinceMs < gapDelayMs * timeoutScale) return undefined;
+    this.#gapSinceMs = nowMs;
     const from = this.#upTo + 1;
     let to = from;
     while (to < this.#highest && !this.#above.has(to + 1)) to += 1;
@@ -112,7 +112,7 @@ export class GossipSequence {
     this.#above.clear();
     this.#pulled.clear();
     this.#pulls = 0;
-    this.#holeSinceMs = undefined;
+    this.#gapSinceMs = undefined;
   }
 
   #raise(seq: number): void {
@@ -123,20 +123,20 @@ export class GossipSequence {
   #giveUp(to: number): void {
     // Iterate over the received numbers instead of the missing ones, so that a huge bogus number does not cause a huge
     // loop.
-    let came = 0;
+    let received = 0;
     for (const seq of this.#above) {
       if (seq > to) continue;
       this.#above.delete(seq);
-      came += 1;
+      received += 1;
     }
-    this.#lost += to - this.#upTo - came;
+    this.#lost += to - this.#upTo - received;
     this.#upTo = to;
     this.#pulls = 0;
-    this.#close();
+    this.#advance();
   }
 
   /** Advances `#upTo` over all consecutive numbers that have arrived. */
-  #close(): void {
+  #advance(): void {
     const before = this.#upTo;
     while (this.#above.delete(this.#upTo + 1)) this.#upTo += 1;
     if (this.#upTo > before) this.#pulls = 0;

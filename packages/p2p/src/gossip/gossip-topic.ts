@@ -35,7 +35,7 @@ export interface GossipTopicEvents {
 }
 
 /** The result of `missingPart` when gossipsub has no outbound stream to the peer. */
-export const lacksOwnStream = "an outbound gossip stream";
+export const missingOutboundStream = "an outbound gossip stream";
 
 export class GossipTopic {
   readonly history: GossipHistory;
@@ -92,13 +92,13 @@ export class GossipTopic {
    * Returns what is missing for gossip with a connected peer: the outbound stream, the inbound stream, or the peer's
    * subscription.
    */
-  lackOf(peerId: PeerId, connections: readonly Connection[], major: number): string | undefined {
+  missingPart(peerId: PeerId, connections: readonly Connection[], major: number): string | undefined {
     const { node, names } = this.#deps;
     const protocols = names.gossip;
     const streams = connections
       .flatMap(({ streams }) => streams)
       .filter(({ protocol }) => protocols.includes(protocol));
-    if (!streams.some((s) => s.direction === "outbound" && s.writeStatus === "writable")) return lacksOwnStream;
+    if (!streams.some((s) => s.direction === "outbound" && s.writeStatus === "writable")) return missingOutboundStream;
     if (!streams.some((s) => s.direction === "inbound" && s.remoteWriteStatus === "writable")) {
       return "an inbound gossip stream";
     }

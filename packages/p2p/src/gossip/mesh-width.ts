@@ -26,7 +26,7 @@ export class MeshWidth {
   }
 
   /** Called periodically. `isLinkBroken`: a peer is unreachable from here but reachable from another host. */
-  look(isLinkBroken: boolean): void {
+  update(isLinkBroken: boolean): void {
     if (isLinkBroken) this.#enter("wide", wideMesh);
     else if (this.#state === "wide") this.#enter("leaving", leavingMesh);
     else if (this.#state === "leaving" && this.#isEmpty()) this.#enter("narrow", narrowMesh);

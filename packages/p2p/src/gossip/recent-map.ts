@@ -1,10 +1,10 @@
 /** A bounded cache that evicts its oldest key. */
 export class RecentMap<Key, Value> {
   readonly #entries = new Map<Key, Value>();
-  readonly #most: number;
+  readonly #capacity: number;
 
-  constructor(most: number) {
-    this.#most = most;
+  constructor(capacity: number) {
+    this.#capacity = capacity;
   }
 
   get(key: Key): Value | undefined {
@@ -16,7 +16,7 @@ export class RecentMap<Key, Value> {
   }
 
   set(key: Key, value: Value): void {
-    if (this.#entries.size >= this.#most && !this.#entries.has(key))
+    if (this.#entries.size >= this.#capacity && !this.#entries.has(key))
       this.#entries.delete(this.#entries.keys().next().value as Key);
     this.#entries.set(key, value);
   }

@@ -32,10 +32,10 @@ export async function loadHostKey(stateDir: string): Promise<HostKey> {
   const path = join(stateDir, hostKeyFile);
   const found = readKeyFile(path, kind);
   if (found !== undefined) return toHostKey(found);
-  const made = createRawKey();
-  createKeyFile(path, kind, made);
+  const created = createRawKey();
+  createKeyFile(path, kind, created);
   // Read the file back, in case another agent started at the same time and created it first.
-  return toHostKey(readKeyFile(path, kind) ?? made);
+  return toHostKey(readKeyFile(path, kind) ?? created);
 }
 
 /** A new host key, stored beside the current key until the fleet has accepted it. */

@@ -37,9 +37,9 @@ const rawBytes = 64;
 export function readKeyFile(path: string, kind: KeyFileKind): Uint8Array | undefined {
   const text = readPrivateFile(path, kind);
   if (text === undefined) return undefined;
-  const [head, body, sum, ...rest] = text.trimEnd().split(" ");
+  const [head, body, storedChecksum, ...rest] = text.trimEnd().split(" ");
   const raw = Buffer.from(body ?? "", "base64");
-  if (head !== kind.header || rest.length > 0 || raw.length !== rawBytes || sum !== checksum(raw)) {
+  if (head !== kind.header || rest.length > 0 || raw.length !== rawBytes || storedChecksum !== checksum(raw)) {
     throw new AgentError("STATE_FILE_CORRUPT", `${path} is not a complete ${kind.noun}`, { remedy: kind.remedy });
   }
   return raw;

@@ -3,7 +3,7 @@ import type { HostId } from "@berth/claims";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { multiaddr } from "@multiformats/multiaddr";
-import { dialledAddress, faultOfAddress } from "../discovery/addresses.ts";
+import { dialedAddress, addressError } from "../discovery/addresses.ts";
 import type { Member, MemberRole } from "../peer-network.ts";
 
 /**
@@ -23,7 +23,7 @@ export class MemberList {
   readonly #selfHasAddress: boolean;
   readonly #selfAddresses: readonly string[];
   readonly #paths = new Map<HostId, readonly string[]>();
-  #places: BlockList | undefined;
+  #ipAddresses: BlockList | undefined;
 
   /** @throws AgentError CONFIG_INVALID for an invalid or duplicate peer id */
   constructor(self: { readonly host: HostId; readonly peerId: string }, listed: readonly Member[]) {
@@ -57,7 +57,7 @@ export class MemberList {
     const known = this.#paths.get(hostId);
     if (known !== undefined) return known;
     const foreign = addresses.filter((address) => !this.#selfAddresses.includes(address));
-    const paths = [...new Set(foreign.map((address) => dialledAddress(multiaddr(address))))];
+    const paths = [...new Set(foreign.map((address) => dialedAddress(multiaddr(address))))];
     this.#paths.set(hostId, paths);
     return paths;
   }
@@ -67,8 +67,8 @@ export class MemberList {
    * recognized.
    */
   hasAddress(ip: string): boolean {
-    this.#places ??= placesOf(this.others);
-    return isIP(ip) !== 0 && this.#places.check(ip, isIP(ip) === 6 ? "ipv6" : "ipv4");
+    this.#ipAddresses ??= ipAddressesOf(this.others);
+    return isIP(ip) !== 0 && this.#ipAddresses.check(ip, isIP(ip) === 6 ? "ipv6" : "ipv4");
   }
 
   /**
@@ -77,7 +77,7 @@ export class MemberList {
    * dials. Discovered addresses (`isFound`) count only if neither host has a listed address, because both sides must
    * reach the same decision.
    */
-  isDialledBySelf(member: Member, isFound = false): boolean {
+  isDialedBySelf(member: Member, isFound = false): boolean {
     const isLower = this.#selfPeer < member.peerId;
     if (member.addresses.length === 0) return isFound && isLower && !this.#selfHasAddress;
     return isLower || !this.#selfHasAddress;
@@ -95,7 +95,7 @@ function checkPeerId({ hostId, peerId }: Member): void {
 
 function withoutFaults(member: Member, faults: Map<HostId, string>): Member {
   const addresses = member.addresses.filter((address) => {
-    const fault = faultOfAddress(address);
+    const fault = addressError(address);
     if (fault !== undefined) faults.set(member.hostId, fault);
     return fault === undefined;
   });
@@ -106,11 +106,11 @@ function withoutFaults(member: Member, faults: Map<HostId, string>): Member {
  * Collects the members' IP addresses. Node's `BlockList` is used as a set because it also matches IPv4-mapped IPv6
  * addresses.
  */
-function placesOf(members: readonly Member[]): BlockList {
-  const places = new BlockList();
+function ipAddressesOf(members: readonly Member[]): BlockList {
+  const ipAddresses = new BlockList();
   for (const address of members.flatMap(({ addresses }) => addresses)) {
     const [, version, ip] = /\/ip([46])\/([^/]+)/.exec(address) ?? [];
-    if (ip !== undefined) places.addAddress(ip, version === "6" ? "ipv6" : "ipv4");
+    if (ip !== undefined) ipAddresses.addAddress(ip, version === "6" ? "ipv6" : "ipv4");
   }
-  return places;
+  return ipAddresses;
 }

@@ -96,7 +96,7 @@ export class LeaseChannel {
     const peer = this.#peers.get(claimedSender(bytes) ?? "");
     if (peer === undefined || source.port === 0) return;
     const datagram = decodeDatagram(bytes, { fleet, from: peer.host, to: self }, peer.publicKey);
-    const reply = datagram && this.#answer(peer.host, datagram);
+    const reply = datagram && this.#respond(peer.host, datagram);
     if (reply === undefined) return;
     socket.send(
       encodeDatagram(reply, { fleet, from: self, to: peer.host }, signer),
@@ -106,7 +106,7 @@ export class LeaseChannel {
     );
   }
 
-  #answer(from: HostId, datagram: Datagram): Datagram | undefined {
+  #respond(from: HostId, datagram: Datagram): Datagram | undefined {
     const { kind } = datagram;
     if (kind === "probe") return { ...datagram, kind: "probed" };
     if (kind !== "probed") return this.#listener.receive(from, { ...datagram, kind });

@@ -116,7 +116,7 @@ function coalesceWrites(muxer: MuxerOutput): void {
     } catch {}
   };
   /** Writes the next small chunk. The streams' flow control windows bound the buffered data. */
-  const writePiece = () => {
+  const writeChunk = () => {
     paced = undefined;
     if (!smallWriters.has(muxer)) return flushQuietly();
     if (bytes === 0) return;
@@ -124,7 +124,7 @@ function coalesceWrites(muxer: MuxerOutput): void {
     bytes -= piece.length;
     try {
       send.call(muxer, piece);
-      paced = setTimeout(writePiece, 1);
+      paced = setTimeout(writeChunk, 1);
     } catch {}
   };
   muxer.send = (data) => {
@@ -134,7 +134,7 @@ function coalesceWrites(muxer: MuxerOutput): void {
     if (smallWriters.has(muxer)) {
       clearImmediate(scheduled);
       scheduled = undefined;
-      paced ??= setTimeout(writePiece, 1);
+      paced ??= setTimeout(writeChunk, 1);
       return true;
     }
     if (bytes >= flushBytes) return flush();

@@ -29,7 +29,7 @@ export interface MtuProbesDependencies {
 
 interface Suspect {
   /** Whether this host has connected to the address before. If so, a failed dial means that the whole path is down. */
-  readonly wasDialled: boolean;
+  readonly wasDialed: boolean;
   untilMs: number;
   nextMs: number;
   failures: number;
@@ -61,12 +61,12 @@ export class MtuProbes {
     return this.#running?.channel?.connection;
   }
 
-  suspect(address: string | undefined, wasDialled: boolean): void {
+  suspect(address: string | undefined, wasDialed: boolean): void {
     const { clock, onChange } = this.#deps;
     const known = this.#suspects.get(address);
     if (known !== undefined) known.untilMs = clock.nowMs + expiryMs;
     else if (this.#suspects.size < pathsMax)
-      this.#suspects.set(address, { wasDialled, untilMs: clock.nowMs + expiryMs, nextMs: 0, failures: 0 });
+      this.#suspects.set(address, { wasDialed, untilMs: clock.nowMs + expiryMs, nextMs: 0, failures: 0 });
     onChange();
   }
 
@@ -81,7 +81,7 @@ export class MtuProbes {
         this.#suspects.delete(address);
         this.#deps.onChange();
       } else if (mayProbe && address !== undefined && nowMs >= suspect.nextMs) {
-        void this.#probe(address).then((verdict) => this.#judge(address, suspect, verdict));
+        void this.#probe(address).then((verdict) => this.#applyVerdict(address, suspect, verdict));
         return;
       }
     }
@@ -94,30 +94,30 @@ export class MtuProbes {
 
   async #probe(address: string): Promise<Verdict> {
     const { clock, timing, record, dial } = this.#deps;
-    const limit = new AbortController();
-    this.#running = { untilMs: clock.nowMs + dialMaxMs, limit };
+    const abort = new AbortController();
+    this.#running = { untilMs: clock.nowMs + dialMaxMs, limit: abort };
     const running = this.#running;
     try {
-      running.channel = await dial(address, limit.signal);
+      running.channel = await dial(address, abort.signal);
       if (!(await running.channel.ping())) return "unknown";
       running.untilMs = clock.nowMs + 2 * timing.suspectMs;
       if (await running.channel.ping(paddingBytesMax)) return "passes";
-      return limit.signal.aborted && record.silentMs(clock.nowMs) < timing.suspectMs ? "fails" : "unknown";
+      return abort.signal.aborted && record.silentMs(clock.nowMs) < timing.suspectMs ? "fails" : "unknown";
     } catch {
-      return limit.signal.aborted ? "unknown" : "unreachable";
+      return abort.signal.aborted ? "unknown" : "unreachable";
     } finally {
       running.channel?.close("the probe has finished");
       this.#running = undefined;
     }
   }
 
-  #judge(address: string, suspect: Suspect, verdict: Verdict): void {
+  #applyVerdict(address: string, suspect: Suspect, verdict: Verdict): void {
     const { clock, onChange } = this.#deps;
     if (verdict === "fails") {
       suspect.failures += 1;
       suspect.untilMs = clock.nowMs + expiryMs;
     }
-    const isOutage = verdict === "unreachable" && suspect.wasDialled && suspect.failures < failuresMin;
+    const isOutage = verdict === "unreachable" && suspect.wasDialed && suspect.failures < failuresMin;
     if (verdict === "passes" || isOutage) this.#suspects.delete(address);
     suspect.nextMs = clock.nowMs + (verdict === "fails" && suspect.failures < failuresMin ? 0 : reprobeMs);
     onChange();

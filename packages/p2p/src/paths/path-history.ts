@@ -85,7 +85,7 @@ export class BreakHistory {
   }
 
   /** Clears the history when the peer starts a new agent run, because a reboot also breaks connections. */
-  greeted(life: number): void {
+  onHello(life: number): void {
     if (life !== this.#life) this.#breaks = [];
     this.#life = life;
   }

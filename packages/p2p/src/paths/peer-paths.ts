@@ -1,12 +1,12 @@
 import type { HostId } from "@berth/claims";
 import type { Connection, Stream } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
-import { dialledAddress, hostOf } from "../discovery/addresses.ts";
+import { dialedAddress, hostOf } from "../discovery/addresses.ts";
 import type { PeerRecord } from "../failure-detection/peer-record.ts";
-import { cut } from "../failure-detection/silent-links.ts";
+import { abortConnections } from "../failure-detection/silent-links.ts";
 import type { MemberList } from "../identity/member-list.ts";
 import { setSmallWrites } from "../patches/yamux.ts";
-import { crowding } from "../peer-limits.ts";
+import { timeoutScale } from "../peer-limits.ts";
 import type { MemberStatus } from "../peer-network.ts";
 import type { Hello } from "../schemas/frame-schema.ts";
 import { type PathReport, pathsMax } from "../schemas/path-schema.ts";
@@ -104,7 +104,7 @@ export class PeerPaths {
     if (!mayBeMtu) return;
     const { addresses } = this.#record.member;
     const listed = addresses.find((address) => hostOf(multiaddr(address)) === host) ?? addresses[0];
-    this.#probes.suspect(direction === "outbound" ? dialledAddress(remoteAddr) : listed, direction === "outbound");
+    this.#probes.suspect(direction === "outbound" ? dialedAddress(remoteAddr) : listed, direction === "outbound");
   }
 
   /**
@@ -121,8 +121,8 @@ export class PeerPaths {
   }
 
   /** Handles the peer's hello. Call before sending anything in response. */
-  greeted(link: PeerLink, { life, features }: Hello): void {
-    this.#breaks.greeted(life);
+  onHello(link: PeerLink, { life, features }: Hello): void {
+    this.#breaks.onHello(life);
     this.#remote.reset();
     this.#local.reset();
     this.#reported = { blackHoles: [], smallPackets: features.includes(smallPacketsRequest) };
@@ -144,8 +144,8 @@ export class PeerPaths {
   tick(link: PeerLink | undefined, wantsStandbys: boolean, nowMs: number): boolean {
     const { timing, members } = this.#deps;
     // Delay further handshakes while a new link is busy with gossip and status.
-    const settleMs = Math.min(timing.beatMs, 1_000) * crowding(members().others.length);
-    const isSettled = link?.isWhole === true && nowMs - link.openedMs >= settleMs && link.can("paths");
+    const settleMs = Math.min(timing.beatMs, 1_000) * timeoutScale(members().others.length);
+    const isSettled = link?.isEstablished === true && nowMs - link.openedMs >= settleMs && link.can("paths");
     this.#standbys.watch(link, nowMs);
     this.#probes.tick(isSettled && this.#record.state === "up", nowMs);
     if (link === undefined) {
@@ -163,7 +163,7 @@ export class PeerPaths {
   /** Closes a link that {@link tick} found unresponsive. The dialing host then opens the next link over a standby. */
   abandon(link: PeerLink): void {
     this.broken(link.connection, true);
-    cut([link.connection], "unresponsive while a standby connection works");
+    abortConnections([link.connection], "unresponsive while a standby connection works");
     link.end();
   }
 
@@ -225,7 +225,7 @@ export class PeerPaths {
     try {
       return new PingChannel(connection, await connection.newStream(names.pings, { signal }), this.#deps);
     } catch (error) {
-      cut([connection], "no stream for pings");
+      abortConnections([connection], "no stream for pings");
       throw error;
     }
   }

@@ -1,6 +1,6 @@
 import type { Connection, Stream } from "@libp2p/interface";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
-import { cut } from "../failure-detection/silent-links.ts";
+import { abortConnections } from "../failure-detection/silent-links.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import type { PeerTiming } from "../peer-timing.ts";
 import { type Ping, pingSchema } from "../schemas/path-schema.ts";
@@ -16,21 +16,21 @@ export interface PingChannelDependencies {
 /** The only stream of a standby or probe connection. Either side may ping. Times are read from the `AwakeClock`. */
 export class PingChannel {
   readonly connection: Connection;
-  heardMs: number;
+  receivedMs: number;
   /** When the outstanding ping was sent, if there is one. */
   pingedMs: number | undefined;
   readonly #deps: PingChannelDependencies;
   readonly #frames: FrameChannel;
-  #answer: PromiseWithResolvers<boolean> | undefined;
+  #pong: PromiseWithResolvers<boolean> | undefined;
   #isOpen = true;
 
   constructor(connection: Connection, stream: Stream, deps: PingChannelDependencies) {
     this.connection = connection;
     this.#deps = deps;
-    this.heardMs = deps.clock.nowMs;
+    this.receivedMs = deps.clock.nowMs;
     const onEnd = () => {
       this.#isOpen = false;
-      this.#answer?.resolve(false);
+      this.#pong?.resolve(false);
     };
     const init = { frameMs: deps.timing.frameMs, tally: deps.tally };
     this.#frames = new FrameChannel(stream, { onFrame: (bytes) => this.#onFrame(bytes), onEnd }, init);
@@ -46,16 +46,16 @@ export class PingChannel {
    */
   ping(paddingBytes = 0): Promise<boolean> {
     if (!this.#isOpen) return Promise.resolve(false);
-    if (this.#answer === undefined) {
-      this.#answer = Promise.withResolvers();
+    if (this.#pong === undefined) {
+      this.#pong = Promise.withResolvers();
       this.pingedMs = this.#deps.clock.nowMs;
       this.#send({ t: "ping", padding: " ".repeat(paddingBytes) });
     }
-    return this.#answer.promise;
+    return this.#pong.promise;
   }
 
   close(why: string): void {
-    cut([this.connection], why);
+    abortConnections([this.connection], why);
     this.#frames.end();
   }
 
@@ -70,13 +70,13 @@ export class PingChannel {
       this.close("invalid ping");
       return;
     }
-    this.heardMs = this.#deps.clock.nowMs;
+    this.receivedMs = this.#deps.clock.nowMs;
     if (frame.value.t === "ping") {
       this.#send({ ...frame.value, t: "pong" });
       return;
     }
-    this.#answer?.resolve(true);
-    this.#answer = undefined;
+    this.#pong?.resolve(true);
+    this.#pong = undefined;
     this.pingedMs = undefined;
   }
 }

@@ -1,5 +1,5 @@
 import type { Connection } from "@libp2p/interface";
-import { dialledAddress } from "../discovery/addresses.ts";
+import { dialedAddress } from "../discovery/addresses.ts";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
 import type { PeerRecord } from "../failure-detection/peer-record.ts";
 import { dialMaxMs } from "../peer-limits.ts";
@@ -9,7 +9,7 @@ import type { PeerLink } from "../transport/peer-link.ts";
 import type { PingChannel } from "./ping-channel.ts";
 
 /** Maximum backoff between dials of an address that has never worked. */
-const unprovenPauseMs = 30_000;
+const unprovenBackoffMs = 30_000;
 
 export interface StandbysDependencies {
   readonly clock: AwakeClock;
@@ -73,29 +73,29 @@ export class Standbys {
 
   /** Returns a working standby for a new link, `pending` if a standby may still respond, or undefined. */
   candidate(): Connection | "pending" | undefined {
-    const dialled = this.#dialled();
-    const proven = dialled.find(({ provenMs }) => provenMs !== undefined);
-    return proven?.channel.connection ?? (dialled.length > 0 ? "pending" : undefined);
+    const dialed = this.#dialed();
+    const proven = dialed.find(({ provenMs }) => provenMs !== undefined);
+    return proven?.channel.connection ?? (dialed.length > 0 ? "pending" : undefined);
   }
 
   /** Pings the standbys that are due, and closes those that do not respond. */
   watch(link: PeerLink | undefined, nowMs: number): void {
     const { record } = this.#deps;
-    const isLinkHeard = link !== undefined && record.state === "up" && record.suspectedMs === undefined;
+    const isLinkResponsive = link !== undefined && record.state === "up" && record.suspectedMs === undefined;
     for (const standby of this.#all.values()) {
       if (!standby.channel.isOpen) this.#close(standby, "its stream ended");
-      else if (isLinkHeard) this.#watchIdle(standby, nowMs);
+      else if (isLinkResponsive) this.#watchIdle(standby, nowMs);
       else this.#watchNeeded(standby, link !== undefined, nowMs);
     }
   }
 
   /** Keeps a standby to each of `addresses` except the one that the link uses, and closes all others. */
   maintain(addresses: readonly string[], link: PeerLink, nowMs: number): void {
-    const inUse = dialledAddress(link.connection.remoteAddr);
+    const inUse = dialedAddress(link.connection.remoteAddr);
     const missing = new Set(addresses.filter((address) => address !== inUse));
     if (addresses.includes(inUse)) this.#deps.onState(inUse, true);
-    for (const standby of this.#dialled()) {
-      const address = dialledAddress(standby.channel.connection.remoteAddr);
+    for (const standby of this.#dialed()) {
+      const address = dialedAddress(standby.channel.connection.remoteAddr);
       if (missing.delete(address)) this.#deps.onState(address, true);
       else this.#close(standby, "no longer needed");
     }
@@ -115,7 +115,7 @@ export class Standbys {
     for (const { limit } of this.#redials.values()) limit?.abort();
   }
 
-  #dialled(): Standby[] {
+  #dialed(): Standby[] {
     return [...this.#all.values()].filter(
       ({ channel }) => channel.isOpen && channel.connection.direction === "outbound",
     );
@@ -124,28 +124,28 @@ export class Standbys {
   #watchIdle(standby: Standby, nowMs: number): void {
     const { timing, record, onBroken, onState } = this.#deps;
     const { channel } = standby;
-    const isDialled = channel.connection.direction === "outbound";
+    const isDialed = channel.connection.direction === "outbound";
     standby.provenMs = undefined;
     if (channel.pingedMs === undefined) {
       standby.overdueMs = undefined;
-      if (nowMs - channel.heardMs >= timing.standbyMs * (isDialled ? 1 : 3)) void channel.ping();
+      if (nowMs - channel.receivedMs >= timing.standbyMs * (isDialed ? 1 : 3)) void channel.ping();
       return;
     }
     // A busy peer responds late on both connections, in either order. So the standby is closed only after two further
     // frames on the link.
-    const linkHeardMs = nowMs - record.silentMs(nowMs);
-    if (linkHeardMs - channel.pingedMs > timing.suspectMs) standby.overdueMs ??= nowMs;
-    if (standby.overdueMs === undefined || linkHeardMs - standby.overdueMs < timing.beatMs / 2) return;
+    const linkReceivedMs = nowMs - record.silentMs(nowMs);
+    if (linkReceivedMs - channel.pingedMs > timing.suspectMs) standby.overdueMs ??= nowMs;
+    if (standby.overdueMs === undefined || linkReceivedMs - standby.overdueMs < timing.beatMs / 2) return;
     this.#close(standby, "no answer to a ping");
-    if (!isDialled) return;
+    if (!isDialed) return;
     onBroken(channel.connection);
-    onState(dialledAddress(channel.connection.remoteAddr), false);
+    onState(dialedAddress(channel.connection.remoteAddr), false);
   }
 
   #watchNeeded(standby: Standby, hasLink: boolean, nowMs: number): void {
     const { channel } = standby;
     if (channel.pingedMs === undefined) {
-      if (standby.provenMs === undefined) void this.#prove(standby);
+      if (standby.provenMs === undefined) void this.#verify(standby);
     } else if (!hasLink && nowMs - channel.pingedMs > this.#deps.timing.connectMs) {
       this.#close(standby, "no answer to a ping");
     }
@@ -155,7 +155,7 @@ export class Standbys {
    * Verifies a standby with two round trips. By the second, a peer that was only busy has also responded to the probe
    * on its link.
    */
-  async #prove(standby: Standby): Promise<void> {
+  async #verify(standby: Standby): Promise<void> {
     const { channel } = standby;
     if ((await channel.ping()) && (await channel.ping())) standby.provenMs = this.#deps.clock.nowMs;
   }
@@ -170,8 +170,8 @@ export class Standbys {
       // A handshake timeout indicates a busy peer, not a failed path.
       if (!signal.aborted) onState(address, false);
     } finally {
-      const pauseMaxMs = hasWorked(address) ? timing.standbyMs / 2 : unprovenPauseMs;
-      redial.nextMs = clock.nowMs + Math.min(pauseMaxMs, timing.connectMs * 2 ** redial.failures);
+      const backoffMaxMs = hasWorked(address) ? timing.standbyMs / 2 : unprovenBackoffMs;
+      redial.nextMs = clock.nowMs + Math.min(backoffMaxMs, timing.connectMs * 2 ** redial.failures);
       redial.failures += 1;
       redial.limit = undefined;
     }

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { faultOfAddresses } from "../discovery/addresses.ts";
+import { firstAddressError } from "../discovery/addresses.ts";
 import type { FleetMember, JoinEndpoint, MemberDocument } from "../member-document.ts";
 import { count, counter, hostId, id } from "./common-schema.ts";
 import { configurationSchema } from "./message-schema.ts";
@@ -15,7 +15,7 @@ const address = z.string().startsWith("/").max(256);
 export const addressesSchema = z.array(address).max(16);
 /** Validates the addresses that a host reports for itself, so that no invalid address gets onto the member list. */
 export const reportedAddressesSchema = addressesSchema.superRefine((addresses, context) => {
-  const message = faultOfAddresses(addresses);
+  const message = firstAddressError(addresses);
   if (message !== undefined) context.addIssue({ code: "custom", message });
 });
 const publicKey = z.string().length(44);

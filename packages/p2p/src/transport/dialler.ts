@@ -4,8 +4,8 @@ import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { hostOf } from "../discovery/addresses.ts";
 import type { AwakeClock } from "../failure-detection/awake-clock.ts";
-import { cut } from "../failure-detection/silent-links.ts";
-import { crowding, dialMaxMs, dialMs } from "../peer-limits.ts";
+import { abortConnections } from "../failure-detection/silent-links.ts";
+import { timeoutScale, dialMaxMs, dialMs } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import type { PeerTiming } from "../peer-timing.ts";
@@ -15,20 +15,20 @@ import type { PeerLinks } from "./peer-links.ts";
 import { isWrongKey } from "./wrong-key.ts";
 
 /** Initial backoff after a failed dial. It doubles with each failure. */
-const firstPauseMs = 100;
+const initialBackoffMs = 100;
 /**
  * Maximum backoff for an unreachable host. It is short because a dial costs only a millisecond, and a healed partition
  * must be noticed immediately.
  */
-const pauseMaxMs = 400;
+const backoffMaxMs = 400;
 /**
  * With more unreachable hosts than this, dials are staggered. Their cost adds up in a fleet that is booting or
  * partitioned.
  */
-const fewMissing = 4;
-const turnMaxMs = 8_000;
+const staggerThreshold = 4;
+const staggerMaxMs = 8_000;
 /** Backoff for a host that responded but is unusable: wrong key, wrong fleet or no common protocol version. */
-const hopelessPauseMs = 30_000;
+const incompatibleBackoffMs = 30_000;
 
 interface Attempt {
   /** The member's key and addresses. A change to either resets this state. */
@@ -36,7 +36,7 @@ interface Attempt {
   /** Earliest time of the next dial, by the `AwakeClock`. */
   nextMs: number;
   /** Random multiplier of the stagger interval, with mean 1, which spreads dials evenly over time. */
-  place: number;
+  staggerFactor: number;
   failures: number;
   /** Whether the member had a link in this agent run and has lost it. */
   isLost?: boolean;
@@ -53,7 +53,7 @@ interface Dial {
   readonly limit: AbortController;
 }
 
-export interface DiallerDependencies {
+export interface DialerDependencies {
   readonly node: PeerNode;
   readonly links: PeerLinks;
   readonly tally: PeerTally;
@@ -64,7 +64,7 @@ export interface DiallerDependencies {
   readonly connections: (member: Member) => readonly Connection[];
   /** Returns a working standby connection, or `pending` while a standby is being checked. */
   readonly standby: (member: Member) => Connection | "pending" | undefined;
-  readonly isDialled: (member: Member) => boolean;
+  readonly isDialed: (member: Member) => boolean;
   /** The member's addresses, from the member list and from local discovery. */
   readonly addressesOf: (member: Member) => readonly string[];
   /**
@@ -75,15 +75,15 @@ export interface DiallerDependencies {
 }
 
 /** Dials members that have no link, indefinitely, with exponential backoff and jitter. */
-export class Dialler {
-  readonly #deps: DiallerDependencies;
+export class Dialer {
+  readonly #deps: DialerDependencies;
   readonly #attempts = new Map<HostId, Attempt>();
   /**
    * When a lost link last recovered. The other members may be reachable again too, so their dials are not staggered.
    */
   #healedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: DiallerDependencies) {
+  constructor(deps: DialerDependencies) {
     this.#deps = deps;
   }
 
@@ -101,7 +101,7 @@ export class Dialler {
     attempt.isLost = true;
     const { clock, timing, standby } = this.#deps;
     attempt.urgentUntilMs = clock.nowMs + timing.urgentMs;
-    attempt.nextMs = clock.nowMs + (standby(member) === undefined ? firstPauseMs * Math.random() : 0);
+    attempt.nextMs = clock.nowMs + (standby(member) === undefined ? initialBackoffMs * Math.random() : 0);
   }
 
   stop(): void {
@@ -112,18 +112,18 @@ export class Dialler {
   tick(members: readonly Member[]): void {
     const now = this.#deps.clock.nowMs;
     for (const { dial } of this.#attempts.values()) if (dial !== undefined && now > dial.untilMs) dial.limit.abort();
-    const { links, isDialled } = this.#deps;
+    const { links, isDialed: isDialled } = this.#deps;
     const missing = members.filter((member) => links.get(member.hostId) === undefined && isDialled(member));
-    const turnMs = Math.min(turnMaxMs, pauseMaxMs * Math.max(0, missing.length - fewMissing));
+    const staggerMs = Math.min(staggerMaxMs, backoffMaxMs * Math.max(0, missing.length - staggerThreshold));
     for (const member of missing) {
       const attempt = this.#attempt(member);
-      const takesTurn = attempt.failures > 1 && attempt.nextMs > this.#healedMs + pauseMaxMs;
-      if (attempt.dial !== undefined || now < attempt.nextMs + (takesTurn ? turnMs * attempt.place : 0)) continue;
+      const isStaggered = attempt.failures > 1 && attempt.nextMs > this.#healedMs + backoffMaxMs;
+      if (attempt.dial !== undefined || now < attempt.nextMs + (isStaggered ? staggerMs * attempt.staggerFactor : 0)) continue;
       if (this.#deps.standby(member) === "pending") continue;
-      attempt.place = 2 * Math.random();
-      const waitMs = Math.min(dialMaxMs, dialMs * 2 ** attempt.timeouts) * crowding(members.length);
+      attempt.staggerFactor = 2 * Math.random();
+      const waitMs = Math.min(dialMaxMs, dialMs * 2 ** attempt.timeouts) * timeoutScale(members.length);
       attempt.dial = { waitMs, untilMs: now + waitMs, limit: new AbortController() };
-      void this.#dial(member, attempt, attempt.dial, crowding(members.length));
+      void this.#dial(member, attempt, attempt.dial, timeoutScale(members.length));
     }
   }
 
@@ -132,36 +132,36 @@ export class Dialler {
     const target = [peerId, ...addresses].join(" ");
     if (known?.target === target) return known;
     known?.dial?.limit.abort();
-    const made: Attempt = { target, nextMs: 0, urgentUntilMs: 0, place: 0, failures: 0, timeouts: 0, dial: undefined };
-    this.#attempts.set(hostId, made);
-    return made;
+    const created: Attempt = { target, nextMs: 0, urgentUntilMs: 0, staggerFactor: 0, failures: 0, timeouts: 0, dial: undefined };
+    this.#attempts.set(hostId, created);
+    return created;
   }
 
-  async #dial(member: Member, attempt: Attempt, dial: Dial, crowded: number): Promise<void> {
+  async #dial(member: Member, attempt: Attempt, dial: Dial, scale: number): Promise<void> {
     const { links, tally, clock } = this.#deps;
     const { signal } = dial.limit;
     tally.count("dialled");
-    let pauseMs = Math.min(pauseMaxMs, firstPauseMs * (this.#isUrgent(attempt) ? crowded : 2 ** attempt.failures));
+    let backoffMs = Math.min(backoffMaxMs, initialBackoffMs * (this.#isUrgent(attempt) ? scale : 2 ** attempt.failures));
     try {
       const standby = this.#deps.standby(member);
       if (typeof standby === "object") await this.#promote(standby, member, signal);
-      else await links.open(await this.#connect(member, attempt, dial, crowded), member, signal);
+      else await links.open(await this.#connect(member, attempt, dial, scale), member, signal);
     } catch (error) {
       tally.count("dial-failed");
       if (signal.aborted) attempt.timeouts += 1;
       if (isWrongKey(error)) {
         const text = `the machine at ${member.hostId}'s address has a different key`;
         tally.warn("wrong-key", text, member.hostId);
-        pauseMs = hopelessPauseMs;
+        backoffMs = incompatibleBackoffMs;
       } else if (nameOf(error) === "UnsupportedProtocolError") {
-        if ((await this.#deps.diagnose(member)) !== undefined) pauseMs = hopelessPauseMs;
+        if ((await this.#deps.diagnose(member)) !== undefined) backoffMs = incompatibleBackoffMs;
       } else if (attempt.failures === 0) {
         tally.info("dial-failed", `${member.hostId} cannot be reached: ${reasonOf(error)}`, member.hostId);
       }
     } finally {
       attempt.failures += 1;
       attempt.dial = undefined;
-      attempt.nextMs = clock.nowMs + pauseMs * (0.5 + Math.random() / 2);
+      attempt.nextMs = clock.nowMs + backoffMs * (0.5 + Math.random() / 2);
     }
   }
 
@@ -174,18 +174,18 @@ export class Dialler {
     try {
       await links.open(standby, member, signal);
     } catch (error) {
-      cut([standby], "the link could not be opened");
+      abortConnections([standby], "the link could not be opened");
       throw error;
     }
     tally.warn("path-switched", `the link to ${member.hostId} moved to ${hostOf(standby.remoteAddr)}`, member.hostId);
   }
 
-  async #connect(member: Member, attempt: Attempt, dial: Dial, crowded: number): Promise<Connection> {
+  async #connect(member: Member, attempt: Attempt, dial: Dial, scale: number): Promise<Connection> {
     const { node, clock, timing, connections, addressesOf } = this.#deps;
     const { signal } = dial.limit;
     const existing = connections(member).find(({ status }) => status === "open");
     if (existing !== undefined) return existing;
-    const addresses = addressesInTurn(addressesOf(member), attempt).map((address) =>
+    const addresses = addressesToDial(addressesOf(member), attempt).map((address) =>
       multiaddr(`${address}/p2p/${member.peerId}`),
     );
     if (this.#isUrgent(attempt)) {
@@ -196,7 +196,7 @@ export class Dialler {
       };
       const mayStart = () => this.#isUrgent(attempt);
       try {
-        const intervalMs = timing.synMs * crowded;
+        const intervalMs = timing.synMs * scale;
         return await connectRace(node.services.connect, addresses, { signal, intervalMs, mayStart, onOpen });
       } catch (error) {
         // If the handshake failed, a different machine may have responded at one address, so fall through and try the
@@ -213,7 +213,7 @@ export class Dialler {
  * Returns the addresses to dial: normally all of them. After a timeout it returns one per attempt, in rotation, so that
  * a stalling address cannot use up every dial.
  */
-function addressesInTurn(all: readonly string[], { timeouts, failures }: Attempt): readonly string[] {
+function addressesToDial(all: readonly string[], { timeouts, failures }: Attempt): readonly string[] {
   const one = timeouts > 0 ? all[failures % all.length] : undefined;
   return one === undefined ? all : [one];
 }

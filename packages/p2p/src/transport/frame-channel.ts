@@ -5,7 +5,7 @@ import type { PeerTally } from "../peer-tally.ts";
 import { frameBytesMax } from "../schemas/wire-codec.ts";
 import { FrameReader, FrameTooLongError, joinFrames } from "./frame-reader.ts";
 
-interface Waiting {
+interface QueuedFrame {
   readonly bytes: Uint8Array;
   readonly untilMs: number;
 }
@@ -32,12 +32,12 @@ export class FrameChannel {
   readonly #events: FrameEvents;
   readonly #init: FrameChannelInit;
   readonly #reader = new FrameReader(frameBytesMax);
-  readonly #urgent: Waiting[] = [];
-  readonly #bulk: Waiting[] = [];
+  readonly #urgent: QueuedFrame[] = [];
+  readonly #bulk: QueuedFrame[] = [];
   #queuedBytes = 0;
   #isWriteDue = false;
   /** Runs while the stream applies backpressure. Nothing is written until the stream drains. */
-  #patience: NodeJS.Timeout | undefined;
+  #drainTimer: NodeJS.Timeout | undefined;
   #ended = false;
 
   constructor(stream: Stream, events: FrameEvents, init: FrameChannelInit) {
@@ -57,7 +57,7 @@ export class FrameChannel {
   /** Queues a frame. Returns false if the channel has ended or the queue is full of more urgent frames. */
   offer(bytes: Uint8Array, priority: "urgent" | "bulk"): boolean {
     if (this.#ended) return false;
-    while (!this.#hasRoom(bytes)) {
+    while (!this.#hasCapacity(bytes)) {
       // Drop the oldest gossip first, because the digest exchange repairs its loss.
       const dropped = this.#bulk.shift() ?? (priority === "urgent" ? this.#urgent.shift() : undefined);
       if (dropped === undefined) return false;
@@ -77,7 +77,7 @@ export class FrameChannel {
   end(error?: Error): void {
     if (this.#ended) return;
     this.#ended = true;
-    clearTimeout(this.#patience);
+    clearTimeout(this.#drainTimer);
     this.#urgent.length = 0;
     this.#bulk.length = 0;
     this.#queuedBytes = 0;
@@ -85,7 +85,7 @@ export class FrameChannel {
     this.#events.onEnd(error);
   }
 
-  #hasRoom(bytes: Uint8Array): boolean {
+  #hasCapacity(bytes: Uint8Array): boolean {
     const frames = this.#urgent.length + this.#bulk.length;
     return frames < limits.queueFramesMax && this.#queuedBytes + bytes.length <= limits.queueBytesMax;
   }
@@ -93,7 +93,7 @@ export class FrameChannel {
   #write(): void {
     this.#isWriteDue = false;
     try {
-      while (!this.#ended && this.#patience === undefined) {
+      while (!this.#ended && this.#drainTimer === undefined) {
         const batch = this.#takeBatch();
         if (batch.length === 0) return;
         const canSendMore = this.#stream.send(joinFrames(batch));
@@ -107,16 +107,16 @@ export class FrameChannel {
 
   /** Waits for the stream to drain, and closes it if the peer does not read within `frameMs`. */
   #waitForReader(): void {
-    this.#patience = setTimeout(() => {
+    this.#drainTimer = setTimeout(() => {
       this.#init.tally.warn("slow-reader", "a peer stopped reading its stream, which was closed");
       this.end(new AgentError("ABORTED", "the peer stopped reading"));
     }, this.#init.frameMs);
   }
 
   #onDrain(): void {
-    if (this.#patience === undefined) return;
-    clearTimeout(this.#patience);
-    this.#patience = undefined;
+    if (this.#drainTimer === undefined) return;
+    clearTimeout(this.#drainTimer);
+    this.#drainTimer = undefined;
     this.#write();
   }
 
@@ -138,9 +138,9 @@ export class FrameChannel {
     return batch;
   }
 
-  #read(piece: Uint8Array): void {
+  #read(chunk: Uint8Array): void {
     try {
-      for (const frame of this.#reader.frames(piece)) {
+      for (const frame of this.#reader.frames(chunk)) {
         if (this.#ended) return;
         this.#events.onFrame(frame);
       }

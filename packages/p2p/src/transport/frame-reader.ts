@@ -27,16 +27,16 @@ export class FrameReader {
    *
    * @throws FrameTooLongError as soon as a length above the limit is announced
    */
-  *frames(piece: Uint8Array): Generator<Uint8Array, void> {
+  *frames(chunk: Uint8Array): Generator<Uint8Array, void> {
     let at = 0;
-    while (at < piece.length) {
+    while (at < chunk.length) {
       if (this.#bits !== undefined) {
-        this.#takeLength(piece[at] as number);
+        this.#takeLength(chunk[at] as number);
         at += 1;
         if (this.#bits !== undefined || this.#length > 0) continue;
       }
-      const taken = Math.min(piece.length - at, this.#length - this.#filled);
-      const frame = this.#take(piece.subarray(at, at + taken));
+      const taken = Math.min(chunk.length - at, this.#length - this.#filled);
+      const frame = this.#take(chunk.subarray(at, at + taken));
       at += taken;
       if (frame === undefined) continue;
       this.#bits = 0;

@@ -12,7 +12,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { MultiaddrConnection } from "@libp2p/interface";
 import type { MemberList } from "../identity/member-list.ts";
 import { bytesRead } from "../patches/tcp.ts";
-import { ownPlaces, pendingConnectionsMax } from "../peer-limits.ts";
+import { reservedSlots, pendingConnectionsMax } from "../peer-limits.ts";
 
 export class HandshakeSlots {
   readonly #members: () => MemberList;
@@ -26,8 +26,8 @@ export class HandshakeSlots {
   /** Takes a slot until {@link leave} is called or the connection closes. Returns false if no slot is available. */
   enter(connection: MultiaddrConnection): boolean {
     const address = connection.remoteAddr.getComponents()[0]?.value ?? "";
-    const hasRoom = this.#taken.size < pendingConnectionsMax || this.#makeRoom() || this.#hasOwnPlace(address);
-    if (!hasRoom) return false;
+    const hasSlot = this.#taken.size < pendingConnectionsMax || this.#evictIdle() || this.#hasReservedSlot(address);
+    if (!hasSlot) return false;
     this.#taken.set(connection, address);
     connection.addEventListener("close", () => this.leave(connection), { once: true });
     return true;
@@ -37,7 +37,7 @@ export class HandshakeSlots {
     this.#taken.delete(connection);
   }
 
-  #makeRoom(): boolean {
+  #evictIdle(): boolean {
     for (const connection of this.#taken.keys()) {
       if (bytesRead(connection) !== 0) continue;
       this.leave(connection);
@@ -47,9 +47,9 @@ export class HandshakeSlots {
     return false;
   }
 
-  #hasOwnPlace(address: string): boolean {
+  #hasReservedSlot(address: string): boolean {
     if (!this.#members().hasAddress(address)) return false;
     const taken = [...this.#taken.values()].filter((other) => other === address);
-    return taken.length < ownPlaces;
+    return taken.length < reservedSlots;
   }
 }

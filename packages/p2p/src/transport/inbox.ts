@@ -19,15 +19,15 @@ export interface InboxDependencies {
   readonly isLagging: () => boolean;
 }
 
-interface Letter {
+interface ReceivedMessage {
   readonly from: HostId;
   readonly message: Message;
 }
 
 export class Inbox {
   readonly listeners = new Listeners<[HostId, Message]>();
-  readonly #gossip: SlowLane<Letter>;
-  readonly #claims: SlowLane<Letter & { readonly id: string }>;
+  readonly #gossip: SlowLane<ReceivedMessage>;
+  readonly #claims: SlowLane<ReceivedMessage & { readonly id: string }>;
 
   constructor({ checked, onDropped, isLagging }: InboxDependencies) {
     this.#gossip = new SlowLane({

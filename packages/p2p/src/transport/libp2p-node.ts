@@ -82,14 +82,14 @@ export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
     // stream. With its default timeout it would close all links when either host is busy for five seconds.
     connectionMonitor: {
       protocolPrefix: names.prefix,
-      pingInterval: limits.pingEveryMs(memberCount),
+      pingInterval: limits.pingIntervalMs(memberCount),
       pingTimeout: { minTimeout: limits.pingMs },
     },
     metrics: () => upgradeFailures(tally, probes),
     services: {
       identify: identify({
         protocolPrefix: names.prefix,
-        timeout: limits.negotiationMs * limits.crowding(memberCount),
+        timeout: limits.negotiationMs * limits.timeoutScale(memberCount),
         maxMessageSize: 8 * 1024,
         maxInboundStreams: 2,
         maxObservedAddresses: 1,
@@ -110,20 +110,20 @@ export function createPeerNode(deps: PeerNodeDependencies): Promise<PeerNode> {
 }
 
 function connectionLimits(memberCount: number, guards: PeerGuards) {
-  const crowding = limits.crowding(memberCount);
-  const meetingMs = limits.dialMs * crowding;
+  const scale = limits.timeoutScale(memberCount);
+  const connectMs = limits.dialMs * scale;
   return {
     maxConnections: limits.connectionsMax(memberCount),
     inboundConnectionThreshold: limits.connectionsPerSecond(memberCount),
     // `HandshakeSlots` enforces this limit instead, with a better choice of which connection to refuse.
     maxIncomingPendingConnections: Number.POSITIVE_INFINITY,
     maxParallelDials: 16,
-    inboundUpgradeTimeout: Math.max(limits.upgradeMs, meetingMs),
-    outboundStreamProtocolNegotiationTimeout: guards.negotiationMs * crowding,
-    inboundStreamProtocolNegotiationTimeout: Math.max(limits.greetingTimeoutMs, meetingMs),
+    inboundUpgradeTimeout: Math.max(limits.upgradeMs, connectMs),
+    outboundStreamProtocolNegotiationTimeout: guards.negotiationMs * scale,
+    inboundStreamProtocolNegotiationTimeout: Math.max(limits.helloTimeoutMs, connectMs),
     // The dialer times out sooner, by a clock that excludes stalls of this process.
-    dialTimeout: limits.dialMaxMs * crowding,
-    addressDialTimeout: limits.dialMaxMs * crowding,
+    dialTimeout: limits.dialMaxMs * scale,
+    addressDialTimeout: limits.dialMaxMs * scale,
     // The dialer handles reconnects, because libp2p gives up permanently after a minute.
     reconnectRetries: 0,
   };
@@ -177,26 +177,26 @@ function latin1(bytes: Uint8Array | undefined): string {
  * proved that the remote side holds the key of its peer id.
  */
 function connectionRules({ members, tally, isClone }: PeerNodeDependencies, probes: PortProbes): ConnectionGater {
-  const isStranger = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
+  const isNonMember = (peerId: PeerId) => members().peer(peerId.toString()) === undefined;
   const refuse = (peerId: PeerId) => {
-    if (!isStranger(peerId)) return false;
+    if (!isNonMember(peerId)) return false;
     tally.warn("unknown-peer", `${peerId} is not on the member list`);
     return true;
   };
   const refuseCloneToo = (peerId: PeerId, { remoteAddr }: MultiaddrConnection) =>
     refuse(peerId) || isClone(peerId, remoteAddr);
-  const places = new HandshakeSlots(members);
+  const slots = new HandshakeSlots(members);
   return {
     denyInboundConnection: (connection) => {
-      if (!places.enter(connection)) return true;
+      if (!slots.enter(connection)) return true;
       probes.watch(connection);
       return false;
     },
     denyInboundUpgradedConnection: (_peerId, connection) => {
-      places.leave(connection);
+      slots.leave(connection);
       return false;
     },
-    denyDialPeer: isStranger,
+    denyDialPeer: isNonMember,
     denyDialMultiaddr: () => false,
     denyInboundEncryptedConnection: refuseCloneToo,
     denyOutboundEncryptedConnection: refuseCloneToo,

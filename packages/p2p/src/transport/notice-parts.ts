@@ -12,16 +12,16 @@ import { noticeSchema } from "../schemas/notice-schema.ts";
 import type { Decoded } from "../schemas/wire-codec.ts";
 
 /** Splits a string into chunks, never inside a surrogate pair. */
-export function cutText(text: string, chars: number = noticePartChars): readonly string[] {
-  const pieces: string[] = [];
+export function splitText(text: string, chars: number = noticePartChars): readonly string[] {
+  const chunks: string[] = [];
   let at = 0;
   do {
     let end = Math.min(text.length, at + chars);
     if (end < text.length && isHighSurrogate(text.charCodeAt(end - 1))) end -= 1;
-    pieces.push(text.slice(at, end));
+    chunks.push(text.slice(at, end));
     at = end;
   } while (at < text.length);
-  return pieces;
+  return chunks;
 }
 
 /**
@@ -34,10 +34,10 @@ export class NoticeAssembly {
   #id = 0;
   #parts = 0;
   #next = 0;
-  #pieces: string[] = [];
+  #chunks: string[] = [];
 
   get heldChars(): number {
-    return this.#pieces.reduce((sum, { length }) => sum + length, 0);
+    return this.#chunks.reduce((sum, { length }) => sum + length, 0);
   }
 
   take({ id, part, parts, text }: NoticeFrame): NoticeArrival {
@@ -46,18 +46,18 @@ export class NoticeAssembly {
       this.#id = id;
       this.#parts = parts;
       this.#next = 0;
-      this.#pieces = [];
+      this.#chunks = [];
     } else if (id !== this.#id || part !== this.#next || parts !== this.#parts) {
       // Either a replay, or the sender dropped an earlier chunk from its queue, which makes the rest of the notice
       // useless.
       return id < this.#id || (id === this.#id && part < this.#next) ? { kind: "replayed" } : { kind: "waiting" };
     }
-    this.#pieces.push(text);
+    this.#chunks.push(text);
     this.#next += 1;
     if (this.#next < this.#parts) return { kind: "waiting" };
-    const whole = this.#pieces.join("");
-    this.#pieces = [];
-    return parseNotice(whole);
+    const json = this.#chunks.join("");
+    this.#chunks = [];
+    return parseNotice(json);
   }
 }
 

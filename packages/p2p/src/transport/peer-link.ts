@@ -19,7 +19,7 @@ import {
 import type { PathReport } from "../schemas/path-schema.ts";
 import { type Decoded, decodeFrame, encodeFrame } from "../schemas/wire-codec.ts";
 import { FrameChannel } from "./frame-channel.ts";
-import { cutText, NoticeAssembly } from "./notice-parts.ts";
+import { splitText, NoticeAssembly } from "./notice-parts.ts";
 
 /**
  * Number of malformed frames after which a link is closed. A few may come from a different release; many indicate an
@@ -41,9 +41,9 @@ export interface PeerLinkDependencies {
 export interface PeerLinkEvents {
   /** Called when the link has replaced any older link, before anything is received on it. */
   readonly onOpened: (link: PeerLink) => void;
-  readonly onGreeted: (link: PeerLink, hello: Hello) => void;
+  readonly onHello: (link: PeerLink, hello: Hello) => void;
   /** Called for every valid frame after the hello. */
-  readonly onHeard: (link: PeerLink) => void;
+  readonly onActivity: (link: PeerLink) => void;
   readonly onMessage: (link: PeerLink, message: Message) => void;
   readonly onNotice: (link: PeerLink, notice: AgentNotice) => void;
   readonly onProbe: (link: PeerLink, probe: Probe) => void;
@@ -77,8 +77,8 @@ export class PeerLink {
   #hello: Hello | undefined;
   #beatNumber = 0;
   #echoed = 0;
-  #lastTurn = -1;
-  #heardBeat = { n: 0, atMs: 0 };
+  #lastInterval = -1;
+  #receivedBeat = { n: 0, atMs: 0 };
   #malformed = 0;
   #roundTripMs: number | undefined;
   #ended = false;
@@ -99,7 +99,7 @@ export class PeerLink {
   }
 
   /** Whether both streams are open and the peer's hello has arrived. */
-  get isWhole(): boolean {
+  get isEstablished(): boolean {
     return !this.#ended && this.#hello !== undefined && this.#beats !== undefined;
   }
 
@@ -137,9 +137,9 @@ export class PeerLink {
   /** Sends a notice, in as many frames as it needs; false if the queue is full. */
   sendNotice(text: string): boolean {
     this.#noticeNumber += 1;
-    const pieces = cutText(text);
-    return pieces.every((piece, part) => {
-      const frame: NoticeFrame = { t: "notice", id: this.#noticeNumber, part, parts: pieces.length, text: piece };
+    const chunks = splitText(text);
+    return chunks.every((chunk, part) => {
+      const frame: NoticeFrame = { t: "notice", id: this.#noticeNumber, part, parts: chunks.length, text: chunk };
       return this.#messages.offer(encodeFrame(frame), "bulk");
     });
   }
@@ -156,14 +156,14 @@ export class PeerLink {
     const now = performance.now();
     // Count elapsed intervals, so that a late tick does not skip a heartbeat. The quarter tick tolerates a timer that
     // fires slightly early.
-    const turn = Math.floor((Date.now() + this.#deps.timing.tickMs / 4) / pauseMs + phase);
-    if (this.#beats === undefined || turn === this.#lastTurn) return;
-    this.#lastTurn = turn;
+    const interval = Math.floor((Date.now() + this.#deps.timing.tickMs / 4) / pauseMs + phase);
+    if (this.#beats === undefined || interval === this.#lastInterval) return;
+    this.#lastInterval = interval;
     this.#beatNumber += 1;
     this.#sentMs.set(this.#beatNumber, now);
     this.#sentMs.delete(this.#beatNumber - beatsRemembered);
     const { life, seq } = this.#deps.hello(this.member);
-    const { n, atMs } = this.#heardBeat;
+    const { n, atMs } = this.#receivedBeat;
     const heldMs = n === 0 ? 0 : now - atMs;
     this.#beats.offer(encodeFrame({ t: "beat", life, seq, n: this.#beatNumber, echo: n, heldMs }), "urgent");
   }
@@ -190,7 +190,7 @@ export class PeerLink {
     if (!this.#isAllowed(bytes)) return;
     const frame = this.#valid(decodeFrame(bytes, linkFrameSchema));
     if (frame === undefined) return;
-    this.#events.onHeard(this);
+    this.#events.onActivity(this);
     switch (frame.t) {
       case "message":
         this.#events.onMessage(this, frame.m);
@@ -240,7 +240,7 @@ export class PeerLink {
       this.end();
     } else {
       this.#hello = hello;
-      this.#events.onGreeted(this, hello);
+      this.#events.onHello(this, hello);
     }
   }
 
@@ -249,16 +249,16 @@ export class PeerLink {
     const beat = this.#valid(decodeFrame(bytes, heartbeatSchema));
     if (beat === undefined) return;
     const { hostId } = this.member;
-    if (beat.n <= this.#heardBeat.n) {
+    if (beat.n <= this.#receivedBeat.n) {
       this.#deps.tally.warn("replayed", `${hostId} sent duplicate heartbeat ${beat.n}`, hostId);
       return;
     }
     const now = performance.now();
-    this.#heardBeat = { n: beat.n, atMs: now };
+    this.#receivedBeat = { n: beat.n, atMs: now };
     this.#echoed = beat.echo;
     const sentMs = this.#sentMs.get(beat.echo);
     if (sentMs !== undefined) this.#roundTripMs = Math.max(0, now - sentMs - beat.heldMs);
-    this.#events.onHeard(this);
+    this.#events.onActivity(this);
     this.#events.onPosition(this, beat);
   }
 

@@ -3,7 +3,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection, Stream } from "@libp2p/interface";
 import type { MemberList } from "../identity/member-list.ts";
 import type { Member } from "../peer-network.ts";
-import { beatPauseMs } from "../peer-timing.ts";
+import { heartbeatIntervalMs } from "../peer-timing.ts";
 import type { PeerNode } from "./libp2p-node.ts";
 import { PeerLink, type PeerLinkDependencies, type PeerLinkEvents } from "./peer-link.ts";
 import type { ProtocolNames } from "./protocol-names.ts";
@@ -13,7 +13,7 @@ export interface PeerLinksDependencies extends PeerLinkDependencies {
   readonly names: ProtocolNames;
   readonly members: () => MemberList;
   /** Timeout for a peer's hello. */
-  readonly greetMs: number;
+  readonly helloTimeoutMs: number;
   /** Number of peers that get a heartbeat in one round. With more peers, heartbeats are spread over several rounds. */
   readonly beatPeersMax: number;
 }
@@ -66,31 +66,31 @@ export class PeerLinks {
     const offers = names.majors.map((major) => names.messages(major));
     const stream = await connection.newStream(offers, { signal });
     const major = names.majorOf(stream.protocol);
-    const link = this.#take(new PeerLink({ connection, member, major }, stream, this.#deps, this.#events));
+    const link = this.#register(new PeerLink({ connection, member, major }, stream, this.#deps, this.#events));
     const beats = await connection.newStream(names.heartbeats(major), { signal });
     link.attachHeartbeats(beats);
   }
 
   /** The heartbeat interval of each link, in both directions. */
-  get beatPauseMs(): number {
-    return beatPauseMs(this.#deps.timing, this.#links.size, this.#deps.beatPeersMax);
+  get heartbeatIntervalMs(): number {
+    return heartbeatIntervalMs(this.#deps.timing, this.#links.size, this.#deps.beatPeersMax);
   }
 
   /** Sends heartbeats that are due, and ends links whose peer sends no hello. */
   tick(nowMs: number): void {
-    const pauseMs = this.beatPauseMs;
+    const pauseMs = this.heartbeatIntervalMs;
     // In a large fleet the links' heartbeats are spread evenly over the interval, so that some host expects a dead
     // peer's heartbeat very soon.
-    const inTurns = pauseMs > this.#deps.timing.beatMs;
+    const isStaggered = pauseMs > this.#deps.timing.beatMs;
     for (const [slot, link] of this.all().entries()) {
-      if (link.hello === undefined && nowMs - link.openedMs > this.#deps.greetMs) {
+      if (link.hello === undefined && nowMs - link.openedMs > this.#deps.helloTimeoutMs) {
         link.end(new AgentError("ABORTED", `${link.member.hostId} did not complete the handshake`));
       }
-      link.beat({ pauseMs, phase: inTurns ? slot / this.#links.size : 0 });
+      link.beat({ pauseMs, phase: isStaggered ? slot / this.#links.size : 0 });
     }
   }
 
-  #take(link: PeerLink): PeerLink {
+  #register(link: PeerLink): PeerLink {
     const older = this.#links.get(link.member.hostId);
     this.#links.set(link.member.hostId, link);
     older?.end(new AgentError("ABORTED", "replaced by a newer connection"));
@@ -105,7 +105,7 @@ export class PeerLinks {
       return;
     }
     const major = this.#deps.names.majorOf(stream.protocol);
-    this.#take(new PeerLink({ connection, member, major }, stream, this.#deps, this.#events));
+    this.#register(new PeerLink({ connection, member, major }, stream, this.#deps, this.#events));
   }
 
   #onBeats(stream: Stream, connection: Connection): void {

@@ -35,8 +35,8 @@ export class SlowLane<T> {
     this.#schedule();
   }
 
-  has(isMeant: (item: T) => boolean): boolean {
-    return this.#waiting.some(isMeant);
+  has(predicate: (item: T) => boolean): boolean {
+    return this.#waiting.some(predicate);
   }
 
   stop(): void {

@@ -1,16 +1,16 @@
 import type { HostId } from "@berth/claims";
 import { AgentError } from "@berth/runtime/agent-error";
 import type { Connection } from "@libp2p/interface";
-import { crowding } from "../peer-limits.ts";
+import { timeoutScale } from "../peer-limits.ts";
 import type { Member } from "../peer-network.ts";
 import type { PeerTally } from "../peer-tally.ts";
 
 /** Interval between checks of the peers' streams. */
 export const guardMs = 500;
 /** How long a peer that had all its streams may lack one before it is disconnected. */
-const lackMs = 1_000;
+const missingMs = 1_000;
 /** Upper bound of the growing timeout for a peer that never had all its streams. */
-const lackMaxMs = 32_000;
+const missingMaxMs = 32_000;
 
 export interface StreamGuardDependencies {
   readonly tally: PeerTally;
@@ -18,18 +18,18 @@ export interface StreamGuardDependencies {
   readonly negotiationMs: number;
   readonly connections: (member: Member) => readonly Connection[];
   /** Returns the stream or subscription that the member lacks, or undefined if nothing is missing. */
-  readonly lackOf: (member: Member) => string | undefined;
+  readonly missingPart: (member: Member) => string | undefined;
   /** Tries to reopen the missing stream on the existing connection. Returns false if that is not possible. */
-  readonly reopen: (member: Member, lack: string) => boolean;
+  readonly reopen: (member: Member, missing: string) => boolean;
   /** Logs the cause while the connection is still open. */
   readonly diagnose: (member: Member) => Promise<unknown>;
 }
 
-interface Lack {
+interface StreamState {
   sinceMs: number;
-  wasWhole: boolean;
+  wasComplete: boolean;
   /** Number of times the peer was disconnected without ever having all its streams. */
-  readonly cuts: number;
+  readonly disconnects: number;
   /** Whether reopening the missing stream has been tried. */
   isReopened?: boolean;
 }
@@ -41,43 +41,43 @@ interface Lack {
  */
 export class StreamGuard {
   readonly #deps: StreamGuardDependencies;
-  readonly #lacks = new Map<HostId, Lack>();
+  readonly #states = new Map<HostId, StreamState>();
 
   constructor(deps: StreamGuardDependencies) {
     this.#deps = deps;
   }
 
   /** Checks every peer. `nowMs` is from the `AwakeClock`, so a stall of this host does not count against peers. */
-  look(members: readonly Member[], nowMs: number): void {
+  check(members: readonly Member[], nowMs: number): void {
     for (const member of members) {
       const connections = this.#deps.connections(member);
-      const known = this.#lacks.get(member.hostId) ?? { sinceMs: nowMs, wasWhole: false, cuts: 0 };
-      this.#lacks.set(member.hostId, known);
+      const known = this.#states.get(member.hostId) ?? { sinceMs: nowMs, wasComplete: false, disconnects: 0 };
+      this.#states.set(member.hostId, known);
       if (connections.length === 0) {
         known.sinceMs = nowMs;
-        known.wasWhole = false;
+        known.wasComplete = false;
         continue;
       }
-      const lack = this.#deps.lackOf(member);
-      if (lack === undefined) {
-        this.#lacks.set(member.hostId, { sinceMs: nowMs, wasWhole: true, cuts: 0 });
+      const missing = this.#deps.missingPart(member);
+      if (missing === undefined) {
+        this.#states.set(member.hostId, { sinceMs: nowMs, wasComplete: true, disconnects: 0 });
         continue;
       }
-      const limitMs = known.wasWhole ? lackMs : (lackMs + this.#deps.negotiationMs) * 2 ** known.cuts;
-      if (nowMs - known.sinceMs <= Math.min(limitMs, lackMaxMs) * crowding(members.length)) continue;
-      if (!known.wasWhole && known.isReopened !== true && this.#deps.reopen(member, lack)) {
+      const limitMs = known.wasComplete ? missingMs : (missingMs + this.#deps.negotiationMs) * 2 ** known.disconnects;
+      if (nowMs - known.sinceMs <= Math.min(limitMs, missingMaxMs) * timeoutScale(members.length)) continue;
+      if (!known.wasComplete && known.isReopened !== true && this.#deps.reopen(member, missing)) {
         known.isReopened = true;
         known.sinceMs = nowMs;
         continue;
       }
-      this.#lacks.set(member.hostId, { sinceMs: nowMs, wasWhole: false, cuts: known.wasWhole ? 0 : known.cuts + 1 });
-      void this.#cut(member, lack, connections);
+      this.#states.set(member.hostId, { sinceMs: nowMs, wasComplete: false, disconnects: known.wasComplete ? 0 : known.disconnects + 1 });
+      void this.#disconnect(member, missing, connections);
     }
   }
 
-  async #cut(member: Member, lack: string, connections: readonly Connection[]): Promise<void> {
+  async #disconnect(member: Member, missing: string, connections: readonly Connection[]): Promise<void> {
     await this.#deps.diagnose(member);
-    this.#deps.tally.warn("guard-cut", `${member.hostId} is connected without ${lack}: reconnecting`, member.hostId);
-    for (const connection of connections) connection.abort(new AgentError("ABORTED", `without ${lack}`));
+    this.#deps.tally.warn("guard-cut", `${member.hostId} is connected without ${missing}: reconnecting`, member.hostId);
+    for (const connection of connections) connection.abort(new AgentError("ABORTED", `without ${missing}`));
   }
 }

@@ -6,41 +6,41 @@
  * messages are not kept, so their limit is higher.
  */
 
-export interface AllowanceRate {
+export interface RateLimit {
   readonly burstBytes: number;
   /** The sustained rate after the burst is used up. */
   readonly bytesPerSecond: number;
 }
 
 /** Rate limit for gossip. The burst covers about six updates each for a thousand guests. */
-export const gossipRate: AllowanceRate = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
+export const gossipRate: RateLimit = { burstBytes: 2 * 1024 * 1024, bytesPerSecond: 512 * 1024 };
 /**
  * Rate limit for a link. It allows 4,000 small messages per second, which use a fifth of a core; claiming a thousand
  * guests takes 40.
  */
-export const directRate: AllowanceRate = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };
+export const directRate: RateLimit = { burstBytes: 8 * 1024 * 1024, bytesPerSecond: 4 * 1024 * 1024 };
 
 /** Fixed cost charged per frame, so that a flood of tiny frames is limited too. */
 const frameBytes = 1024;
 
 export class TokenBucket {
-  readonly #rate: AllowanceRate;
-  #left: number;
+  readonly #rate: RateLimit;
+  #tokens: number;
   #readMs: number | undefined;
 
-  constructor(rate: AllowanceRate = gossipRate) {
+  constructor(rate: RateLimit = gossipRate) {
     this.#rate = rate;
-    this.#left = rate.burstBytes;
+    this.#tokens = rate.burstBytes;
   }
 
   take(bytes: number, nowMs: number): boolean {
-    const passedMs = Math.max(0, nowMs - (this.#readMs ?? nowMs));
+    const elapsedMs = Math.max(0, nowMs - (this.#readMs ?? nowMs));
     this.#readMs = nowMs;
     const { burstBytes, bytesPerSecond } = this.#rate;
-    this.#left = Math.min(burstBytes, this.#left + (passedMs * bytesPerSecond) / 1_000);
-    const price = bytes + frameBytes;
-    if (price > this.#left) return false;
-    this.#left -= price;
+    this.#tokens = Math.min(burstBytes, this.#tokens + (elapsedMs * bytesPerSecond) / 1_000);
+    const cost = bytes + frameBytes;
+    if (cost > this.#tokens) return false;
+    this.#tokens -= cost;
     return true;
   }
 }

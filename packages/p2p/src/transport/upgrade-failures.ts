@@ -9,7 +9,7 @@ const inboundErrors = "libp2p_connection_manager_dials_inbound_errors_total";
  * to its metrics, so this `Metrics` implementation watches that one counter and ignores the rest.
  */
 export function upgradeFailures(tally: Pick<PeerTally, "warn">, probes: PortProbes): Metrics {
-  const silent = {
+  const noop = {
     update() {},
     increment() {},
     decrement() {},
@@ -18,7 +18,7 @@ export function upgradeFailures(tally: Pick<PeerTally, "warn">, probes: PortProb
     timer: () => () => {},
   };
   const failures = {
-    ...silent,
+    ...noop,
     increment: (causes: Readonly<Record<string, number | true>>) => {
       if (probes.explainsFailure()) return;
       for (const cause of Object.keys(causes)) tally.warn("refused", `a connection was refused: ${cause}`);
@@ -27,14 +27,14 @@ export function upgradeFailures(tally: Pick<PeerTally, "warn">, probes: PortProb
   const metrics = {
     trackMultiaddrConnection() {},
     trackProtocolStream() {},
-    registerMetric: () => silent,
-    registerMetricGroup: () => silent,
-    registerCounter: () => silent,
-    registerCounterGroup: (name: string) => (name === inboundErrors ? failures : silent),
-    registerHistogram: () => silent,
-    registerHistogramGroup: () => silent,
-    registerSummary: () => silent,
-    registerSummaryGroup: () => silent,
+    registerMetric: () => noop,
+    registerMetricGroup: () => noop,
+    registerCounter: () => noop,
+    registerCounterGroup: (name: string) => (name === inboundErrors ? failures : noop),
+    registerHistogram: () => noop,
+    registerHistogramGroup: () => noop,
+    registerSummary: () => noop,
+    registerSummaryGroup: () => noop,
     traceFunction: <F>(_name: string, traced: F) => traced,
     createTrace: () => undefined,
   };

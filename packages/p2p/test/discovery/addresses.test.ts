@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import {
-  faultOfAddress,
+  addressError,
   hostNetworks,
   reachableAddresses,
   withoutHostInternal,
@@ -50,7 +50,7 @@ test.each([
   "/ip6zone/eth0/ip6/fe80::7/tcp/7946",
   "/dns/h2.example.org/tcp/7946",
 ])("accepts the address %s", (address) => {
-  expect(faultOfAddress(address)).toBeUndefined();
+  expect(addressError(address)).toBeUndefined();
 });
 
 test.each([
@@ -61,5 +61,5 @@ test.each([
   ["/ip4/192.0.2.7/udp/7946/tcp/7946", /not an IP address or DNS name/],
   ["/unix/%2Frun%2Flibvirt%2Flibvirt-sock", /TCP port/],
 ])("rejects the address %s with a reason", (address, why) => {
-  expect(faultOfAddress(address)).toMatch(why);
+  expect(addressError(address)).toMatch(why);
 });

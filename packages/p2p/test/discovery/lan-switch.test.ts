@@ -16,7 +16,7 @@ describe("the LAN discovery mode", () => {
 
   it("starts querying after 5 s without any peer, and turns off a minute after all are back", () => {
     const lan = new LanSwitch("off");
-    const at = (seconds: number, heard: number) => lan.look(seconds * 1_000, wantedMode({ heard, all: 2 }));
+    const at = (seconds: number, heard: number) => lan.update(seconds * 1_000, wantedMode({ heard, all: 2 }));
     expect([at(1, 2), at(2, 0), at(6, 0), at(7, 0), at(8, 0)]).toEqual([
       undefined,
       undefined,
@@ -30,8 +30,8 @@ describe("the LAN discovery mode", () => {
 
   it("stays off during a brief restart of the peers", () => {
     const lan = new LanSwitch("off");
-    const heards = [2, 0, 0, 0, 2, 0, 0, 2];
-    const modes = heards.map((heard, index) => lan.look(index * 1_500, wantedMode({ heard, all: 2 })));
+    const reachableCounts = [2, 0, 0, 0, 2, 0, 0, 2];
+    const modes = reachableCounts.map((heard, index) => lan.update(index * 1_500, wantedMode({ heard, all: 2 })));
     expect(modes.every((mode) => mode === undefined)).toBe(true);
   });
 });

@@ -1,22 +1,22 @@
 import { describe, expect, it } from "vitest";
 import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
-import { beatPauseMs, peerTiming, suspicionMs } from "../../src/peer-timing.ts";
+import { heartbeatIntervalMs, peerTiming, suspicionMs } from "../../src/peer-timing.ts";
 
 function clockAt() {
   let now = 1_000;
   const clock = new AwakeClock(100, () => now);
-  const pass = (ms: number) => {
+  const advance = (ms: number) => {
     now += ms;
   };
-  return { clock, pass };
+  return { clock, pass: advance };
 }
 
 describe("AwakeClock", () => {
   it("follows real time while ticks are punctual", () => {
-    const { clock, pass } = clockAt();
+    const { clock, pass: advance } = clockAt();
     const startMs = clock.nowMs;
     for (let tick = 0; tick < 50; tick += 1) {
-      pass(100);
+      advance(100);
       clock.tick();
     }
     expect(clock.nowMs - startMs).toBe(5_000);
@@ -24,9 +24,9 @@ describe("AwakeClock", () => {
   });
 
   it("counts only two ticks of a one-minute stall", () => {
-    const { clock, pass } = clockAt();
+    const { clock, pass: advance } = clockAt();
     const startMs = clock.nowMs;
-    pass(60_000);
+    advance(60_000);
     expect(clock.nowMs - startMs).toBe(200);
     clock.tick();
     expect(clock.nowMs - startMs).toBe(200);
@@ -65,7 +65,7 @@ describe("timeouts derived from T_fence", () => {
     [99, 1_600],
   ])("give each of %i links a heartbeat every %i ms, and extend the suspicion timeout to match", (links, pauseMs) => {
     const timing = peerTiming(4_000);
-    expect(Math.round(beatPauseMs(timing, links, 30))).toBe(pauseMs);
+    expect(Math.round(heartbeatIntervalMs(timing, links, 30))).toBe(pauseMs);
     expect(suspicionMs(timing, pauseMs)).toBe(Math.max(1_250, pauseMs + 2 * timing.tickMs));
   });
 });

@@ -15,7 +15,7 @@ async function keysInOrder(): Promise<readonly [HostKey, HostKey]> {
 
 const only = (addresses: readonly string[], part: string) => addresses.filter((address) => address.includes(part));
 
-async function withCopy(observerFirst: boolean, tell: (hosts: readonly FleetHost[]) => Promise<void>): Promise<void> {
+async function withClone(observerFirst: boolean, check: (hosts: readonly FleetHost[]) => Promise<void>): Promise<void> {
   const [first, second] = await keysInOrder();
   const fleet = new Fleet({
     init: (index) => ({ listen: index === 0 ? both : both.slice(index % 2, (index % 2) + 1) }),
@@ -31,11 +31,11 @@ async function withCopy(observerFirst: boolean, tell: (hosts: readonly FleetHost
   host.network.replaceMembers([of(observer, only(observer.network.addresses, "ip6")), of(host)]);
   await expect.poll(() => host.network.members()[0]?.state, soon).toBe("up");
 
-  await using copies = new Fleet({ init: () => ({ self: "h1", listen: both.slice(0, 1) }) });
-  const copy = await copies.add(host.key);
+  await using clones = new Fleet({ init: () => ({ self: "h1", listen: both.slice(0, 1) }) });
+  const clone = await clones.add(host.key);
   // The clone is not at its listed address, so it dials every member.
-  copy.network.replaceMembers([of(observer, only(observer.network.addresses, "ip4")), of(host, [])]);
-  await tell([observer, host, copy]);
+  clone.network.replaceMembers([of(observer, only(observer.network.addresses, "ip4")), of(host, [])]);
+  await check([observer, host, clone]);
 }
 
 describe("a second machine with the key of a member", () => {
@@ -43,19 +43,19 @@ describe("a second machine with the key of a member", () => {
     ["the member dials", false],
     ["the observer dials", true],
   ])("is reported and refused while the original is reachable, and accepted once the original is gone (%s)", (_, observerFirst) =>
-    withCopy(observerFirst, async ([observer, host, copy]) => {
+    withClone(observerFirst, async ([observer, host, clone]) => {
       const seen = () => observer?.network.members()[0];
       await expect.poll(() => seen()?.twins, soon).toEqual(["::1", "127.0.0.1"]);
       await expect.poll(() => [seen()?.state, host?.network.members()[0]?.state], soon).toEqual(["up", "up"]);
-      await expect.poll(() => copy?.network.members()[0]?.state, soon).toBe("down");
+      await expect.poll(() => clone?.network.members()[0]?.state, soon).toBe("down");
       const link = observer?.network.links?.get("h1");
-      const before = copy?.network.counters()["dial-failed"] ?? 0;
-      await expect.poll(() => copy?.network.counters()["dial-failed"], soon).toBeGreaterThan(before + 3);
+      const before = clone?.network.counters()["dial-failed"] ?? 0;
+      await expect.poll(() => clone?.network.counters()["dial-failed"], soon).toBeGreaterThan(before + 3);
       expect(observer?.network.links?.get("h1")).toBe(link);
       expect(link?.connection.remoteAddr.toString()).toContain("::1");
 
       await host?.network.stop();
-      await expect.poll(() => copy?.network.members()[0]?.state, soon).toBe("up");
+      await expect.poll(() => clone?.network.members()[0]?.state, soon).toBe("up");
     }),
   );
 });

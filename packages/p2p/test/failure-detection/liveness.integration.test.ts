@@ -13,87 +13,87 @@ const fenceMs = 2_000;
 const soon = { timeout: 30_000, interval: 10 };
 
 function events({ network }: FleetHost): (PeerUp | PeerDown)[] {
-  const told: (PeerUp | PeerDown)[] = [];
-  network.onPeerUp((event) => told.push(event));
-  network.onPeerDown((event) => told.push(event));
-  return told;
+  const recorded: (PeerUp | PeerDown)[] = [];
+  network.onPeerUp((event) => recorded.push(event));
+  network.onPeerDown((event) => recorded.push(event));
+  return recorded;
 }
 
 /** Starts a host in this process and one in a child process, and connects them. */
 async function startPair(fleet: Fleet) {
   const host = await fleet.add();
   const child = await startPeerChild("child", fenceMs);
-  const told = events(host);
+  const recorded = events(host);
   child.introduce(fleet.membersFor(0));
   host.network.replaceMembers([...fleet.membersFor(0), child.member]);
-  await expect.poll(() => told.map(({ kind }) => kind), soon).toEqual(["up"]);
-  return { host, child, told };
+  await expect.poll(() => recorded.map(({ kind }) => kind), soon).toEqual(["up"]);
+  return { host, child, told: recorded };
 }
 
 /** Runs `action` and returns the milliseconds until the next event. */
-async function untilNext(told: readonly unknown[], act: () => void): Promise<number> {
-  const count = told.length;
+async function untilNext(recorded: readonly unknown[], action: () => void): Promise<number> {
+  const count = recorded.length;
   using stopwatch = new AwakeStopwatch();
-  act();
-  await expect.poll(() => told.length, soon).toBeGreaterThan(count);
+  action();
+  await expect.poll(() => recorded.length, soon).toBeGreaterThan(count);
   return stopwatch.elapsedMs;
 }
 
 describe("a peer", () => {
   it("is reported down well within half of T_fence when it is killed", async () => {
     await using fleet = new Fleet({ fenceMs });
-    const { child, told } = await startPair(fleet);
+    const { child, told: recorded } = await startPair(fleet);
     await using _ = child;
-    expect(await untilNext(told, () => child.signal("SIGKILL"))).toBeLessThan(fenceMs / 2);
-    expect(told[1]).toMatchObject({ kind: "down", host: "child", reason: "closed" });
+    expect(await untilNext(recorded, () => child.signal("SIGKILL"))).toBeLessThan(fenceMs / 2);
+    expect(recorded[1]).toMatchObject({ kind: "down", host: "child", reason: "closed" });
   });
 
   it("is reported down within half of T_fence when it is stopped, and up again when it continues", async () => {
     await using fleet = new Fleet({ fenceMs });
-    const { host, child, told } = await startPair(fleet);
+    const { host, child, told: recorded } = await startPair(fleet);
     await using _ = child;
-    expect(await untilNext(told, () => child.signal("SIGSTOP"))).toBeLessThanOrEqual(fenceMs / 2);
-    expect(told[1]).toMatchObject({ kind: "down", reason: "silent" });
+    expect(await untilNext(recorded, () => child.signal("SIGSTOP"))).toBeLessThanOrEqual(fenceMs / 2);
+    expect(recorded[1]).toMatchObject({ kind: "down", reason: "silent" });
     expect(host.network.members()[0]?.heardAgeMs).toBeGreaterThan(fenceMs * 0.4);
-    await untilNext(told, () => child.signal("SIGCONT"));
-    expect(told[2]).toMatchObject({ kind: "up", host: "child", isSameLink: true });
+    await untilNext(recorded, () => child.signal("SIGCONT"));
+    expect(recorded[2]).toMatchObject({ kind: "up", host: "child", isSameLink: true });
   });
 
   it("is reported down within half of T_fence when partitioned, and is redialed after the partition heals", async () => {
     await using fleet = new Fleet({ fenceMs });
     await fleet.add();
     await fleet.add();
-    const wires = await Promise.all(fleet.hosts.map(({ network }) => startBlackHole(network.addresses[0] ?? "")));
-    await using first = wires[0];
-    await using second = wires[1];
+    const proxies = await Promise.all(fleet.hosts.map(({ network }) => startBlackHole(network.addresses[0] ?? "")));
+    await using first = proxies[0];
+    await using second = proxies[1];
     for (const [index, { network }] of fleet.hosts.entries()) {
       const members = fleet.membersFor(index);
-      network.replaceMembers(members.map((member, at) => ({ ...member, addresses: [wires[at]?.address ?? ""] })));
+      network.replaceMembers(members.map((member, at) => ({ ...member, addresses: [proxies[at]?.address ?? ""] })));
     }
     await fleet.connected("up");
-    const told = fleet.hosts.map(events);
+    const recorded = fleet.hosts.map(events);
     const cut = () => {
       first?.cut();
       second?.cut();
     };
-    expect(await untilNext(told[0] ?? [], cut)).toBeLessThanOrEqual(fenceMs / 2);
+    expect(await untilNext(recorded[0] ?? [], cut)).toBeLessThanOrEqual(fenceMs / 2);
     const heal = () => {
       first?.heal();
       second?.heal();
     };
-    expect(await untilNext(told[0] ?? [], heal)).toBeLessThan(4_000);
-    await expect.poll(() => told[1]?.map(({ kind }) => kind), soon).toEqual(["down", "up"]);
-    expect(told[0]?.[1]).toMatchObject({ kind: "up", downMs: expect.any(Number) });
+    expect(await untilNext(recorded[0] ?? [], heal)).toBeLessThan(4_000);
+    await expect.poll(() => recorded[1]?.map(({ kind }) => kind), soon).toEqual(["down", "up"]);
+    expect(recorded[0]?.[1]).toMatchObject({ kind: "up", downMs: expect.any(Number) });
   });
 
   it("is not reported down by a host that was itself stalled", async () => {
     await using fleet = await startFleet(2, { fenceMs });
-    const told = fleet.hosts.flatMap((host) => [events(host)]);
+    const recorded = fleet.hosts.flatMap((host) => [events(host)]);
     const startedMs = performance.now();
     while (performance.now() - startedMs < fenceMs);
-    const heardMs = () => Math.max(...fleet.hosts.map(({ network }) => network.members()[0]?.heardAgeMs ?? fenceMs));
-    await expect.poll(heardMs, soon).toBeLessThan(fenceMs / 10);
-    expect(told.flat()).toEqual([]);
+    const frameAgeMs = () => Math.max(...fleet.hosts.map(({ network }) => network.members()[0]?.heardAgeMs ?? fenceMs));
+    await expect.poll(frameAgeMs, soon).toBeLessThan(fenceMs / 10);
+    expect(recorded.flat()).toEqual([]);
   });
 
   it("has a measured round-trip time below the heartbeat interval", async () => {
@@ -115,14 +115,14 @@ describe("the member list", () => {
   it("disconnects a removed host and refuses its reconnects", async () => {
     await using fleet = await startFleet(2, { fenceMs });
     // Remove the host with the lower peer id, because that host dials and will try to reconnect.
-    const [dialling, dialled] = [...fleet.hosts].sort((a, b) => (a.network.peerId < b.network.peerId ? -1 : 1));
-    if (dialling === undefined || dialled === undefined) throw new RangeError("two hosts were started");
-    const [cut, cutting] = [events(dialling), events(dialled)];
-    dialled.network.replaceMembers([]);
-    await expect.poll(() => cutting, soon).toMatchObject([{ kind: "down", host: dialling.hostId, reason: "removed" }]);
-    await expect.poll(() => cut, soon).toMatchObject([{ kind: "down", host: dialled.hostId, reason: "closed" }]);
-    expect(dialled.network.members()).toEqual([]);
-    await expect.poll(() => dialled.network.counters()["unknown-peer"], soon).toBeGreaterThan(0);
+    const [dialing, dialed] = [...fleet.hosts].sort((a, b) => (a.network.peerId < b.network.peerId ? -1 : 1));
+    if (dialing === undefined || dialed === undefined) throw new RangeError("two hosts were started");
+    const [cut, removerEvents] = [events(dialing), events(dialed)];
+    dialed.network.replaceMembers([]);
+    await expect.poll(() => removerEvents, soon).toMatchObject([{ kind: "down", host: dialing.hostId, reason: "removed" }]);
+    await expect.poll(() => cut, soon).toMatchObject([{ kind: "down", host: dialed.hostId, reason: "closed" }]);
+    expect(dialed.network.members()).toEqual([]);
+    await expect.poll(() => dialed.network.counters()["unknown-peer"], soon).toBeGreaterThan(0);
     expect(cut).toHaveLength(1);
   });
 });

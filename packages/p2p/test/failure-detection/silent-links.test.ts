@@ -6,7 +6,7 @@ import { createServer, connect as dial, type Socket } from "node:net";
 import type { Connection } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { describe, expect, it } from "vitest";
-import { type Arrival, arrivalAt, parseKernelAcks, readKernelAcks } from "../../src/failure-detection/kernel-acks.ts";
+import { type DeliveryState, deliveryStateAt, parseKernelAcks, readKernelAcks } from "../../src/failure-detection/kernel-acks.ts";
 import { PeerRecord } from "../../src/failure-detection/peer-record.ts";
 import { SilentLinks } from "../../src/failure-detection/silent-links.ts";
 
@@ -38,8 +38,8 @@ describe("the kernel's TCP table", () => {
     ["/ip6/2001:0db8:0:0::2/tcp/50000", "arrived"],
     ["/ip4/10.0.0.2/tcp/50001", undefined],
     ["/dns4/host2/tcp/50000", undefined],
-  ])("gives the delivery state of %s as %s", (remote, arrival) => {
-    expect(arrivalAt(parseKernelAcks(table), multiaddr(remote))).toBe(arrival);
+  ])("gives the delivery state of %s as %s", (remote, delivery) => {
+    expect(deliveryStateAt(parseKernelAcks(table), multiaddr(remote))).toBe(delivery);
   });
 
   it("reports data as delivered even if the receiving process does not read it", async () => {
@@ -51,7 +51,7 @@ describe("the kernel's TCP table", () => {
     const client = dial(address.port, "127.0.0.1");
     await new Promise((resolve) => client.write("heartbeat", resolve));
     const remote = multiaddr(`/ip4/127.0.0.1/tcp/${address.port}`);
-    await expect.poll(async () => arrivalAt(await readKernelAcks(), remote)).toBe("arrived");
+    await expect.poll(async () => deliveryStateAt(await readKernelAcks(), remote)).toBe("arrived");
     for (const socket of [client, ...held]) socket.destroy();
     await new Promise((resolve) => server.close(resolve));
   });
@@ -60,16 +60,16 @@ describe("the kernel's TCP table", () => {
 describe("the link of an unresponsive peer", () => {
   const remote = "10.0.0.2 50000";
 
-  function silentPeer(arrival: Arrival | undefined) {
-    const cutsMs: number[] = [];
+  function silentPeer(delivery: DeliveryState | undefined) {
+    const closesMs: number[] = [];
     let nowMs = 0;
     let reads = 0;
     const remoteAddr = multiaddr("/ip4/10.0.0.2/tcp/50000");
-    const connection = { remoteAddr, abort: () => cutsMs.push(nowMs) } as unknown as Connection;
-    const acks = { arrival };
+    const connection = { remoteAddr, abort: () => closesMs.push(nowMs) } as unknown as Connection;
+    const acks = { arrival: delivery };
     const links = new SilentLinks({
       timing: { suspectMs: 1_000, keptMs: 4_000 },
-      connections: () => (cutsMs.length > 0 ? [] : [connection]),
+      connections: () => (closesMs.length > 0 ? [] : [connection]),
       readAcks: async () => {
         reads += 1;
         return new Map(acks.arrival === undefined ? [] : [[remote, acks.arrival]]);
@@ -78,58 +78,58 @@ describe("the link of an unresponsive peer", () => {
     const record = new PeerRecord({ hostId: "h1", peerId: "p1", addresses: [], role: "voter" }, 0);
     record.up(0, [], false);
     record.down(0, "silent", 0);
-    const pass = async (ms: number) => {
+    const advance = async (ms: number) => {
       for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 100) {
-        links.look(record, nowMs);
+        links.check(record, nowMs);
         await new Promise((resolve) => setImmediate(resolve));
       }
     };
-    const cutEarly = () => links.cutIfRetransmitting(record, connection, nowMs, 500);
-    return { cutEarly, acks, cutsMs, pass, record, reads: () => reads };
+    const closeEarly = () => links.closeIfRetransmitting(record, connection, nowMs, 500);
+    return { cutEarly: closeEarly, acks, cutsMs: closesMs, pass: advance, record, reads: () => reads };
   }
 
-  it.each<[string, Arrival | undefined]>([
+  it.each<[string, DeliveryState | undefined]>([
     ["the kernel is retransmitting", "repeated"],
     ["the kernel's table lacks the connection", undefined],
-  ])("is closed immediately if %s", async (_, arrival) => {
-    const { cutsMs, pass } = silentPeer(arrival);
-    await pass(500);
-    expect(cutsMs).toEqual([0]);
+  ])("is closed immediately if %s", async (_, delivery) => {
+    const { cutsMs: closesMs, pass: advance } = silentPeer(delivery);
+    await advance(500);
+    expect(closesMs).toEqual([0]);
   });
 
   it("is kept while the peer's kernel acknowledges data, up to a limit", async () => {
-    const { cutsMs, pass, reads } = silentPeer("arrived");
-    await pass(4_000);
-    expect(cutsMs).toEqual([]);
+    const { cutsMs: closesMs, pass: advance, reads } = silentPeer("arrived");
+    await advance(4_000);
+    expect(closesMs).toEqual([]);
     expect(reads()).toBe(4);
-    await pass(1_000);
-    expect(cutsMs).toEqual([4_000]);
+    await advance(1_000);
+    expect(closesMs).toEqual([4_000]);
   });
 
   it("is checked again at the next tick while an acknowledgment is pending", async () => {
-    const { acks, cutsMs, pass } = silentPeer("under-way");
-    await pass(300);
-    expect(cutsMs).toEqual([]);
+    const { acks, cutsMs: closesMs, pass: advance } = silentPeer("under-way");
+    await advance(300);
+    expect(closesMs).toEqual([]);
     acks.arrival = "repeated";
-    await pass(200);
-    expect(cutsMs).toEqual([300]);
+    await advance(200);
+    expect(closesMs).toEqual([300]);
   });
 
-  it.each<[Arrival | undefined, number]>([
+  it.each<[DeliveryState | undefined, number]>([
     ["repeated-large", 1],
     ["arrived", 0],
     [undefined, 0],
-  ])("is closed before the peer is down only if the kernel retransmits: %s", async (arrival, cuts) => {
-    const { cutsMs, cutEarly } = silentPeer(arrival);
-    await cutEarly();
-    expect(cutsMs).toHaveLength(cuts);
+  ])("is closed before the peer is down only if the kernel retransmits: %s", async (delivery, cuts) => {
+    const { cutsMs: closesMs, cutEarly: closeEarly } = silentPeer(delivery);
+    await closeEarly();
+    expect(closesMs).toHaveLength(cuts);
   });
 
   it("is closed if the path breaks while the link is being kept", async () => {
-    const { acks, cutsMs, pass } = silentPeer("arrived");
-    await pass(1_500);
+    const { acks, cutsMs: closesMs, pass: advance } = silentPeer("arrived");
+    await advance(1_500);
     acks.arrival = "repeated";
-    await pass(1_000);
-    expect(cutsMs).toEqual([2_000]);
+    await advance(1_000);
+    expect(closesMs).toEqual([2_000]);
   });
 });

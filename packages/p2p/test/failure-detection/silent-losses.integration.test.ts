@@ -13,7 +13,7 @@ import { AwakeStopwatch } from "../support/awake-stopwatch.ts";
 import { push } from "../support/peer-messages.ts";
 
 /** How long to wait before concluding that gossip is lost. */
-const forEverMs = 2_500;
+const lossMs = 2_500;
 /**
  * Generous timeout for gossip that must arrive. The slowest guard takes three seconds to retry, disconnect and redial.
  */
@@ -50,7 +50,7 @@ describe("more than ten peers on one address", () => {
       seq += 1;
       if (performance.now() - startedMs > 1_200) settled = Math.min(settled, seq);
       leaf.network.broadcast(push("h1", seq));
-      return gossipHeard(fleet.host(0)).some((heard) => heard >= settled);
+      return gossipHeard(fleet.host(0)).some((received) => received >= settled);
     }, withinMs);
   }
 
@@ -59,27 +59,27 @@ describe("more than ten peers on one address", () => {
   });
 
   it("lose gossip with libp2p's default colocation penalty", async () => {
-    expect(await gossipOfOneAmongMany({ colocationWeight: -5 }, forEverMs)).toBe(false);
+    expect(await gossipOfOneAmongMany({ colocationWeight: -5 }, lossMs)).toBe(false);
   });
 });
 
 describe("gossip after one of two connections between two hosts dies", () => {
   const silentMs = 6_000;
 
-  async function gossipAfterTheDeathOfOne(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
+  async function gossipAfterConnectionDies(guards: Partial<PeerGuards>, withinMs = eventuallyMs): Promise<boolean> {
     await using fleet = await startFleet(2, { guards: { pullGaps: false, ...guards } });
     const [a, b] = [fleet.host(0), fleet.host(1)];
-    const [dialling, dialled] = a.network.peerId < b.network.peerId ? [a, b] : [b, a];
-    const first = dialling.network.node?.getConnections()[0];
+    const [dialing, dialed] = a.network.peerId < b.network.peerId ? [a, b] : [b, a];
+    const first = dialing.network.node?.getConnections()[0];
     let identified = 0;
     for (const { network } of fleet.hosts) network.node?.addEventListener("peer:identify", () => identified++);
-    const address = multiaddr(`${dialled.network.addresses[0]}/p2p/${dialled.network.peerId}`);
-    const second = await dialling.network.node?.dial(address, { force: true });
-    const member = fleet.membersFor(9).find(({ hostId }) => hostId === dialled.hostId);
+    const address = multiaddr(`${dialed.network.addresses[0]}/p2p/${dialed.network.peerId}`);
+    const second = await dialing.network.node?.dial(address, { force: true });
+    const member = fleet.membersFor(9).find(({ hostId }) => hostId === dialed.hostId);
     if (second === undefined || member === undefined) throw new RangeError("the test has not started");
     // Votes and heartbeats move to the second connection, as after two simultaneous dials. Gossip stays on the first.
-    await dialling.network.links?.open(second, member, AbortSignal.timeout(eventuallyMs));
-    await expect.poll(() => dialled.network.links?.get(dialling.hostId)?.isWhole).toBe(true);
+    await dialing.network.links?.open(second, member, AbortSignal.timeout(eventuallyMs));
+    await expect.poll(() => dialed.network.links?.get(dialing.hostId)?.isEstablished).toBe(true);
     // Wait until gossipsub on both sides knows of the second connection and has kept its streams on the first.
     await expect.poll(() => identified).toBe(2);
     first?.abort(new DOMException("cut by the test", "AbortError"));
@@ -92,15 +92,15 @@ describe("gossip after one of two connections between two hosts dies", () => {
   }
 
   it("resumes, because the stream guard disconnects and redials the peer", async () => {
-    expect(await gossipAfterTheDeathOfOne({ endOlder: false, negotiationMs: 500 })).toBe(true);
+    expect(await gossipAfterConnectionDies({ endOlder: false, negotiationMs: 500 })).toBe(true);
   });
 
   it("continues when the newer connection closes the older one", async () => {
-    expect(await gossipAfterTheDeathOfOne({})).toBe(true);
+    expect(await gossipAfterConnectionDies({})).toBe(true);
   });
 
   it("never resumes without these two guards", async () => {
-    expect(await gossipAfterTheDeathOfOne({ endOlder: false, cutSilent: false, negotiationMs: 500 }, silentMs)).toBe(
+    expect(await gossipAfterConnectionDies({ endOlder: false, cutSilent: false, negotiationMs: 500 }, silentMs)).toBe(
       false,
     );
   });
@@ -125,7 +125,7 @@ describe("an oversized gossip message", () => {
   });
 
   it("blocks all later gossip if the size check is disabled", async () => {
-    expect(await gossipAfterOversize({ checkSize: false, pullGaps: false, cutSilent: false }, forEverMs)).toBe(false);
+    expect(await gossipAfterOversize({ checkSize: false, pullGaps: false, cutSilent: false }, lossMs)).toBe(false);
   });
 
   it("from a peer does not block later gossip, thanks to pulls and reconnecting", async () => {
@@ -134,7 +134,7 @@ describe("an oversized gossip message", () => {
 });
 
 describe("a frozen peer that connects first", () => {
-  async function isHealthyOneServed(guards: Partial<PeerGuards>): Promise<boolean> {
+  async function isHealthyPeerServed(guards: Partial<PeerGuards>): Promise<boolean> {
     await using fleet = new Fleet({ guards: { cutSilent: false, ...guards } });
     const hub = await fleet.add();
     const healthy = await fleet.add();
@@ -148,17 +148,17 @@ describe("a frozen peer that connects first", () => {
       await node?.services.identify.identify(await node.dial(frozen.getMultiaddrs()));
       healthy.network.replaceMembers(fleet.membersFor(1));
       const served = () => hasGossip(healthy.network, hub.network.peerId);
-      return await becomesTrue(served, forEverMs + 300);
+      return await becomesTrue(served, lossMs + 300);
     } finally {
       await frozen.stop();
     }
   }
 
   it("delays gossip with a healthy peer by at most two seconds", async () => {
-    expect(await isHealthyOneServed({})).toBe(true);
+    expect(await isHealthyPeerServed({})).toBe(true);
   });
 
   it("delays gossip with a healthy peer for longer with libp2p's default negotiation timeout", async () => {
-    expect(await isHealthyOneServed({ negotiationMs: 10_000 })).toBe(false);
+    expect(await isHealthyPeerServed({ negotiationMs: 10_000 })).toBe(false);
   });
 });

@@ -5,15 +5,15 @@ import { Fleet, type FleetHost } from "../../../../test/support/peer-fleet.ts";
 import type { PeerDown } from "../../src/peer-network.ts";
 import { AwakeStopwatch } from "../support/awake-stopwatch.ts";
 import { startPeerChild } from "../support/peer-child.ts";
-import { startWiredFleet } from "../support/wired-fleet.ts";
+import { startProxiedFleet } from "../support/wired-fleet.ts";
 
 const fenceMs = 2_000;
 const soon = { timeout: 30_000, interval: 10 };
 
 function downs({ network }: FleetHost): PeerDown[] {
-  const told: PeerDown[] = [];
-  network.onPeerDown((event) => told.push(event));
-  return told;
+  const recorded: PeerDown[] = [];
+  network.onPeerDown((event) => recorded.push(event));
+  return recorded;
 }
 
 const statusOf = ({ network }: FleetHost, host: string) =>
@@ -21,14 +21,14 @@ const statusOf = ({ network }: FleetHost, host: string) =>
 
 describe("an unresponsive peer", () => {
   it("is reported down together with the hosts that still reach it", async () => {
-    await using wired = await startWiredFleet({ fenceMs }, "up");
-    const { fleet } = wired;
-    const told = downs(fleet.host(0));
-    wired.cut();
-    await expect.poll(() => told, soon).toMatchObject([{ host: "h1", reason: "silent", heardBy: ["h2"] }]);
+    await using proxied = await startProxiedFleet({ fenceMs }, "up");
+    const { fleet } = proxied;
+    const recorded = downs(fleet.host(0));
+    proxied.cut();
+    await expect.poll(() => recorded, soon).toMatchObject([{ host: "h1", reason: "silent", heardBy: ["h2"] }]);
     expect(fleet.host(0).network.counters().suspected).toBeGreaterThan(0);
     await expect.poll(() => statusOf(fleet.host(0), "h1")?.heardBy, soon).toEqual(["h2"]);
-    wired.heal();
+    proxied.heal();
     await expect.poll(() => statusOf(fleet.host(0), "h1")?.state, soon).toBe("up");
     expect(statusOf(fleet.host(0), "h1")?.heardBy).toEqual([]);
   });
@@ -42,10 +42,10 @@ describe("an unresponsive peer", () => {
       network.replaceMembers([...fleet.membersFor(index), child.member]);
     }
     await fleet.connected("up");
-    const told = downs(fleet.host(0));
+    const recorded = downs(fleet.host(0));
     using stopwatch = new AwakeStopwatch();
     child.signal("SIGSTOP");
-    await expect.poll(() => told, soon).toMatchObject([{ host: "child", heardBy: [] }]);
+    await expect.poll(() => recorded, soon).toMatchObject([{ host: "child", heardBy: [] }]);
     expect(stopwatch.elapsedMs).toBeLessThanOrEqual(fenceMs / 2);
     child.signal("SIGCONT");
     await expect.poll(() => statusOf(fleet.host(0), "child")?.state, soon).toBe("up");
@@ -63,9 +63,9 @@ describe("with staggered heartbeats", () => {
       network.replaceMembers([...fleet.membersFor(index), child.member]);
     }
     await fleet.connected("up");
-    const told = fleet.hosts.map(downs);
-    expect(fleet.host(0).network.links?.beatPauseMs).toBe(0.3 * fenceMs);
-    const heardMs = () =>
+    const recorded = fleet.hosts.map(downs);
+    expect(fleet.host(0).network.links?.heartbeatIntervalMs).toBe(0.3 * fenceMs);
+    const frameAgeMs = () =>
       Math.max(
         ...fleet
           .host(0)
@@ -73,18 +73,18 @@ describe("with staggered heartbeats", () => {
           .map(({ heardAgeMs }) => heardAgeMs ?? 0),
       );
     // Every peer keeps sending heartbeats, although each round goes to only two links.
-    for (let look = 0; look < 5; look += 1) await expect.poll(heardMs, soon).toBeLessThan(fenceMs / 5);
+    for (let round = 0; round < 5; round += 1) await expect.poll(frameAgeMs, soon).toBeLessThan(fenceMs / 5);
     // The first heartbeats of all links are simultaneous. From the second on they are staggered.
     const spreadMs = () => {
       const ages = fleet.hosts.map((host) => statusOf(host, "child")?.heardAgeMs ?? 0);
       return Math.max(...ages) - Math.min(...ages);
     };
     await expect.poll(spreadMs, soon).toBeGreaterThan(fenceMs / 10);
-    expect(told.flat()).toEqual([]);
+    expect(recorded.flat()).toEqual([]);
     using stopwatch = new AwakeStopwatch();
     child.signal("SIGSTOP");
-    await expect.poll(() => told.every((events) => events.some(({ host }) => host === "child")), soon).toBe(true);
+    await expect.poll(() => recorded.every((events) => events.some(({ host }) => host === "child")), soon).toBe(true);
     expect(stopwatch.elapsedMs).toBeLessThanOrEqual(fenceMs / 2);
-    expect(told.flat().filter(({ host }) => host !== "child")).toEqual([]);
+    expect(recorded.flat().filter(({ host }) => host !== "child")).toEqual([]);
   });
 });

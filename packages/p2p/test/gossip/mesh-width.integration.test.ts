@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { type FleetHost, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";
 import { push } from "../support/peer-messages.ts";
-import { startWiredFleet } from "../support/wired-fleet.ts";
+import { startProxiedFleet } from "../support/wired-fleet.ts";
 
 const fenceMs = 2_000;
 const soon = { timeout: 30_000, interval: 20 };
@@ -42,19 +42,19 @@ it("in a fully connected fleet, every host receives each batch once and nothing 
 });
 
 it("gossip is relayed around a broken link until the link recovers", async () => {
-  await using wired = await startWiredFleet({ fenceMs });
+  await using wired = await startProxiedFleet({ fenceMs });
   const { fleet } = wired;
   const [here, there] = [fleet.host(0), fleet.host(1)];
   wired.cut();
   const state = () => here.network.members().find(({ member }) => member.hostId === "h1")?.state;
   await expect.poll(state, soon).toBe("down");
   let seq = 0;
-  const isHeard = () => {
+  const isDelivered = () => {
     seq += 1;
     there.network.broadcast(push("h1", seq));
     return gossipHeard(here).length > 0;
   };
-  await expect.poll(isHeard, soon).toBe(true);
+  await expect.poll(isDelivered, soon).toBe(true);
   // The proxy's kernel still acknowledges data, so the unresponsive link is kept for a while.
   await expect.poll(() => mesh(here), soon).toEqual([fleet.host(2).network.peerId]);
   wired.heal();

@@ -17,9 +17,9 @@ const path = () => join(directory, hostKeyFile);
 
 describe("the host key", () => {
   it("is created once with mode 0600, and reused afterward", async () => {
-    const made = await loadHostKey(directory);
+    const created = await loadHostKey(directory);
     expect(statSync(path()).mode & 0o777).toBe(0o600);
-    expect((await loadHostKey(directory)).peerId).toBe(made.peerId);
+    expect((await loadHostKey(directory)).peerId).toBe(created.peerId);
   });
 
   it("is the same for concurrent callers", async () => {

@@ -69,7 +69,7 @@ it("unpatched yamux sends window updates for small frames", async () => {
 });
 
 /** Writes to three streams in one event loop iteration. Returns the bytes that arrived and the number of packets. */
-async function sayOnThree(make: ReturnType<typeof yamux>) {
+async function writeToThreeStreams(make: ReturnType<typeof yamux>) {
   const [here, there] = multiaddrConnectionPair();
   const sender = make().createStreamMuxer(here);
   const receiver = make().createStreamMuxer(there);
@@ -94,13 +94,13 @@ async function sayOnThree(make: ReturnType<typeof yamux>) {
 }
 
 it("patched yamux combines simultaneous writes to several streams into one packet, in order", async () => {
-  const { said, packets } = await sayOnThree(patchedYamux({ enableKeepAlive: false }));
+  const { said, packets } = await writeToThreeStreams(patchedYamux({ enableKeepAlive: false }));
   expect(said).toEqual([1, 2, 3]);
   expect(packets).toBe(1);
 });
 
 it("unpatched yamux sends simultaneous writes to three streams as three packets", async () => {
-  expect((await sayOnThree(yamux({ enableKeepAlive: false }))).packets).toBe(3);
+  expect((await writeToThreeStreams(yamux({ enableKeepAlive: false }))).packets).toBe(3);
 });
 
 it("flushes buffered frames when the muxer closes, before the connection does", async () => {

@@ -24,7 +24,7 @@ function suspected(path: { passes: "all" | "small" | "nothing"; stalls?: boolean
   return async (ms: number) => {
     for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 100) {
       clock.tick();
-      if (path.stalls !== true) record.heard(nowMs);
+      if (path.stalls !== true) record.recordActivity(nowMs);
       probes.tick(true, nowMs);
       await new Promise(setImmediate);
     }

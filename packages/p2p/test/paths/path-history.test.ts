@@ -33,14 +33,14 @@ it("counts an address as having worked if either agent recorded that", () => {
 
 it("reports a link as flapping after four breaks in ten minutes, unless the peer restarted", () => {
   const history = new BreakHistory();
-  history.greeted(1);
+  history.onHello(1);
   for (const minute of [0, 1, 2]) history.add("192.0.2.2", minute * 60_000);
   history.add("198.51.100.2", 120_000);
   expect(history.flapping(180_000)).toEqual([]);
   history.add("192.0.2.2", 180_000);
-  history.greeted(1);
+  history.onHello(1);
   expect(history.flapping(180_000)).toMatchObject([{ address: "192.0.2.2", count: 4 }]);
   expect(history.flapping(600_000)).toEqual([]);
-  history.greeted(2);
+  history.onHello(2);
   expect(history.flapping(180_000)).toEqual([]);
 });

@@ -12,10 +12,10 @@ async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
   const stack = new AsyncDisposableStack();
   const fleet = stack.use(new Fleet({ fenceMs: 2_000, ...init }));
   const [one, other] = [await fleet.add(), await fleet.add()];
-  const [dialler, listener] = one.network.peerId < other.network.peerId ? [one, other] : [other, one];
-  const wire = async () => stack.use(await startBlackHole(listener.network.addresses[0] ?? ""));
-  const wires = [await wire(), await wire()];
-  const addresses = wires.map(({ address }) => address);
+  const [dialer, listener] = one.network.peerId < other.network.peerId ? [one, other] : [other, one];
+  const proxy = async () => stack.use(await startBlackHole(listener.network.addresses[0] ?? ""));
+  const proxies = [await proxy(), await proxy()];
+  const addresses = proxies.map(({ address }) => address);
   const members = fleet
     .membersFor(0)
     .map((member) => (member.hostId === listener.hostId ? { ...member, addresses } : member));
@@ -24,12 +24,12 @@ async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
     network.setVoters(voters);
   }
   await fleet.connected();
-  const link = () => dialler.network.links?.get(listener.hostId)?.connection;
+  const link = () => dialer.network.links?.get(listener.hostId)?.connection;
   const isInUse = ({ address }: { address: string }) => link()?.remoteAddr.toString().startsWith(`${address}/`);
   return {
-    ...{ fleet, dialler, listener, link },
-    inUse: wires.find(isInUse),
-    idle: wires.find((each) => !isInUse(each)),
+    ...{ fleet, dialler: dialer, listener, link },
+    inUse: proxies.find(isInUse),
+    idle: proxies.find((each) => !isInUse(each)),
     /** The state of an address as each host reports it. */
     states: (address?: string) =>
       fleet.hosts.map(({ network }) => network.members()[0]?.paths?.find((path) => path.address === address)?.state),
@@ -39,9 +39,9 @@ async function twoNetworks(init: FleetInit = {}, voters = ["h0"]) {
 
 it("switches the link to the standby connection when its network fails, and keeps delivering messages and gossip", async () => {
   await using pair = await twoNetworks();
-  const { dialler, listener, link, inUse, idle, states } = pair;
+  const { dialler: dialer, listener, link, inUse, idle, states } = pair;
   await expect.poll(() => states(idle?.address), soon).toEqual(["up", "up"]);
-  const standby = dialler.network.node?.getConnections().find((connection) => connection !== link());
+  const standby = dialer.network.node?.getConnections().find((connection) => connection !== link());
   const repeats: string[] = [];
   for (const { network } of pair.fleet.hosts)
     network.onPeerUp(({ host, isSameLink }) => isSameLink || repeats.push(host));
@@ -49,17 +49,17 @@ it("switches the link to the standby connection when its network fails, and keep
   await expect.poll(() => link() === standby, soon).toBe(true);
   await expect.poll(() => repeats.toSorted(), soon).toEqual(["h0", "h1"]);
   await pair.fleet.connected();
-  dialler.network.send(listener.hostId, renewal(7));
+  dialer.network.send(listener.hostId, renewal(7));
   listener.network.broadcast(push(listener.hostId, 9));
   await expect.poll(() => listener.heard.map(({ message }) => message), soon).toContainEqual(renewal(7));
-  await expect.poll(() => gossipHeard(dialler), soon).toEqual([9]);
+  await expect.poll(() => gossipHeard(dialer), soon).toEqual([9]);
   expect(link()).toBe(standby);
   expect(standby?.streams.filter(({ protocol }) => protocol.includes("meshsub"))).toHaveLength(2);
 });
 
 it("reports the loss and recovery of the standby network on both hosts, without disturbing the link", async () => {
   await using pair = await twoNetworks();
-  const { link, idle, states, dialler, listener } = pair;
+  const { link, idle, states, dialler: dialer, listener } = pair;
   await expect.poll(() => states(idle?.address), soon).toEqual(["up", "up"]);
   const before = link();
   idle?.cut();
@@ -67,7 +67,7 @@ it("reports the loss and recovery of the standby network on both hosts, without 
   idle?.heal();
   await expect.poll(() => states(idle?.address), soon).toEqual(["up", "up"]);
   expect(link()).toBe(before);
-  expect(hasGossip(dialler.network, listener.network.peerId)).toBe(true);
+  expect(hasGossip(dialer.network, listener.network.peerId)).toBe(true);
 }, 60_000);
 
 it("reports an address as lost even if only the peer has dialed over that network so far", async () => {
@@ -96,10 +96,10 @@ it("reports an address as lost even if only the peer has dialed over that networ
 
 it("keeps a connection when its dial's signal is aborted after connecting", async () => {
   await using pair = await twoNetworks({}, []);
-  const { dialler, listener } = pair;
+  const { dialler: dialer, listener } = pair;
   const limit = new AbortController();
   const address = multiaddr(`${listener.network.addresses[0]}/p2p/${listener.network.peerId}`);
-  const connection = await dialler.network.node?.services.connect(address, { signal: limit.signal });
+  const connection = await dialer.network.node?.services.connect(address, { signal: limit.signal });
   limit.abort();
   const stream = await connection?.newStream(new ProtocolNames("test").pings);
   expect(stream?.status).toBe("open");

@@ -40,9 +40,9 @@ const guest = {
 } as const;
 
 /** A fleet with simulated time, which `advance` moves forward in steps of 20 ms. */
-class TalkingFleet {
+class CodecFleet {
   readonly machines = new Map<HostId, Machine>();
-  readonly said = new Map<Message["kind"], number>();
+  readonly sent = new Map<Message["kind"], number>();
   #ms = 1_000;
 
   constructor() {
@@ -51,9 +51,9 @@ class TalkingFleet {
     for (const [index, name] of names.entries()) this.#start(name, index, config);
   }
 
-  live(ms: number): void {
+  advance(ms: number): void {
     for (const endMs = this.#ms + ms; this.#ms < endMs; this.#ms += 20) {
-      for (const [name, machine] of this.machines) if (!machine.isOff) this.#turn(name, machine);
+      for (const [name, machine] of this.machines) if (!machine.isOff) this.#step(name, machine);
     }
   }
 
@@ -70,17 +70,17 @@ class TalkingFleet {
   #start(name: HostId, index: number, config: Configuration): void {
     const store = new Map<string, DurableRecord>();
     const disk: DurableRecord = { kind: "voter-disk", value: { voter: `disk-${name}` } };
-    const founded: DurableRecord[] = index < 3 ? [disk, { kind: "voter-active", value: { cfg: 1 } }] : [disk];
-    for (const record of founded) store.set(recordKey(record), record);
+    const initial: DurableRecord[] = index < 3 ? [disk, { kind: "voter-active", value: { cfg: 1 } }] : [disk];
+    for (const record of initial) store.set(recordKey(record), record);
     const host = createHost({ host: name, fleet: "test", seed: index + 1, hypervisor: true });
     const nonce = `${name}-nonce-of-128-bits`;
-    host.step({ kind: "start", durable: founded, bootId: "boot", config, nonce }, this.#now);
+    host.step({ kind: "start", durable: initial, bootId: "boot", config, nonce }, this.#now);
     host.step({ kind: "policy", guests: [guest] }, this.#now);
     host.step({ kind: "capacity", weight: 1, memoryFreeKib: 1e6, hypervisorUp: true }, this.#now);
     this.machines.set(name, { host, store, running: new Map(), isOff: false });
   }
 
-  #turn(name: HostId, machine: Machine): void {
+  #step(name: HostId, machine: Machine): void {
     const { host, running } = machine;
     if (this.#ms === 1_000)
       for (const peer of names) if (peer !== name) host.step({ kind: "peer-connected", host: peer }, this.#now);
@@ -89,19 +89,19 @@ class TalkingFleet {
     host.step({ kind: "wake" }, this.#now);
     const ready = host.takeReady();
     for (const record of ready.persist) applyRecord(machine.store, record);
-    for (const { to, message } of ready.send) this.#carry(name, to, message);
-    for (const act of ready.act) {
-      if (act.kind === "start-paused") running.set(act.guest, { ...guest, state: "paused", startedAtMs: this.#ms });
-      if (act.kind === "resume") running.set(act.guest, { ...guest, state: "running", startedAtMs: this.#ms });
-      if (act.kind === "destroy" || act.kind === "shutdown") running.delete(act.guest);
-      host.step({ kind: "act-done", act, outcome: "done" }, this.#now);
+    for (const { to, message } of ready.send) this.#deliver(name, to, message);
+    for (const action of ready.act) {
+      if (action.kind === "start-paused") running.set(action.guest, { ...guest, state: "paused", startedAtMs: this.#ms });
+      if (action.kind === "resume") running.set(action.guest, { ...guest, state: "running", startedAtMs: this.#ms });
+      if (action.kind === "destroy" || action.kind === "shutdown") running.delete(action.guest);
+      host.step({ kind: "act-done", act: action, outcome: "done" }, this.#now);
     }
   }
 
-  #carry(from: HostId, to: HostId | "*", message: Message): void {
+  #deliver(from: HostId, to: HostId | "*", message: Message): void {
     const decoded = decodeFrame(encodeFrame({ t: "message", m: message }), linkFrameSchema);
     expect(decoded, JSON.stringify(message)).toEqual({ kind: "ok", value: { t: "message", m: message } });
-    this.said.set(message.kind, (this.said.get(message.kind) ?? 0) + 1);
+    this.sent.set(message.kind, (this.sent.get(message.kind) ?? 0) + 1);
     for (const [name, { host, isOff }] of this.machines) {
       if (!isOff && (to === "*" ? name !== from : name === to))
         host.step({ kind: "message", from, message }, this.#now);
@@ -109,14 +109,14 @@ class TalkingFleet {
   }
 }
 
-function ownerOf(fleet: TalkingFleet): string | undefined {
+function ownerOf(fleet: CodecFleet): string | undefined {
   return [...fleet.machines].find(([, { running, isOff }]) => !isOff && running.get("web1")?.state === "running")?.[0];
 }
 
 describe("protocol messages", () => {
   it("of every kind pass the wire codec and schema unchanged", () => {
-    const fleet = new TalkingFleet();
-    fleet.live(12_000);
+    const fleet = new CodecFleet();
+    fleet.advance(12_000);
     const owner = ownerOf(fleet);
     expect(owner).toBeDefined();
     const other = names.find((name) => name !== owner) ?? "";
@@ -127,14 +127,14 @@ describe("protocol messages", () => {
         { kind: "operator", command: { kind: "confirm-dead", host: owner ?? "", operator: "ada" } },
         { bootMs: 13_000, monoMs: 13_000 },
       );
-    fleet.live(12_000);
+    fleet.advance(12_000);
     expect(ownerOf(fleet)).not.toBe(owner);
     const alive = names.filter((name) => !fleet.machine(name).isOff);
     const voters = alive.slice(0, 3).map((host) => ({ voter: `disk-${host}`, host }));
     fleet
       .machine(alive[0] ?? "")
       .host.step({ kind: "operator", command: { kind: "change-voters", voters } }, { bootMs: 25_000, monoMs: 25_000 });
-    fleet.live(20_000);
+    fleet.advance(20_000);
     const requests = [
       "renew",
       "prepare",
@@ -150,6 +150,6 @@ describe("protocol messages", () => {
       ...requests.flatMap((kind) => [kind, `${kind}-reply`]),
       ...["config-notice", "gossip-push", "gossip-digest", "gossip-summary"],
     ];
-    expect([...fleet.said.keys()]).toEqual(expect.arrayContaining(expected));
+    expect([...fleet.sent.keys()]).toEqual(expect.arrayContaining(expected));
   });
 });

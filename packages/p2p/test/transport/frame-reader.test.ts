@@ -8,17 +8,17 @@ const frame = fc.oneof(
 );
 
 /** Splits the bytes into chunks at these offsets. */
-function cut(bytes: Uint8Array, places: readonly number[]): Uint8Array[] {
-  const ends = [...places.map((place) => place % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
+function split(bytes: Uint8Array, offsets: readonly number[]): Uint8Array[] {
+  const ends = [...offsets.map((offset) => offset % (bytes.length + 1)), bytes.length].sort((a, b) => a - b);
   return ends.map((end, index) => bytes.subarray(ends[index - 1] ?? 0, end));
 }
 
 describe("FrameReader", () => {
   it("returns the original frames however the stream is split", () => {
     fc.assert(
-      fc.property(fc.array(frame, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 12 }), (frames, places) => {
+      fc.property(fc.array(frame, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 12 }), (frames, offsets) => {
         const reader = new FrameReader(65_536);
-        const read = cut(joinFrames(frames), places).flatMap((piece) => [...reader.frames(piece)]);
+        const read = split(joinFrames(frames), offsets).flatMap((chunk) => [...reader.frames(chunk)]);
         expect(read.map((bytes) => Buffer.from(bytes))).toEqual(frames.map((bytes) => Buffer.from(bytes)));
       }),
     );

@@ -3,14 +3,14 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { expect, test } from "vitest";
 import { createHostKey } from "../../src/identity/host-key.ts";
 import { MemberList } from "../../src/identity/member-list.ts";
-import { ownPlaces, pendingConnectionsMax } from "../../src/peer-limits.ts";
+import { reservedSlots, pendingConnectionsMax } from "../../src/peer-limits.ts";
 import { HandshakeSlots } from "../../src/transport/handshake-slots.ts";
 
 /** A fake TCP connection, with only what `HandshakeSlots` uses. */
-class Caller extends EventTarget {
+class FakeConnection extends EventTarget {
   readonly remoteAddr: ReturnType<typeof multiaddr>;
   readonly socket: { bytesRead: number };
-  isCut = false;
+  isAborted = false;
 
   constructor(from: string, bytesRead = 1) {
     super();
@@ -19,7 +19,7 @@ class Caller extends EventTarget {
   }
 
   abort(): void {
-    this.isCut = true;
+    this.isAborted = true;
     this.dispatchEvent(new Event("close"));
   }
 }
@@ -32,37 +32,37 @@ const list = new MemberList({ host: "h1", peerId: key.peerId }, [
 ]);
 
 /** Fills all slots with non-members. By default the second of them has sent nothing. */
-function crowded(bytesRead = 0) {
+function fullSlots(bytesRead = 0) {
   const places = new HandshakeSlots(() => list);
-  const enter = (caller: Caller) => places.enter(caller as unknown as MultiaddrConnection);
+  const enter = (caller: FakeConnection) => places.enter(caller as unknown as MultiaddrConnection);
   const callers = Array.from(
     { length: pendingConnectionsMax },
-    (_, at) => new Caller(stranger, at === 1 ? bytesRead : 1),
+    (_, at) => new FakeConnection(stranger, at === 1 ? bytesRead : 1),
   );
   expect(callers.map(enter)).not.toContain(false);
   return { places, enter, callers };
 }
 
 test("evicts a connection that has sent nothing, but not one that has sent data", () => {
-  const { enter, callers } = crowded();
-  expect(enter(new Caller(stranger))).toBe(true);
-  expect(callers.flatMap(({ isCut }, at) => (isCut ? [at] : []))).toEqual([1]);
-  expect(enter(new Caller(stranger))).toBe(false);
+  const { enter, callers } = fullSlots();
+  expect(enter(new FakeConnection(stranger))).toBe(true);
+  expect(callers.flatMap(({ isAborted: isCut }, at) => (isCut ? [at] : []))).toEqual([1]);
+  expect(enter(new FakeConnection(stranger))).toBe(false);
 });
 
 test("frees a slot when its handshake ends or its connection closes", () => {
-  const { places, enter, callers } = crowded(1);
+  const { places, enter, callers } = fullSlots(1);
   places.leave(callers[0] as unknown as MultiaddrConnection);
-  expect([enter(new Caller(stranger)), enter(new Caller(stranger))]).toEqual([true, false]);
+  expect([enter(new FakeConnection(stranger)), enter(new FakeConnection(stranger))]).toEqual([true, false]);
   callers[5]?.abort();
-  expect([enter(new Caller(stranger)), enter(new Caller(stranger))]).toEqual([true, false]);
+  expect([enter(new FakeConnection(stranger)), enter(new FakeConnection(stranger))]).toEqual([true, false]);
 });
 
 test.each(["/ip4/192.0.2.7", "/ip6/2001:db8::7", "/ip6/::ffff:192.0.2.7"])(
   "admits a limited number of connections from the member address %s while all slots are taken",
   (from) => {
-    const { enter } = crowded(1);
-    for (let place = 0; place < ownPlaces; place += 1) expect(enter(new Caller(from))).toBe(true);
-    expect([enter(new Caller(from)), enter(new Caller(stranger))]).toEqual([false, false]);
+    const { enter } = fullSlots(1);
+    for (let slot = 0; slot < reservedSlots; slot += 1) expect(enter(new FakeConnection(from))).toBe(true);
+    expect([enter(new FakeConnection(from)), enter(new FakeConnection(stranger))]).toEqual([false, false]);
   },
 );

@@ -14,39 +14,39 @@ function prepare(count: number, n = 1): Message {
 
 /** Creates an inbox whose listener takes longer than a time slice for each message. */
 function slowHost(isLagging = false) {
-  const heard: string[] = [];
+  const delivered: string[] = [];
   const inbox = new Inbox({ checked: (_from, message) => message, onDropped() {}, isLagging: () => isLagging });
   inbox.listeners.add((from) => {
     for (const endMs = performance.now() + 6; performance.now() < endMs; );
-    heard.push(from);
+    delivered.push(from);
   });
-  return { inbox, heard };
+  return { inbox, heard: delivered };
 }
 
 test.each([
   ["gossip", push],
   ["large claims", prepare(8)],
 ])("delivers a renewal and a small claim ahead of queued %s", async (_what, message) => {
-  const { inbox, heard } = slowHost();
+  const { inbox, heard: delivered } = slowHost();
   for (const from of ["a", "b", "c"]) inbox.take(from, message);
   await nextTurn();
   inbox.take("renews", renew);
   inbox.take("claims", prepare(7));
-  await expect.poll(() => heard).toEqual(["a", "renews", "claims", "b", "c"]);
+  await expect.poll(() => delivered).toEqual(["a", "renews", "claims", "b", "c"]);
 });
 
 test("drops a retransmitted large claim while the original is queued, but delivers it afterward", async () => {
-  const { inbox, heard } = slowHost();
+  const { inbox, heard: delivered } = slowHost();
   for (const message of [prepare(8), prepare(8), prepare(8, 2)]) inbox.take("a", message);
   inbox.take("b", prepare(8));
-  await expect.poll(() => heard).toEqual(["a", "a", "b"]);
+  await expect.poll(() => delivered).toEqual(["a", "a", "b"]);
   inbox.take("a", prepare(8));
-  await expect.poll(() => heard).toEqual(["a", "a", "b", "a"]);
+  await expect.poll(() => delivered).toEqual(["a", "a", "b", "a"]);
 });
 
 test("delivers large claims before gossip on a lagging host", async () => {
-  const { inbox, heard } = slowHost(true);
+  const { inbox, heard: delivered } = slowHost(true);
   inbox.take("gossips", push);
   inbox.take("claims", prepare(8));
-  await expect.poll(() => heard).toEqual(["claims", "gossips"]);
+  await expect.poll(() => delivered).toEqual(["claims", "gossips"]);
 });

@@ -5,7 +5,7 @@ import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
 import type { Member } from "../../src/peer-network.ts";
 import { PeerTally } from "../../src/peer-tally.ts";
 import { peerTiming } from "../../src/peer-timing.ts";
-import { Dialler, type DiallerDependencies } from "../../src/transport/dialler.ts";
+import { Dialer, type DialerDependencies } from "../../src/transport/dialler.ts";
 import { StreamGuard } from "../../src/transport/stream-guard.ts";
 
 const peerId = "12D3KooWRSUeP2tpn8p6p6E9bL8Azsm1eY1CgvtX1ukGVTWaJPT1";
@@ -21,7 +21,7 @@ const tickMs = 100;
  * Creates a dialer with a fake clock. Its dials hang by default, meet a different key with `else`, and are refused with
  * `refusal`.
  */
-function diallingHost({
+function dialingHost({
   answers,
   others = [],
 }: {
@@ -33,16 +33,16 @@ function diallingHost({
   const dials: { readonly atMs: number; readonly addresses: number; endedMs?: number }[] = [];
   const dial = (addresses: readonly unknown[], { signal }: { signal: AbortSignal }) =>
     new Promise<Connection>((_, reject) => {
-      const made: (typeof dials)[number] = { atMs: readMs, addresses: addresses.length };
-      dials.push(made);
+      const entry: (typeof dials)[number] = { atMs: readMs, addresses: addresses.length };
+      dials.push(entry);
       if (answers === "else") reject(new Error("Payload identity key does not match expected remote identity key"));
       if (answers === "refusal") reject(new Error("ECONNREFUSED"));
       signal.addEventListener("abort", () => {
-        made.endedMs = readMs;
+        entry.endedMs = readMs;
         reject(signal.reason);
       });
     });
-  const parts = {
+  const deps = {
     node: {
       dial,
       services: { connect: (address: unknown, options: { signal: AbortSignal }) => dial([address], options) },
@@ -53,59 +53,59 @@ function diallingHost({
     timing: peerTiming(4_000),
     connections: () => [],
     standby: () => undefined,
-    isDialled: () => true,
+    isDialed: () => true,
     addressesOf: ({ addresses }: Member) => addresses,
     diagnose: async () => undefined,
-  } as unknown as DiallerDependencies;
-  const dialler = new Dialler(parts);
+  } as unknown as DialerDependencies;
+  const dialer = new Dialer(deps);
   /** Advances time by `ms`, in ticks of `everyMs`. */
-  const pass = async (ms: number, everyMs = tickMs, listed = member) => {
+  const advance = async (ms: number, everyMs = tickMs, listed = member) => {
     for (const endMs = readMs + ms; readMs < endMs; ) {
       readMs += everyMs;
       clock.tick();
-      dialler.tick([listed, ...others]);
+      dialer.tick([listed, ...others]);
       await Promise.resolve();
       await new Promise((resolve) => setImmediate(resolve));
     }
   };
-  return { dialler, dials, pass };
+  return { dialler: dialer, dials, pass: advance };
 }
 
 describe("a dial that stalls", () => {
   it("is retried with twice the timeout and one address at a time", async () => {
-    const { dials, pass } = diallingHost();
-    await pass(70_000);
+    const { dials, pass: advance } = dialingHost();
+    await advance(70_000);
     const tookMs = dials.flatMap(({ atMs, endedMs }) => (endedMs === undefined ? [] : [endedMs - atMs]));
     expect(tookMs.slice(0, 5)).toEqual([2_100, 4_100, 8_100, 16_100, 16_100]);
     expect(dials.slice(0, 4).map(({ addresses }) => addresses)).toEqual([2, 1, 1, 1]);
   });
 
   it("has its timeout reset once the peer has connected", async () => {
-    const { dialler, dials, pass } = diallingHost();
-    await pass(12_000);
-    dialler.succeeded(member);
+    const { dialler: dialer, dials, pass: advance } = dialingHost();
+    await advance(12_000);
+    dialer.succeeded(member);
     const before = dials.length;
-    await pass(30_000);
+    await advance(30_000);
     // The dial that was in progress counts as the first timeout.
     expect((dials[before]?.endedMs ?? 0) - (dials[before]?.atMs ?? 0)).toBe(4_100);
   });
 
   it("does not time out because of a stall of this host", async () => {
-    const { dials, pass } = diallingHost();
-    await pass(100);
-    await pass(9_000, 3_000);
+    const { dials, pass: advance } = dialingHost();
+    await advance(100);
+    await advance(9_000, 3_000);
     expect(dials).toEqual([{ atMs: 100, addresses: 2 }]);
-    await pass(2_000);
+    await advance(2_000);
     expect(dials[0]?.endedMs).toBeLessThan(11_100);
   });
 });
 
 describe("a member whose address leads to a machine with a different key", () => {
   it("is rarely redialed, but immediately when its key in the member list changes", async () => {
-    const { dials, pass } = diallingHost({ answers: "else" });
-    await pass(10_000);
+    const { dials, pass: advance } = dialingHost({ answers: "else" });
+    await advance(10_000);
     expect(dials).toHaveLength(1);
-    await pass(tickMs, tickMs, { ...member, peerId: "12D3KooWQpbE1CGu7MfGZ9C25YBQhEarr9KRaWihb9SQpQVMtbG1" });
+    await advance(tickMs, tickMs, { ...member, peerId: "12D3KooWQpbE1CGu7MfGZ9C25YBQhEarr9KRaWihb9SQpQVMtbG1" });
     expect(dials).toHaveLength(2);
   });
 });
@@ -114,52 +114,52 @@ describe("a host in a fleet of 37", () => {
   const others = Array.from({ length: 35 }, (_, index) => ({ ...member, hostId: `o${index}` }));
 
   it("allows eight times the usual dial timeout", async () => {
-    const { dials, pass } = diallingHost({ others });
-    await pass(17_000);
+    const { dials, pass: advance } = dialingHost({ others });
+    await advance(17_000);
     expect(dials[0]).toMatchObject({ atMs: 100, endedMs: 16_200 });
   });
 
   it("staggers dials to unreachable members, and dials them all as soon as one is back", async () => {
-    const { dialler, dials, pass } = diallingHost({ answers: "refusal", others });
-    dialler.lost(member);
-    await pass(60_000);
+    const { dialler: dialer, dials, pass: advance } = dialingHost({ answers: "refusal", others });
+    dialer.lost(member);
+    await advance(60_000);
     expect(dials.splice(0).length / 60).toSatisfy((perSecond) => perSecond > 2 && perSecond < 10);
-    dialler.succeeded(member);
-    await pass(500);
+    dialer.succeeded(member);
+    await advance(500);
     expect(dials.length).toBeGreaterThanOrEqual(36);
   });
 });
 
 describe("a connected peer without all its streams", () => {
   it("is disconnected after a timeout that doubles each time, and is reset once it has all streams", async () => {
-    const cuts: number[] = [];
-    let isWhole = false;
+    const disconnects: number[] = [];
+    let isComplete = false;
     let nowMs = 0;
-    const connection = { abort: () => cuts.push(nowMs) } as unknown as Connection;
+    const connection = { abort: () => disconnects.push(nowMs) } as unknown as Connection;
     const guard = new StreamGuard({
       tally: new PeerTally(() => {}),
       negotiationMs: 2_000,
       connections: () => [connection],
-      lackOf: () => (isWhole ? undefined : "an inbound gossip stream"),
+      missingPart: () => (isComplete ? undefined : "an inbound gossip stream"),
       reopen: () => false,
       diagnose: async () => undefined,
     });
-    const pass = async (ms: number) => {
+    const advance = async (ms: number) => {
       for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 500) {
-        guard.look([member], nowMs);
+        guard.check([member], nowMs);
         await new Promise((resolve) => setImmediate(resolve));
       }
     };
-    await pass(100_000);
-    const pauses = cuts.map((atMs, index) => atMs - (cuts[index - 1] ?? 0));
+    await advance(100_000);
+    const pauses = disconnects.map((atMs, index) => atMs - (disconnects[index - 1] ?? 0));
     expect(pauses.slice(0, 5)).toEqual([3_500, 6_500, 12_500, 24_500, 32_500]);
-    isWhole = true;
-    await pass(500);
-    isWhole = false;
-    cuts.length = 0;
-    const wholeMs = nowMs - 500;
-    await pass(8_000);
-    expect(cuts.map((atMs) => atMs - wholeMs).slice(0, 2)).toEqual([1_500, 5_000]);
+    isComplete = true;
+    await advance(500);
+    isComplete = false;
+    disconnects.length = 0;
+    const completeMs = nowMs - 500;
+    await advance(8_000);
+    expect(disconnects.map((atMs) => atMs - completeMs).slice(0, 2)).toEqual([1_500, 5_000]);
   });
 
   it("has its gossip stream reopened on the existing connection before it is disconnected", async () => {
@@ -168,12 +168,12 @@ describe("a connected peer without all its streams", () => {
       tally: new PeerTally(() => {}),
       negotiationMs: 2_000,
       connections: () => [{ abort: () => done.push("cut") } as unknown as Connection],
-      lackOf: () => "an outbound gossip stream",
+      missingPart: () => "an outbound gossip stream",
       reopen: () => done.push("asked again") > 0,
       diagnose: async () => undefined,
     });
     for (let nowMs = 0; nowMs <= 7_000; nowMs += 500) {
-      guard.look([member], nowMs);
+      guard.check([member], nowMs);
       await new Promise((resolve) => setImmediate(resolve));
     }
     expect(done).toEqual(["asked again", "cut"]);

@@ -25,7 +25,7 @@ async function startListener(): Promise<{ readonly child: ChildProcess; readonly
 }
 
 /** Stops the process and fills its accept queue, until a SYN gets no response. */
-async function silence(child: ChildProcess, port: number): Promise<void> {
+async function fillAcceptQueue(child: ChildProcess, port: number): Promise<void> {
   child.kill("SIGSTOP");
   for (;;) {
     const socket = connect({ port, host: "127.0.0.1" });
@@ -55,7 +55,7 @@ function dial(port: number): Promise<string> {
 describe("a dial", () => {
   it("times out before the kernel retransmits an unanswered SYN, and connects once the listener responds", async () => {
     const { child, port } = await startListener();
-    await silence(child, port);
+    await fillAcceptQueue(child, port);
     const began = performance.now();
     expect(await dial(port)).toBe("AbortError");
     expect(performance.now() - began).toBeGreaterThanOrEqual(connectMs);
@@ -65,10 +65,10 @@ describe("a dial", () => {
 
   it("does not time out if this process was stalled when the response arrived", async () => {
     const { port } = await startListener();
-    const dialling = dial(port);
+    const dialing = dial(port);
     // Block the event loop for longer than the dial's timeout.
     const untilMs = performance.now() + 2 * connectMs;
     while (performance.now() < untilMs);
-    expect(await dialling).toBe("connected");
+    expect(await dialing).toBe("connected");
   });
 });

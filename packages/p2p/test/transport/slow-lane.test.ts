@@ -10,7 +10,7 @@ async function turns(count: number): Promise<void> {
 function lane(isLagging: () => boolean, workMs = 0) {
   const delivered: number[] = [];
   let dropped = 0;
-  const made = new SlowLane<number>({
+  const slowLane = new SlowLane<number>({
     deliver: (item) => {
       for (const endMs = performance.now() + workMs; performance.now() < endMs; );
       delivered.push(item);
@@ -20,7 +20,7 @@ function lane(isLagging: () => boolean, workMs = 0) {
     },
     isLagging,
   });
-  return { lane: made, delivered, dropped: () => dropped };
+  return { lane: slowLane, delivered, dropped: () => dropped };
 }
 
 it("delivers queued items asynchronously and in order", async () => {

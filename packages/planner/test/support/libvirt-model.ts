@@ -15,13 +15,13 @@ import {
   textOf,
   withAttribute,
   withChild,
-  withChosenParts,
+  withGeneratedValues,
   withText,
   writeXml,
   type XmlElement,
 } from "@berth/domain-xml";
 import type { DomainState, EnvironmentPromise, Observation } from "@berth/model";
-import type { AppliedDefinition, DefinitionKnowledge, FetchedXml, NeededXml, Step } from "@berth/planner";
+import type { AppliedDefinition, DefinitionRecords, FetchedXml, NeededXml, Step } from "@berth/planner";
 
 export interface ModelDomain {
   uuid: string;
@@ -54,15 +54,15 @@ export class LibvirtModel {
 
   /** Returns the applied and normalized definitions for the promises. */
   knowledge(promises: readonly EnvironmentPromise[]): NonNullable<FetchedXml["definitions"]> {
-    const of = (kind: EnvironmentPromise["kind"]): DefinitionKnowledge => {
+    const of = (kind: EnvironmentPromise["kind"]): DefinitionRecords => {
       const named = promises.filter((promise) => promise.kind === kind);
       const applied = named.flatMap(({ name }) => {
         const known = this.applied.get(`${kind} ${name}`);
         return known === undefined ? [] : [[name, known] as const];
       });
       const readings = named.flatMap(({ name, resources }) => {
-        const thing = (kind === "guest" ? this.domains : this.networks).get(name);
-        const observed = thing?.inactive ?? thing?.active;
+        const object = (kind === "guest" ? this.domains : this.networks).get(name);
+        const observed = object?.inactive ?? object?.active;
         const wanted = parseXml(resources.spec?.xml ?? "");
         if (observed === undefined || !wanted.ok) return [];
         const known = parseXml(this.applied.get(`${kind} ${name}`)?.stated ?? "");
@@ -76,7 +76,7 @@ export class LibvirtModel {
   }
 
   #read(stated: XmlElement, observed: XmlElement, before?: XmlElement): string {
-    const chosen = withChosenParts(stated, observed, before);
+    const chosen = withGeneratedValues(stated, observed, before);
     return writeXml(stated.name === "network" ? chosen : this.#filledIn(chosen, ""));
   }
 
@@ -119,17 +119,17 @@ export class LibvirtModel {
 
   /** Returns exactly what was requested, so that anything the planner forgot to request is missing. */
   fetch(needed: NeededXml): FetchedXml {
-    const texts = (things: ReadonlyMap<string, ModelDomain | ModelNetwork>, names: NeededXml["domains"]) => ({
+    const texts = (objects: ReadonlyMap<string, ModelDomain | ModelNetwork>, names: NeededXml["domains"]) => ({
       inactive: new Map(
         names.inactive.flatMap((name) => {
-          const thing = things.get(name);
-          const xml = thing?.inactive ?? thing?.active;
+          const object = objects.get(name);
+          const xml = object?.inactive ?? object?.active;
           return xml === undefined ? [] : [[name, writeXml(xml)] as const];
         }),
       ),
       active: new Map(
         names.active.flatMap((name) => {
-          const xml = things.get(name)?.active;
+          const xml = objects.get(name)?.active;
           return xml === undefined ? [] : [[name, writeXml(xml)] as const];
         }),
       ),

@@ -5,7 +5,7 @@ import {
   defaultPlannerSettings,
   type FetchedXml,
   neededXml,
-  needsConsent,
+  needsGuestCooperation,
   type Plan,
   type PlannerSettings,
   plan,
@@ -50,18 +50,18 @@ export function performPlan(model: LibvirtModel, made: Plan): void {
   for (const item of made.items) {
     if (item.withheld !== undefined || item.failure !== undefined) continue;
     const { kind, name } = item.promise;
-    const things = kind === "guest" ? model.domains : model.networks;
-    const [thing, seen] = [things.get(name), domains.find((domain) => domain.name === name)];
-    const before = thing?.inactive ?? thing?.active;
-    const runs = kind === "guest" ? seen !== undefined && isActive(seen.state) : thing?.active !== undefined;
+    const objects = kind === "guest" ? model.domains : model.networks;
+    const [object, seen] = [objects.get(name), domains.find((domain) => domain.name === name)];
+    const before = object?.inactive ?? object?.active;
+    const runs = kind === "guest" ? seen !== undefined && isActive(seen.state) : object?.active !== undefined;
     const asked: Record<string, string> = {};
     for (const step of item.steps) {
       const refusal = model.attempt(step);
-      const why = refusal ?? (needsConsent(step) ? "not there yet" : undefined);
+      const why = refusal ?? (needsGuestCooperation(step) ? "not there yet" : undefined);
       if (step.asks !== undefined && why !== undefined) asked[step.asks] = why;
       else if (refusal !== undefined) throw new Error(refusal);
     }
-    const now = things.get(name)?.inactive;
+    const now = objects.get(name)?.inactive;
     if (now === undefined) continue;
     const uuid = /<uuid>([^<]+)/.exec(writeXml(now))?.[1] ?? "";
     const next = appliedAfter({

@@ -158,7 +158,7 @@ class ClassExpressionParser {
     const found = this.#peek();
     const at = this.#at;
     if (found === "") {
-      const message = `a class name is missing at the end, after \`${lastMark(this.#text)}\``;
+      const message = `a class name is missing at the end, after \`${lastCharacter(this.#text)}\``;
       return this.#fail("MISSING_NAME", message, Math.max(0, this.#text.trimEnd().length - 1), 1);
     }
     if (".&|)".includes(found))
@@ -214,6 +214,6 @@ function isNameCode(code: number): boolean {
   return (code >= 48 && code <= 57) || (code >= 65 && code <= 90) || code === 95 || (code >= 97 && code <= 122);
 }
 
-function lastMark(text: string): string {
+function lastCharacter(text: string): string {
   return text.trimEnd().at(-1) ?? "";
 }

@@ -155,8 +155,8 @@ const detailMax = 200;
 
 /** Formats a signature such as `canonify(string)`. Optional parameters appear in brackets. */
 export function signatureOf(name: string, { parameters, optional = 0, variadic }: PolicyFunction): string {
-  const least = parameters.length - optional;
-  const shown = parameters.map((parameter, index) => (index < least ? parameter.name : `[${parameter.name}]`));
+  const requiredCount = parameters.length - optional;
+  const shown = parameters.map((parameter, index) => (index < requiredCount ? parameter.name : `[${parameter.name}]`));
   return `${name}(${[...shown, ...(variadic === true ? ["..."] : [])].join(", ")})`;
 }
 

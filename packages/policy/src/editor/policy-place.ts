@@ -42,20 +42,20 @@ export function placeAt(text: string, offset: number): PolicyPlace {
     const isLast = lexer.end > offset || (lexer.end === offset && lexer.kind === "word");
     if (isLast) return withWord(place, lexer, offset);
     if (lexer.kind === "unterminated") return withWord(place, lexer, offset);
-    depth = take(place, lexer, depth);
+    depth = consumeToken(place, lexer, depth);
     lexer.advance();
   }
   return lexer.kind === "word" && lexer.start === offset ? withWord(place, lexer, offset) : place;
 }
 
 function withWord(place: Draft, lexer: Lexer, offset: number): PolicyPlace {
-  const isText = lexer.kind === "string" || lexer.kind === "unterminated";
-  const begun = /[$@][({]([\w.:[\]]*)$/.exec(lexer.text.slice(lexer.start, offset))?.[1];
+  const isString = lexer.kind === "string" || lexer.kind === "unterminated";
+  const prefix = /[$@][({]([\w.:[\]]*)$/.exec(lexer.text.slice(lexer.start, offset))?.[1];
   const rest = /^[\w.:[\]]*/.exec(lexer.text.slice(offset, offset + wordMax))?.[0] ?? "";
-  if (begun !== undefined)
-    return { ...place, variable: begun, word: begun + rest, wordStart: offset - begun.length, inString: isText };
+  if (prefix !== undefined)
+    return { ...place, variable: prefix, word: prefix + rest, wordStart: offset - prefix.length, inString: isString };
   if (lexer.kind === "word") return { ...place, word: lexer.tokenText(), wordStart: lexer.start };
-  if (!isText) return place;
+  if (!isString) return place;
   return {
     ...place,
     inString: true,
@@ -67,9 +67,9 @@ function withWord(place: Draft, lexer: Lexer, offset: number): PolicyPlace {
 const wordMax = 200;
 
 /** Updates `place` for one token. @returns the number of open braces and parentheses within the block */
-function take(place: Draft, lexer: Lexer, depth: number): number {
+function consumeToken(place: Draft, lexer: Lexer, depth: number): number {
   if (!place.inBlock) {
-    takeHeading(place, lexer);
+    consumeHeaderToken(place, lexer);
     return 0;
   }
   switch (lexer.kind) {
@@ -91,7 +91,7 @@ function take(place: Draft, lexer: Lexer, depth: number): number {
       if (depth === 0) delete place.attribute;
       return depth;
     case "word":
-      takeWord(place, lexer, depth);
+      consumeWord(place, lexer, depth);
       return depth;
     case "string":
       if (depth === 0 && !lexer.atQuotedGuard()) place.inPromise = true;
@@ -112,7 +112,7 @@ const emptyBlock = {
   given: [],
 };
 
-function takeHeading(place: Draft, lexer: Lexer): void {
+function consumeHeaderToken(place: Draft, lexer: Lexer): void {
   if (lexer.kind === "{" && place.block !== undefined) place.inBlock = true;
   if (lexer.kind !== "word") return;
   const word = lexer.tokenText();
@@ -121,7 +121,7 @@ function takeHeading(place: Draft, lexer: Lexer): void {
   else place.blockName ??= word;
 }
 
-function takeWord(place: Draft, lexer: Lexer, depth: number): void {
+function consumeWord(place: Draft, lexer: Lexer, depth: number): void {
   if (depth > 0) return;
   const word = lexer.tokenText();
   if (lexer.peek() === "=>") {

@@ -11,7 +11,7 @@ import { ClassScope } from "./class-table.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 
 /** Activates the abort classes. A class that is already defined can abort the run before its first bundle. */
-export function armAborts(state: EvaluationState): void {
+export function activateAbortClasses(state: EvaluationState): void {
   const control = state.bodies.get("agent default:control");
   if (control === undefined) return;
   state.aborts = { run: matcherOf("abortclasses", state), bundle: matcherOf("abortbundleclasses", state) };
@@ -20,7 +20,7 @@ export function armAborts(state: EvaluationState): void {
 }
 
 /** Aborts the run or bundle if `name` is an abort class. Must be called for each class that a promise defines. */
-export function heedAborts(name: string, position: SourcePosition, { state, outcome, bundle }: BundleRun): void {
+export function checkAbortClasses(name: string, position: SourcePosition, { state, outcome, bundle }: BundleRun): void {
   const cause = state.aborts?.run(name);
   if (cause !== undefined) abortRun(cause, position, state);
   if (state.aborts?.bundle(name) === undefined) return;

@@ -19,20 +19,20 @@ import { parseVariableName } from "./variable-name.ts";
 /** `host` is host-specific data: its names belong to the namespace `data`, and its classes are unconditional. */
 export type AugmentsKind = "augments" | "host";
 
-type Teller = (message: string) => void;
+type Reporter = (message: string) => void;
 
-const homes = {
+const targets = {
   augments: { scope: "default:def", namespace: "default", tag: "source=augments_file" },
   host: { scope: "data:variables", namespace: "data", tag: "source=cmdb" },
 } as const;
 
-export function defineVariables(content: JsonObject, kind: AugmentsKind, state: EvaluationState, tell: Teller): void {
-  const { tag } = homes[kind];
+export function defineVariables(content: JsonObject, kind: AugmentsKind, state: EvaluationState, report: Reporter): void {
+  const { tag } = targets[kind];
   for (const [name, json] of jsonEntries(content.get("vars") ?? null)) define(name, json, kind, [tag], state);
   for (const [name, row] of jsonEntries(content.get("variables") ?? null)) {
     if (!isJsonObject(row)) define(name, row, kind, [tag], state);
-    else if (row.has("value")) define(name, row.get("value") ?? null, kind, [tag, ...textsOf(row.get("tags"))], state);
-    else tell(`the variable ${name} has no "value"`);
+    else if (row.has("value")) define(name, row.get("value") ?? null, kind, [tag, ...stringsOf(row.get("tags"))], state);
+    else report(`the variable ${name} has no "value"`);
   }
   const inputs = kind === "augments" ? content.get("inputs") : undefined;
   if (inputs !== undefined) define("augments_inputs", inputs, kind, [tag], state);
@@ -46,12 +46,12 @@ function define(
   state: EvaluationState,
 ): void {
   const parsed = parseVariableName(name);
-  const { scope, namespace } = homes[kind];
+  const { scope, namespace } = targets[kind];
   const value = policyValueOf(json, state);
-  const home = { ...parsed, namespace: parsed.namespace ?? namespace };
+  const qualifiedVariable = { ...parsed, namespace: parsed.namespace ?? namespace };
   // Host-specific data takes precedence.
-  if (kind !== "host" && state.variables.tagsOf(home, scope)?.includes(homes.host.tag)) return;
-  if (value !== undefined) state.variables.set(home, scope, value, tags);
+  if (kind !== "host" && state.variables.tagsOf(qualifiedVariable, scope)?.includes(targets.host.tag)) return;
+  if (value !== undefined) state.variables.set(qualifiedVariable, scope, value, tags);
 }
 
 /**
@@ -74,28 +74,28 @@ function expanded(json: JsonValue, state: EvaluationState): JsonValue {
   return json;
 }
 
-function textsOf(json: JsonValue | undefined): readonly string[] {
+function stringsOf(json: JsonValue | undefined): readonly string[] {
   if (json === undefined) return [];
   return isJsonArray(json) ? json.flatMap((item) => jsonScalarText(item) ?? []) : [jsonScalarText(json) ?? []].flat();
 }
 
 /** Defines each class under `classes` for which at least one condition is true. */
-export function defineClasses(content: JsonObject, kind: AugmentsKind, state: EvaluationState, tell: Teller): void {
-  const { namespace, tag } = homes[kind];
+export function defineClasses(content: JsonObject, kind: AugmentsKind, state: EvaluationState, report: Reporter): void {
+  const { namespace, tag } = targets[kind];
   for (const [name, row] of jsonEntries(content.get("classes") ?? null)) {
     const detailed = isJsonObject(row);
-    const plain = detailed ? [] : textsOf(row);
-    const expressions = detailed ? textsOf(row.get("class_expressions")) : plain.filter((text) => text.endsWith("::"));
-    const patterns = detailed ? textsOf(row.get("regular_expressions")) : plain.filter((text) => !text.endsWith("::"));
+    const plain = detailed ? [] : stringsOf(row);
+    const expressions = detailed ? stringsOf(row.get("class_expressions")) : plain.filter((text) => text.endsWith("::"));
+    const patterns = detailed ? stringsOf(row.get("regular_expressions")) : plain.filter((text) => !text.endsWith("::"));
     if (kind === "host" && [...expressions, ...patterns].some((text) => !/^any(?:::)?$/.test(text))) {
-      tell(`the class ${name} has a condition; for one host alone only "any::" is possible, so it is not defined`);
+      report(`the class ${name} has a condition; for one host alone only "any::" is possible, so it is not defined`);
       continue;
     }
     const holds =
       kind === "host" ||
-      expressions.some((text) => expressionHolds(text, state, tell)) ||
-      patterns.some((text) => patternHolds(text, state, tell));
-    const tags = detailed ? [tag, ...textsOf(row.get("tags"))] : [tag];
+      expressions.some((text) => expressionHolds(text, state, report)) ||
+      patterns.some((text) => patternHolds(text, state, report));
+    const tags = detailed ? [tag, ...stringsOf(row.get("tags"))] : [tag];
     if (holds) state.classes.define(qualified(name), namespace, tags);
   }
 }
@@ -104,15 +104,15 @@ function qualified(name: string): string {
   return name.split(":").map(canonify).join(":");
 }
 
-function expressionHolds(text: string, state: EvaluationState, tell: Teller): boolean {
+function expressionHolds(text: string, state: EvaluationState, report: Reporter): boolean {
   const holds = evaluateClass(text.replace(/::$/, ""), state, "default", new ClassScope());
-  if (holds === undefined) tell(`${JSON.stringify(text)} is not a class expression`);
+  if (holds === undefined) report(`${JSON.stringify(text)} is not a class expression`);
   return holds ?? false;
 }
 
-function patternHolds(source: string, state: EvaluationState, tell: Teller): boolean {
+function patternHolds(source: string, state: EvaluationState, report: Reporter): boolean {
   const compiled = compilePattern(source);
   if (compiled.ok) return [...state.classes.all()].some((name) => compiled.pattern.matchesWhole(name) === true);
-  tell(`the pattern ${JSON.stringify(source)} of a class cannot be read: ${compiled.error}`);
+  report(`the pattern ${JSON.stringify(source)} of a class cannot be read: ${compiled.error}`);
   return false;
 }

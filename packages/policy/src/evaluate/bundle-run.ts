@@ -3,16 +3,16 @@ import type { EnvironmentSink } from "../guest-environments/environment-promises
 import type { Bundle } from "../syntax/ast.ts";
 import type { ClassScope } from "./class-table.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
-import type { NamedTexts } from "./named-texts.ts";
+import type { Bindings } from "./named-texts.ts";
 import type { PolicyValue } from "./policy-value.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 
 export interface RunSink extends EnvironmentSink {
   readonly reports: string[];
   /** Keys of the promises already executed. As with CFEngine's promise locks, a repeated promise takes effect once. */
   readonly done: Set<string>;
   /** Guests whose conditions were true in an early pass but not in the last. */
-  readonly passing: Map<string, EnvironmentPromise>;
+  readonly earlyPassGuests: Map<string, EnvironmentPromise>;
   /** Guests and bundle calls behind guards or conditions that are false on this host. */
   readonly guarded: {
     readonly guests: Map<string, EnvironmentPromise>;
@@ -29,7 +29,7 @@ export interface BundleRun {
   readonly scope: string;
   readonly classes: ClassScope;
   /** Special variables that are the same for all promises of the bundle, such as `$(this.bundle)`. */
-  readonly specials: NamedTexts | undefined;
+  readonly specials: Bindings | undefined;
   /** Number of calling bundles on the stack. */
   readonly depth: number;
   /** Values returned to the caller's `useresult`, by index. */
@@ -38,9 +38,9 @@ export interface BundleRun {
    * `isKept` means that the bundle needs no repair, as far as evaluation alone can tell. `reachedGuests` means that the
    * run got as far as the `guest_environments` promises.
    */
-  readonly outcome: { isKept: boolean; isAborted: boolean; cameToGuests: boolean };
+  readonly outcome: { isKept: boolean; isAborted: boolean; reachedGuests: boolean };
   /** Guests whose conditions were true before the last pass, by name. */
-  readonly earlyGuests: Map<string, PromiseRound>;
+  readonly earlyGuests: Map<string, PromiseIteration>;
 }
 
 export interface BundleCall {

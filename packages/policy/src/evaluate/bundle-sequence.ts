@@ -1,6 +1,6 @@
 import type { SourcePosition } from "@berth/model";
 import type { Attribute, Bundle, PolicyFile, Value } from "../syntax/ast.ts";
-import { controlBodies, controlContext, heldAttributes } from "./control-context.ts";
+import { controlBodies, controlContext, activeAttributes } from "./control-context.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, type EvaluationState, qualifiedName } from "./evaluation-state.ts";
 import { reportArgumentCount, reportMissingBundle } from "./missing-bundle.ts";
@@ -23,30 +23,30 @@ export function bundleSequence(
   state: EvaluationState,
   files: readonly PolicyFile[],
   given: readonly string[] | undefined,
-  isMeant = true,
+  isActive = true,
 ): readonly SequencedBundle[] {
   const start: SourcePosition = files[0]?.position ?? { file: "", line: 1, column: 1 };
-  if (given !== undefined && !isMeant) return [];
+  if (given !== undefined && !isActive) return [];
   if (given !== undefined) return given.flatMap((name) => find(name, [], "default", start, state));
   const sequences = controlBodies(files, "common").flatMap((body) => {
     const context = controlContext(body, state);
-    const held = heldAttributes(body, "bundlesequence", context);
-    const meant = isMeant ? held : body.attributes.filter((each) => isSequence(each) && !held.includes(each));
-    return meant.map((attribute) => ({ attribute, context }));
+    const active = activeAttributes(body, "bundlesequence", context);
+    const selected = isActive ? active : body.attributes.filter((each) => isSequence(each) && !active.includes(each));
+    return selected.map((attribute) => ({ attribute, context }));
   });
-  if (sequences.length === 0) return isMeant ? findMain(start, state) : [];
+  if (sequences.length === 0) return isActive ? findMain(start, state) : [];
   const listed = sequences.flatMap(({ attribute, context }) => entries(attribute, context));
   // Generated policy that is appended to a file must not displace that file's `main`.
   const main = state.bundles.get("default:main");
   const isAppended = controlBodies(files, "common").every(
     ({ namespace, attributes }) => namespace.startsWith("berth_") || !attributes.some(isSequence),
   );
-  const addsMain = isMeant && isAppended && main !== undefined && !listed.some(({ bundle }) => bundle === main);
+  const addsMain = isActive && isAppended && main !== undefined && !listed.some(({ bundle }) => bundle === main);
   return addsMain ? [{ bundle: main, args: [] }, ...listed] : listed;
 }
 
 /** Whether the files have an entry point, either a `bundlesequence` or a `main` bundle. A library file has none. */
-export function startsSomething(files: readonly PolicyFile[]): boolean {
+export function hasEntryPoint(files: readonly PolicyFile[]): boolean {
   const hasSequence = controlBodies(files, "common").some(({ attributes }) => attributes.some(isSequence));
   const first = files[0]?.blocks ?? [];
   const isMain = ({ name }: { readonly name: { readonly text: string } }) => /^(?:__main__|main)$/.test(name.text);

@@ -7,7 +7,7 @@
 import type { Attribute, Body, Bundle, Guard, Value } from "../syntax/ast.ts";
 
 /** @returns the bundles that `bodies` depend on, in the order of `bundles` */
-export function bundlesBehind(bodies: readonly Body[], bundles: readonly Bundle[]): readonly Bundle[] {
+export function requiredBundles(bodies: readonly Body[], bundles: readonly Bundle[]): readonly Bundle[] {
   const byWord = new Map<string, Bundle[]>();
   const needed = new Set<Bundle>();
   for (const bundle of bundles) {
@@ -17,15 +17,15 @@ export function bundlesBehind(bodies: readonly Body[], bundles: readonly Bundle[
       else known.push(bundle);
     }
   }
-  const open: ReadonlySet<string>[] = bodies.map(({ attributes }) => wordsOf(attributes));
+  const pending: ReadonlySet<string>[] = bodies.map(({ attributes }) => wordsOf(attributes));
   const need = (bundle: Bundle) => {
     if (needed.has(bundle)) return;
     needed.add(bundle);
-    open.push(wordsOfBundle(bundle));
+    pending.push(wordsOfBundle(bundle));
   };
   // A class name that contains a variable could expand to any name.
   for (const bundle of bundles) if (definedClasses(bundle).some((name) => name.includes("$"))) need(bundle);
-  for (let words = open.pop(); words !== undefined; words = open.pop())
+  for (let words = pending.pop(); words !== undefined; words = pending.pop())
     for (const word of words) for (const bundle of byWord.get(word) ?? []) need(bundle);
   return bundles.filter((bundle) => needed.has(bundle));
 }

@@ -4,7 +4,7 @@
  */
 import type { PolicyWorld } from "./policy-world.ts";
 
-const keptLengthMax = 1024 * 1024;
+const cachedLengthMax = 1024 * 1024;
 
 /**
  * @param runsCommands whether the policy may run commands. Commands can write files, so only command results are then
@@ -15,32 +15,32 @@ export function cachedWorld(world: PolicyWorld, runsCommands: boolean): PolicyWo
     const { runCommand } = world;
     return runCommand === undefined
       ? world
-      : { ...world, runCommand: remembering(runCommand, (...asked) => JSON.stringify(asked)) };
+      : { ...world, runCommand: memoize(runCommand, (...args) => JSON.stringify(args)) };
   }
-  const readFile = remembering(
+  const readFile = memoize(
     (path: string) => world.readFile(path),
     (path) => path,
-    (read) => !read.ok || read.text.length <= keptLengthMax,
+    (read) => !read.ok || read.text.length <= cachedLengthMax,
   );
-  const fileStatus = remembering(
+  const fileStatus = memoize(
     (path: string) => world.fileStatus(path),
     (path) => path,
   );
   return { ...world, readFile, fileStatus };
 }
 
-function remembering<Asked extends unknown[], Answer>(
-  ask: (...asked: Asked) => Answer,
-  keyOf: (...asked: Asked) => string,
-  isKept: (answer: Answer) => boolean = () => true,
-): (...asked: Asked) => Answer {
-  const answers = new Map<string, Answer>();
-  return (...asked) => {
-    const key = keyOf(...asked);
-    const known = answers.get(key);
-    if (known !== undefined || answers.has(key)) return known as Answer;
-    const answer = ask(...asked);
-    if (isKept(answer)) answers.set(key, answer);
-    return answer;
+function memoize<Args extends unknown[], Result>(
+  compute: (...args: Args) => Result,
+  keyOf: (...args: Args) => string,
+  isCacheable: (result: Result) => boolean = () => true,
+): (...args: Args) => Result {
+  const results = new Map<string, Result>();
+  return (...args) => {
+    const key = keyOf(...args);
+    const known = results.get(key);
+    if (known !== undefined || results.has(key)) return known as Result;
+    const result = compute(...args);
+    if (isCacheable(result)) results.set(key, result);
+    return result;
   };
 }

@@ -6,7 +6,7 @@ import type { Argument, FunctionResult } from "../functions/function-types.ts";
 import type { FindingList } from "./finding-list.ts";
 
 /** Expensive functions whose result depends only on their string arguments. */
-const lasting: ReadonlySet<string> = new Set([
+const pureFunctions: ReadonlySet<string> = new Set([
   "regex_replace",
   "regcmp",
   "string_replace",
@@ -20,7 +20,7 @@ const lasting: ReadonlySet<string> = new Set([
 /**
  * Functions that read files. Files are treated as constant during an evaluation, unless the policy may run commands.
  */
-const reading: ReadonlySet<string> = new Set([
+const fileReadingFunctions: ReadonlySet<string> = new Set([
   "readfile",
   "readstringlist",
   "data_readstringarray",
@@ -33,7 +33,7 @@ const reading: ReadonlySet<string> = new Set([
 ]);
 
 /** Maximum number of cached results. Further calls are not cached. */
-const keptMax = 20_000;
+const entriesMax = 20_000;
 
 export class CallCache {
   readonly #results = new Map<string, FunctionResult>();
@@ -50,21 +50,21 @@ export class CallCache {
    * Returns the cached result for these arguments, or else invokes `call`. Failures are not cached, so that they are
    * reported.
    */
-  remembered(
+  getOrCall(
     name: string,
     args: readonly Argument[],
     findings: FindingList,
     call: () => FunctionResult,
   ): FunctionResult {
-    const isLasting = lasting.has(name) || (!this.#runsCommands && reading.has(name));
-    if (!isLasting || args.some(({ value }) => value.kind !== "scalar")) return call();
+    const isCacheable = pureFunctions.has(name) || (!this.#runsCommands && fileReadingFunctions.has(name));
+    if (!isCacheable || args.some(({ value }) => value.kind !== "scalar")) return call();
     const key = [name, ...args.map(({ text }) => text)].join("\u0000");
     const known = this.#results.get(key);
     if (known !== undefined && (findings.isMuted || !this.#unreported.delete(key))) return known;
     const { mutedCount } = findings;
     const result = call();
     if (findings.mutedCount > mutedCount) this.#unreported.add(key);
-    if (result !== undefined && this.#results.size < keptMax) this.#results.set(key, result);
+    if (result !== undefined && this.#results.size < entriesMax) this.#results.set(key, result);
     return result;
   }
 }

@@ -17,7 +17,7 @@ import type { Bundle, Call, Value } from "../syntax/ast.ts";
 import { classHolds } from "./class-holds.ts";
 import { type EvaluationContext, qualifiedName } from "./evaluation-state.ts";
 import { resolveName } from "./expand-text.ts";
-import { withText } from "./named-texts.ts";
+import { withBinding } from "./named-texts.ts";
 import { isUnresolved, type PolicyValue, scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";
@@ -31,17 +31,17 @@ export function callFunction(call: Call, context: EvaluationContext, evaluate: V
   if (called === undefined || !context.state.budget.takeSteps(1)) return undefined;
   const args = argumentsOf(call, called, context, evaluate);
   if (args === undefined) return undefined;
-  if (args.some((argument, index) => !fits(parameterAt(called, index), argument, call.name.text, context)))
+  if (args.some((argument, index) => !checkArgument(parameterAt(called, index), argument, call.name.text, context)))
     return called.returns === "class" ? false : undefined;
   if (called.absent !== undefined)
-    context.state.doubts.meet({ what: `${call.name.text}, which is not available here`, position: call.position });
+    context.state.uncertainties.record({ what: `${call.name.text}, which is not available here`, position: call.position });
   if (call.name.text === "usemodule" && !context.state.allowCommands)
-    context.state.doubts.module ??= {
+    context.state.uncertainties.module ??= {
       what: "a class that a module may define, which does not run without allow_execresult",
       position: call.position,
     };
   const apply = () => called.apply(args, functionContext(context, evaluate), call.position);
-  const result = context.state.calls.remembered(call.name.text, args, context.state.findings, apply);
+  const result = context.state.calls.getOrCall(call.name.text, args, context.state.findings, apply);
   context.state.budget.takeCharacters(lengthOf(result));
   return result === noValue ? undefined : result;
 }
@@ -91,7 +91,7 @@ function isUnknown(value: PolicyValue): boolean {
 }
 
 /** Checks an evaluated argument against its parameter and warns about a mismatch. */
-function fits(parameter: Parameter | undefined, argument: Argument, name: string, context: EvaluationContext): boolean {
+function checkArgument(parameter: Parameter | undefined, argument: Argument, name: string, context: EvaluationContext): boolean {
   const problem = parameter && argumentProblem(parameter, argument.value);
   if (problem === undefined) return true;
   context.state.findings.add("POLICY_ARGUMENT_TYPE", argument.position, `${name}: ${problem}`, { severity: "warning" });
@@ -123,7 +123,7 @@ function functionContext(context: EvaluationContext, evaluate: ValueEvaluator): 
     defineClass: (name) => state.classes.define(canonify(name), context.bundle.namespace),
     expandLazily: (source, names) => expandLazily(source, names, context, evaluate),
     spend: (patternSteps) => void state.budget.takeSteps(Math.ceil(patternSteps / patternStepsPerStep)),
-    doubt: (what, position, fault) => state.doubts.meet({ what, position, ...(fault && { fault }) }),
+    recordUncertainty: (what, position, fault) => state.uncertainties.record({ what, position, ...(fault && { fault }) }),
     fail: (code, message, position, severity = "error") => state.findings.add(code, position, message, { severity }),
   };
 }
@@ -160,7 +160,7 @@ function expandLazily(
   evaluate: ValueEvaluator,
 ): string | undefined {
   if (!context.state.budget.takeSteps(1)) return undefined;
-  const named = Object.entries(names).reduce((all, [name, text]) => withText(all, name, text), context.bindings);
+  const named = Object.entries(names).reduce((all, [name, text]) => withBinding(all, name, text), context.bindings);
   const value = evaluate(source, { ...context, bindings: named });
   return value?.kind === "scalar" ? value.text : undefined;
 }

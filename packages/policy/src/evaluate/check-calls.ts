@@ -24,14 +24,14 @@ export function checkCalls(value: Value, findings: FindingList, wanted?: Attribu
   if (value.kind !== "call") return;
   const called = functionTable.get(value.name.text);
   if (called === undefined) reportUnknown(value, findings, wanted === undefined ? "warning" : "error");
-  else if (wanted !== undefined && !gives(called, wanted)) reportResult(value, called, findings);
+  else if (wanted !== undefined && !acceptsReturnType(called, wanted)) reportResult(value, called, findings);
   else checkCall(value, called, findings);
   if (called?.absent !== undefined) reportAbsent(value, called.absent, findings);
   for (const argument of value.args) checkCalls(argument, findings, undefined, depth + 1);
 }
 
 /** Return types that a scalar or list attribute accepts, by validation rule. A menu option accepts no call. */
-const fitting: Readonly<Record<TextRule["kind"] | "text", { readonly scalar: string; readonly list: string }>> = {
+const acceptedReturnTypes: Readonly<Record<TextRule["kind"] | "text", { readonly scalar: string; readonly list: string }>> = {
   text: { scalar: "string int real class", list: "slist string" },
   pattern: { scalar: "string int real class", list: "slist string" },
   words: { scalar: "", list: "" },
@@ -42,11 +42,11 @@ const fitting: Readonly<Record<TextRule["kind"] | "text", { readonly scalar: str
 };
 
 /** Whether an attribute accepts a function's return type, by CFEngine's rules. */
-function gives({ returns }: PolicyFunction, { shape, rule }: AttributeType): boolean {
+function acceptsReturnType({ returns }: PolicyFunction, { shape, rule }: AttributeType): boolean {
   const type = returns === "any" ? "string" : returns;
   if (shape === "container") return type === "data";
   if (shape !== "scalar" && shape !== "list") return true;
-  return fitting[rule?.kind ?? "text"][shape].split(" ").includes(type);
+  return acceptedReturnTypes[rule?.kind ?? "text"][shape].split(" ").includes(type);
 }
 
 const resultNames: Readonly<Record<PolicyFunction["returns"], string>> = {
@@ -86,13 +86,13 @@ function reportAbsent(call: Call, why: string, findings: FindingList): void {
 
 function checkCall(call: Call, called: PolicyFunction, findings: FindingList): void {
   const name = call.name.text;
-  const most = called.variadic === true ? Number.POSITIVE_INFINITY : called.parameters.length;
-  const least = called.parameters.length - (called.optional ?? 0);
+  const max = called.variadic === true ? Number.POSITIVE_INFINITY : called.parameters.length;
+  const min = called.parameters.length - (called.optional ?? 0);
   const given = call.args.length;
-  if (given < least || given > most) {
+  if (given < min || given > max) {
     const names = called.parameters.map((parameter) => parameter.name).join(", ");
     const wanted =
-      most === Number.POSITIVE_INFINITY ? `at least ${least}` : least === most ? String(most) : `${least} to ${most}`;
+      max === Number.POSITIVE_INFINITY ? `at least ${min}` : min === max ? String(max) : `${min} to ${max}`;
     const message = `${name} takes ${wanted} argument${wanted === "1" ? "" : "s"} (${names}), not ${given}`;
     findings.add("POLICY_ARGUMENT_COUNT", call.position, message, { length: name.length });
     return;

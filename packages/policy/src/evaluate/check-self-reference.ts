@@ -29,39 +29,39 @@ function checkBundle(bundle: Bundle, findings: FindingList): void {
       else earlier.push({ promise, names });
     }
   }
-  reportCircles(withoutValues(definitions), findings);
+  reportCycles(unresolvable(definitions), findings);
 }
 
 /** Returns the variables that cannot be resolved, because each of their definitions refers to another such variable. */
-function withoutValues(
+function unresolvable(
   definitions: ReadonlyMap<string, readonly Definition[]>,
 ): ReadonlyMap<string, readonly Definition[]> {
   const waiting = new Map(definitions);
   const users = new Map<string, { readonly owner: string; readonly open: Set<string> }[]>();
-  const settled: string[] = [];
+  const resolved: string[] = [];
   for (const [owner, own] of definitions) {
     for (const { names } of own) {
-      const open = new Set([...names].filter((name) => definitions.has(name)));
-      if (open.size === 0) settled.push(owner);
-      for (const name of open) {
+      const unresolved = new Set([...names].filter((name) => definitions.has(name)));
+      if (unresolved.size === 0) resolved.push(owner);
+      for (const name of unresolved) {
         const known = users.get(name);
-        if (known === undefined) users.set(name, [{ owner, open }]);
-        else known.push({ owner, open });
+        if (known === undefined) users.set(name, [{ owner, open: unresolved }]);
+        else known.push({ owner, open: unresolved });
       }
     }
   }
-  for (let name = settled.pop(); name !== undefined; name = settled.pop()) {
+  for (let name = resolved.pop(); name !== undefined; name = resolved.pop()) {
     if (!waiting.delete(name)) continue;
-    for (const { owner, open } of users.get(name) ?? []) {
-      open.delete(name);
-      if (open.size === 0) settled.push(owner);
+    for (const { owner, open: unresolved } of users.get(name) ?? []) {
+      unresolved.delete(name);
+      if (unresolved.size === 0) resolved.push(owner);
     }
   }
   return waiting;
 }
 
 /** Searches depth-first with an explicit stack, because a chain of variables can be as long as the policy. */
-function reportCircles(definitions: ReadonlyMap<string, readonly Definition[]>, findings: FindingList): void {
+function reportCycles(definitions: ReadonlyMap<string, readonly Definition[]>, findings: FindingList): void {
   const finished = new Set<string>();
   for (const start of definitions.keys()) {
     const path: { name: string; next: Iterator<string> }[] = [];

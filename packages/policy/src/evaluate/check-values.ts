@@ -37,7 +37,7 @@ function checkBundle(bundle: Bundle, findings: FindingList): void {
         const known = shapes?.get(attribute.name.text);
         if (known === undefined || known.shape === "body" || known.shape === "bundle")
           checkArguments(attribute.value, findings);
-        else checkCalls(attribute.value, findings, wantedOf(type, known));
+        else checkCalls(attribute.value, findings, expectedTypeOf(type, known));
         checkAttribute(type, attribute, known, findings);
       }
       if (type === "vars") checkVariablePromise(promise, findings);
@@ -49,7 +49,7 @@ function checkBundle(bundle: Bundle, findings: FindingList): void {
 /**
  * Returns the type to check calls against. Attributes common to all promise types are checked only in guest promises.
  */
-function wantedOf(promiseType: string, known: KnownAttribute): KnownAttribute | undefined {
+function expectedTypeOf(promiseType: string, known: KnownAttribute): KnownAttribute | undefined {
   return known.common && promiseType !== "guest_environments" ? undefined : known;
 }
 
@@ -166,25 +166,25 @@ function checkExpression(value: Value, promiseType: string, isCondition: boolean
   if (parsed.ok) return;
   const { code, index } = parsed.error;
   const found = classExpressionDiagnostic({ ...parsed.error, index: 0 }, positionInString(value, index));
-  const isTaken = isCondition
+  const isAccepted = isCondition
     ? index > 0 && /_(?:MISSING_OPERATOR|BAD_CHARACTER|EXTRA_PARENTHESIS)$/.test(code)
     : conditionCharacters.test(value.text);
   findings.addDiagnostic({
     ...found,
-    severity: promiseType === "guest_environments" || !isTaken ? "error" : "warning",
+    severity: promiseType === "guest_environments" || !isAccepted ? "error" : "warning",
   });
 }
 
 const variableTypes: ReadonlySet<string> = new Set(["string", "int", "real", "slist", "ilist", "rlist", "data"]);
 
 /** Variable names that CFEngine reserves for its special variables. */
-const takenNames = /^(?:this|promiser|handle|promise_(?:filename|dirname|linenumber))$/;
+const reservedNames = /^(?:this|promiser|handle|promise_(?:filename|dirname|linenumber))$/;
 
 const misplacedDot = /\..*\.|^\.|\.$/;
 
 function checkVariablePromise(promise: PolicyPromise, findings: FindingList): void {
   const { text } = promise.promiser;
-  if (takenNames.test(text)) {
+  if (reservedNames.test(text)) {
     const message = `${text} is a reserved variable name; choose another name`;
     findings.add("POLICY_INVALID_VARIABLE_NAME", promise.position, message);
   } else if (misplacedDot.test(text.replaceAll(/\[[^\]]*\]|\$[({][^)}]*[)}]/g, ""))) {

@@ -15,11 +15,11 @@ export function classHolds(text: string, context: EvaluationContext, position: S
   if (parsed.ok) return false;
   const diagnostic = classExpressionDiagnostic(parsed.error, position);
   context.state.findings.addDiagnostic({ ...diagnostic, position, severity: "warning" });
-  return isCutShort(parsed.error, text) && classHolds(text.slice(0, parsed.error.index), context, position);
+  return hasValidPrefix(parsed.error, text) && classHolds(text.slice(0, parsed.error.index), context, position);
 }
 
 /** Whether CFEngine evaluates the part of a malformed expression that precedes the error. */
-function isCutShort({ code, index }: ClassExpressionError, text: string): boolean {
+function hasValidPrefix({ code, index }: ClassExpressionError, text: string): boolean {
   const before = text[index - 1] ?? " ";
   return /_(?:MISSING_OPERATOR|BAD_CHARACTER|EXTRA_PARENTHESIS)$/.test(code) && /[\w)]/.test(before);
 }
@@ -35,8 +35,8 @@ export function evaluateClass(
   if (!parsed.ok) return undefined;
   return evaluateClassExpression(parsed.expression, (name) => {
     const isSet = state.classes.isSet(name, namespace, scope);
-    const { doubts } = state;
-    doubts.meet(doubts.classes.get(name.slice(name.indexOf(":") + 1)) ?? (isSet ? undefined : doubts.module));
+    const { uncertainties } = state;
+    uncertainties.record(uncertainties.classes.get(name.slice(name.indexOf(":") + 1)) ?? (isSet ? undefined : uncertainties.module));
     return isSet;
   });
 }

@@ -64,7 +64,7 @@ export class ClassTable {
   /**
    * Returns the hard class that differs from `name` only in letter case, provided that `name` itself is not defined.
    */
-  spelledOtherwise(name: string): string | undefined {
+  caseVariantOf(name: string): string | undefined {
     if (this.#hard.has(name) || this.#soft.has(name)) return undefined;
     this.#folded ??= new Map([...this.#hard].map((hard) => [hard.toLowerCase(), hard]));
     return this.#folded.get(name.toLowerCase());

@@ -4,7 +4,7 @@ import { ClassScope } from "./class-table.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext, EvaluationState } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
-import { withText } from "./named-texts.ts";
+import { withBinding } from "./named-texts.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 
@@ -20,8 +20,8 @@ export function controlContext(body: Body, state: EvaluationState): EvaluationCo
     sections: [],
   };
   const file = absolutePath(body.position.file, state.places);
-  const inFile = withText(undefined, "this.promise_filename", file);
-  const specials = withText(inFile, "this.promise_dirname", directoryOf(file));
+  const inFile = withBinding(undefined, "this.promise_filename", file);
+  const specials = withBinding(inFile, "this.promise_dirname", directoryOf(file));
   return {
     state,
     bundle,
@@ -49,7 +49,7 @@ export function controlBodies(files: readonly PolicyFile[], type: string): reado
 }
 
 /** Returns the attributes called `name` whose guards are true on this host. */
-export function heldAttributes(body: Body, name: string, context: EvaluationContext): readonly Attribute[] {
+export function activeAttributes(body: Body, name: string, context: EvaluationContext): readonly Attribute[] {
   return body.attributes.filter((each) => each.name.text === name && bodyGuardHolds(each, context));
 }
 
@@ -57,7 +57,7 @@ export function heldAttributes(body: Body, name: string, context: EvaluationCont
 export function isControlSet(name: string, files: readonly PolicyFile[], state: EvaluationState): boolean {
   return controlBodies(files, "common").some((body) => {
     const context = controlContext(body, state);
-    const attribute = heldAttributes(body, name, context).at(-1);
+    const attribute = activeAttributes(body, name, context).at(-1);
     const value = attribute === undefined ? undefined : evaluateValue(attribute.value, context);
     return value?.kind === "scalar" && /^(?:true|yes|on)$/.test(value.text);
   });

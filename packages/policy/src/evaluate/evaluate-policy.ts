@@ -5,10 +5,10 @@ import type { HostFacts } from "../hard-classes/host-facts.ts";
 import { systemVariables } from "../hard-classes/system-variables.ts";
 import type { PolicyFile } from "../syntax/ast.ts";
 import { checkFiles } from "../syntax/check-files.ts";
-import { armAborts } from "./abort-classes.ts";
+import { activateAbortClasses } from "./abort-classes.ts";
 import { defineAddedClasses, warnOfIgnored } from "./agent-control.ts";
 import type { RunSink } from "./bundle-run.ts";
-import { bundleSequence, startsSomething } from "./bundle-sequence.ts";
+import { bundleSequence, hasEntryPoint } from "./bundle-sequence.ts";
 import { cachedWorld } from "./cached-world.ts";
 import { checkClassCase } from "./check-class-case.ts";
 import { checkSelfReference } from "./check-self-reference.ts";
@@ -19,14 +19,14 @@ import { evaluationLimits } from "./evaluation-budget.ts";
 import { EvaluationState } from "./evaluation-state.ts";
 import { type LoadedPolicy, loadPolicy } from "./load-policy.ts";
 import { type NotHandledPromises, notHandledPromises } from "./not-handled.ts";
-import { warnOfDoubtfulControls, withQuietInputs } from "./pass-doubt-on.ts";
-import { addPassingGuests } from "./passing-guests.ts";
+import { warnOfUncertainControls, withQuietInputs } from "./pass-doubt-on.ts";
+import { addEarlyPassGuests } from "./passing-guests.ts";
 import { loadAugments } from "./policy-augments.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyWorld } from "./policy-world.ts";
-import { preEvaluate, rehearseAll } from "./pre-evaluate.ts";
+import { preEvaluate, preEvaluateAll } from "./pre-evaluate.ts";
 import { PrintedVariables } from "./printed-variables.ts";
-import { nameCalledGuests, runBundle } from "./run-bundle.ts";
+import { collectGuestsOfGuardedCalls, runBundle } from "./run-bundle.ts";
 
 export interface EvaluationRequest {
   /** Path of the policy file as the user gave it. Relative paths in `inputs` are resolved against its directory. */
@@ -97,14 +97,14 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
     handles: new Set(),
     environments: new Map(),
     environmentHandles: new Set(),
-    passing: new Map(),
+    earlyPassGuests: new Map(),
     guarded: { guests: new Map(), calls: [], done: new Set() },
   };
   const augments = loadAugments(state);
   const loaded = loadPolicy(state, { file: request.entryFile, text: request.text }, (bundles) =>
     preEvaluate(state, sink, bundles),
   );
-  const part = state.mayBePart ? (startsSomething(loaded.files) ? "entry" : "library") : undefined;
+  const part = state.mayBePart ? (hasEntryPoint(loaded.files) ? "entry" : "library") : undefined;
   for (const diagnostic of [
     ...augments.diagnostics,
     ...loaded.diagnostics,
@@ -131,7 +131,7 @@ export function evaluatePolicy(request: EvaluationRequest): Evaluation {
   const guarded = isComplete(loaded) ? guardedGuests(request, state, sink, loaded.files) : [];
   const diagnostics = [
     ...evaluation.diagnostics,
-    ...dependencyFindings(evaluation.promises, guarded, state.doubts.handles),
+    ...dependencyFindings(evaluation.promises, guarded, state.uncertainties.handles),
   ];
   return { ...evaluation, guarded, diagnostics: inTextOrder(diagnostics, [...sources.keys()]) };
 }
@@ -142,11 +142,11 @@ function guardedGuests(
   sink: RunSink,
   files: readonly PolicyFile[],
 ): readonly GuestPromise[] {
-  state.hearsay(() => {
+  state.speculate(() => {
     for (const { bundle, args } of bundleSequence(state, files, request.options?.bundleSequence, false))
       sink.guarded.calls.push({ bundle, args, depth: 0 });
   });
-  nameCalledGuests(state, sink);
+  collectGuestsOfGuardedCalls(state, sink);
   const held = new Set([...sink.environments.values()].map(({ kind, name }) => `${kind} ${name}`));
   return [...sink.guarded.guests.values()].filter(
     (promise): promise is GuestPromise => promise.kind === "guest" && !held.has(`guest ${promise.name}`),
@@ -193,17 +193,17 @@ function newState(request: EvaluationRequest): EvaluationState {
 }
 
 function run(request: EvaluationRequest, state: EvaluationState, sink: RunSink, files: readonly PolicyFile[]): void {
-  rehearseAll(state, sink);
+  preEvaluateAll(state, sink);
   defineControlVariables(files, state);
   defineAddedClasses(state);
   state.ignoresMissingBundles = isControlSet("ignore_missing_bundles", files, state);
-  armAborts(state);
-  warnOfDoubtfulControls(files, state);
+  activateAbortClasses(state);
+  warnOfUncertainControls(files, state);
   for (const { bundle, args } of bundleSequence(state, files, request.options?.bundleSequence)) {
     if (!state.budget.exhausted) runBundle(state, sink, { bundle, args, depth: 0 });
   }
   checkClassCase(files, state);
-  addPassingGuests(state, sink);
+  addEarlyPassGuests(state, sink);
   if (state.budget.exhausted) reportExhausted(state, state.budget.stoppedAt ?? files[0]?.position);
 }
 

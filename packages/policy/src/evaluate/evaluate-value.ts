@@ -24,7 +24,7 @@ export function evaluateValue(value: Value, context: EvaluationContext, depth = 
     case "list":
       return evaluateList(value, context, depth);
     case "call":
-      return answerAsText(evaluateCall(value, context, depth));
+      return booleanAsString(evaluateCall(value, context, depth));
   }
 }
 
@@ -42,14 +42,14 @@ function withinDepth(value: Value, context: EvaluationContext, depth: number): b
 }
 
 /** Converts a Boolean result to CFEngine's string form, `any` or `!any`. */
-function answerAsText(result: PolicyValue | boolean | undefined): PolicyValue | undefined {
+function booleanAsString(result: PolicyValue | boolean | undefined): PolicyValue | undefined {
   return typeof result === "boolean" ? scalar(result ? "any" : "!any") : result;
 }
 
 function evaluateList(literal: ListLiteral, context: EvaluationContext, depth: number): PolicyValue | undefined {
   const items: string[] = [];
   for (const element of literal.elements) {
-    const texts = element.kind === "list" ? undefined : elementTexts(element, context, depth);
+    const texts = element.kind === "list" ? undefined : elementItems(element, context, depth);
     if (texts === undefined) return undefined;
     for (const text of texts) items.push(text);
     if (items.length > evaluationLimits.iterationsPerPromise) return tooLong(literal, context);
@@ -67,7 +67,7 @@ function tooLong(literal: ListLiteral, context: EvaluationContext): undefined {
  * Returns the items that one list element contributes. `@(list)` and calls are spliced in; an unresolved `@(list)`
  * stays as one item.
  */
-function elementTexts(element: Value, context: EvaluationContext, depth: number): readonly string[] | undefined {
+function elementItems(element: Value, context: EvaluationContext, depth: number): readonly string[] | undefined {
   const listName = listReference(element, context);
   if (listName !== undefined) {
     const found = resolveName(expandText(listName, context), context);
@@ -76,7 +76,7 @@ function elementTexts(element: Value, context: EvaluationContext, depth: number)
     return found.kind === "list" ? found.items : notList(expandText(listName, context), found, element, context);
   }
   const value = evaluateValue(element, context, depth);
-  return value === undefined ? undefined : textsIn(value);
+  return value === undefined ? undefined : stringsIn(value);
 }
 
 /**
@@ -103,6 +103,6 @@ function rawText(element: Value): string {
   return element.kind === "variable" ? element.raw : element.kind === "string" ? element.text : "";
 }
 
-function textsIn(value: PolicyValue): readonly string[] {
+function stringsIn(value: PolicyValue): readonly string[] {
   return value.kind === "scalar" ? [value.text] : (itemsOf(value) ?? []);
 }

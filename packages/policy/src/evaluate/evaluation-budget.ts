@@ -16,9 +16,9 @@ export const evaluationLimits = {
    * Steps for speculative evaluation of promises that apply only to other hosts. Guests beyond this limit stay unknown
    * to this host.
    */
-  hearsaySteps: 300_000,
+  speculativeSteps: 300_000,
   /** Depth of bundle calls during speculative evaluation. */
-  hearsayDepth: 8,
+  speculativeDepth: 8,
   /** Characters that expansion and functions may produce. 10,000 guests with 4 KiB of XML each take 40 million. */
   expandedCharacters: 192 * 1024 * 1024,
   /** Length of one expanded string, far above that of any domain XML. */
@@ -35,7 +35,7 @@ export const evaluationLimits = {
 } as const;
 
 /** Steps between progress callbacks, which amounts to a few milliseconds of work. */
-const stepsToTell = 500;
+const progressIntervalSteps = 500;
 
 /** Remaining steps and characters of an evaluation. An exhausted budget stays exhausted. */
 export class EvaluationBudget {
@@ -47,7 +47,7 @@ export class EvaluationBudget {
 
   /** Called every few hundred steps. */
   onProgress: (() => void) | undefined;
-  #untold = 0;
+  #stepsSinceProgress = 0;
 
   constructor(steps: number = evaluationLimits.steps) {
     this.#steps = steps;
@@ -56,9 +56,9 @@ export class EvaluationBudget {
   /** @returns false if the budget is exhausted */
   takeSteps(count: number): boolean {
     this.#steps -= count;
-    this.#untold += count;
-    if (this.#untold >= stepsToTell) {
-      this.#untold = 0;
+    this.#stepsSinceProgress += count;
+    if (this.#stepsSinceProgress >= progressIntervalSteps) {
+      this.#stepsSinceProgress = 0;
       this.onProgress?.();
     }
     return !this.exhausted;

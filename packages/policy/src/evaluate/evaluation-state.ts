@@ -5,8 +5,8 @@ import { CallCache } from "./call-cache.ts";
 import type { ClassScope, ClassTable } from "./class-table.ts";
 import { EvaluationBudget, evaluationLimits } from "./evaluation-budget.ts";
 import { FindingList } from "./finding-list.ts";
-import type { NamedTexts } from "./named-texts.ts";
-import type { PolicyPlaces } from "./policy-path.ts";
+import type { Bindings } from "./named-texts.ts";
+import type { PolicyDirectories } from "./policy-path.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PolicyWorld } from "./policy-world.ts";
 import { ReferenceCache } from "./reference-cache.ts";
@@ -20,7 +20,7 @@ export interface EvaluationInit {
   readonly world: PolicyWorld;
   readonly classes: ClassTable;
   readonly allowCommands: boolean;
-  readonly places: PolicyPlaces;
+  readonly places: PolicyDirectories;
   readonly mayBePart: boolean;
 }
 
@@ -29,7 +29,7 @@ export class EvaluationState {
   readonly facts: HostFacts;
   readonly world: PolicyWorld;
   allowCommands: boolean;
-  readonly places: PolicyPlaces;
+  readonly places: PolicyDirectories;
   /** Whether the policy may be part of a larger one. Undefined names are then only warnings. */
   readonly mayBePart: boolean;
   /** Value of `ignore_missing_bundles`, set after all files are loaded. */
@@ -44,20 +44,20 @@ export class EvaluationState {
   readonly bodies = new Map<string, Body>();
   /** Bodies in the namespace `bodydefault`. */
   readonly defaultBodies: Body[] = [];
-  readonly doubts = new Uncertainties();
+  readonly uncertainties = new Uncertainties();
   /** Matchers for `abortclasses` and `abortbundleclasses`. Undefined until the bundle sequence starts. */
   aborts: Readonly<Record<"run" | "bundle", (name: string) => string | undefined>> | undefined;
   /** Whether cf-agent would have aborted the run by this point. */
   isAborted = false;
   readonly calls: CallCache;
   /** Bundles that need no further pre-evaluation. */
-  readonly rehearsed = new Set<Bundle>();
+  readonly preEvaluated = new Set<Bundle>();
   readonly references = new ReferenceCache();
   readonly #literalBodies = new Map<Body, boolean>();
   readonly #templates = new Map<string, Template>();
   readonly #names = new Map<string, VariableName>();
   readonly #expressions = new Map<string, ClassExpressionResult>();
-  readonly #hearsayBudget = new EvaluationBudget(evaluationLimits.hearsaySteps);
+  readonly #speculativeBudget = new EvaluationBudget(evaluationLimits.speculativeSteps);
 
   constructor({ facts, world, classes, allowCommands, places, mayBePart }: EvaluationInit) {
     this.facts = facts;
@@ -73,9 +73,9 @@ export class EvaluationState {
    * Speculatively evaluates policy that applies only to other hosts. Diagnostics are discarded, commands are disabled,
    * and a separate budget applies.
    */
-  hearsay(run: () => void): void {
+  speculate(run: () => void): void {
     const { findings, budget, allowCommands } = this;
-    Object.assign(this, { findings: new FindingList(), budget: this.#hearsayBudget, allowCommands: false });
+    Object.assign(this, { findings: new FindingList(), budget: this.#speculativeBudget, allowCommands: false });
     try {
       if (!this.budget.exhausted) run();
     } finally {
@@ -160,10 +160,10 @@ export interface EvaluationContext {
   readonly scope: string;
   readonly classes: ClassScope;
   /** Values of the special variables `$(this.name)` and `$(with)`. */
-  readonly specials: NamedTexts | undefined;
+  readonly specials: Bindings | undefined;
   readonly promise?: PolicyPromise;
   /** Current item of each list being iterated, keyed by the reference name as written. */
-  readonly bindings?: NamedTexts | undefined;
+  readonly bindings?: Bindings | undefined;
   readonly parameters?: ReadonlyMap<string, PolicyValue>;
   /** Number of the pass, 1 to 3. A reference that is unresolved in the last pass stays unresolved. */
   readonly pass: number;

@@ -3,7 +3,7 @@ import type { PolicyPromise } from "../syntax/ast.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { type JsonValue, jsonAt } from "./json-value.ts";
-import { textNamed } from "./named-texts.ts";
+import { lookUpBinding } from "./named-texts.ts";
 import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { hasReference, type Template, type TemplateReference } from "./text-template.ts";
 import { qualifiedScope } from "./variable-table.ts";
@@ -69,7 +69,7 @@ function reportTooLong(template: Template, context: EvaluationContext): string {
 export function resolveName(text: string, context: EvaluationContext): PolicyValue | undefined {
   const parameter = context.parameters?.get(text);
   if (parameter?.kind === "scalar") return parameter;
-  const bound = textNamed(context.bindings, text);
+  const bound = lookUpBinding(context.bindings, text);
   if (bound !== undefined) return { kind: "scalar", type: "string", text: bound };
   if (parameter !== undefined) return parameter;
   const name = context.state.variableName(text);
@@ -81,9 +81,9 @@ export function resolveName(text: string, context: EvaluationContext): PolicyVal
     if (name.name === "with" || name.name === "this") return special(name.name, context);
   }
   if (name.scope === "this") return special(`this.${name.name}`, context);
-  const { doubts } = context.state;
-  if (doubts.variables.size > 0)
-    doubts.meet(doubts.variables.get(`${qualifiedScope(name, context.scope)}.${name.name}`));
+  const { uncertainties } = context.state;
+  if (uncertainties.variables.size > 0)
+    uncertainties.record(uncertainties.variables.get(`${qualifiedScope(name, context.scope)}.${name.name}`));
   return context.state.variables.find(name, context.scope);
 }
 
@@ -95,7 +95,7 @@ function memberOf(json: JsonValue, indices: readonly string[]): PolicyValue | un
 /**
  * Returns `this.promise_linenumber` or the default `this.handle`. Both are rarely used, so they are computed on demand.
  */
-function placeText(name: string, promise: PolicyPromise | undefined): string | undefined {
+function positionVariable(name: string, promise: PolicyPromise | undefined): string | undefined {
   if (promise === undefined) return undefined;
   const { file, line } = promise.position;
   if (name === "this.promise_linenumber") return String(line);
@@ -104,6 +104,6 @@ function placeText(name: string, promise: PolicyPromise | undefined): string | u
 }
 
 function special(name: string, context: EvaluationContext): PolicyValue | undefined {
-  const text = textNamed(context.specials, name) ?? placeText(name, context.promise);
+  const text = lookUpBinding(context.specials, name) ?? positionVariable(name, context.promise);
   return text === undefined ? undefined : { kind: "scalar", type: "string", text };
 }

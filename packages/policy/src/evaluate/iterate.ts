@@ -3,7 +3,7 @@ import type { Value } from "../syntax/ast.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { expandText, resolveName } from "./expand-text.ts";
-import { type NamedTexts, withText } from "./named-texts.ts";
+import { type Bindings, withBinding } from "./named-texts.ts";
 import { itemsOf } from "./policy-value.ts";
 import type { ReferenceName } from "./reference-cache.ts";
 
@@ -65,13 +65,13 @@ export class ReferenceCollector {
   }
 }
 
-export type Round = (context: EvaluationContext) => void;
+export type IterationCallback = (context: EvaluationContext) => void;
 
 /**
  * Calls `onIteration` once for each combination of items. As in CFEngine, an empty list yields no iterations. A promise
  * that exceeds the iteration limit is reported as an error and skipped entirely.
  */
-export function iterate(plan: IterationPlan, context: EvaluationContext, position: SourcePosition, round: Round): void {
+export function iterate(plan: IterationPlan, context: EvaluationContext, position: SourcePosition, onIteration: IterationCallback): void {
   const count = plan.lists.reduce((product, { items }) => product * items.length, 1);
   if (count > evaluationLimits.iterationsPerPromise) {
     const names = plan.lists.map(({ name }) => `$(${name})`).join(" x ");
@@ -79,18 +79,18 @@ export function iterate(plan: IterationPlan, context: EvaluationContext, positio
     context.state.findings.add("POLICY_TOO_MANY_ITERATIONS", position, message);
     return;
   }
-  if (plan.lists.length === 0 && plan.dynamic.length === 0) round(context);
-  else nest({ plan, round, position, rounds: 0 }, 0, context, context.bindings);
+  if (plan.lists.length === 0 && plan.dynamic.length === 0) onIteration(context);
+  else nest({ plan, onIteration, position, iterations: 0 }, 0, context, context.bindings);
 }
 
 interface Walk {
   readonly plan: IterationPlan;
-  readonly round: Round;
+  readonly onIteration: IterationCallback;
   readonly position: SourcePosition;
-  rounds: number;
+  iterations: number;
 }
 
-function nest(walk: Walk, at: number, context: EvaluationContext, bindings: NamedTexts | undefined): void {
+function nest(walk: Walk, at: number, context: EvaluationContext, bindings: Bindings | undefined): void {
   const level = walk.plan.lists[at];
   if (level === undefined) {
     nestDynamic(walk, 0, { ...context, bindings });
@@ -98,7 +98,7 @@ function nest(walk: Walk, at: number, context: EvaluationContext, bindings: Name
   }
   for (const item of level.items) {
     if (stopped(walk, context)) return;
-    nest(walk, at + 1, context, withText(bindings, level.name, item));
+    nest(walk, at + 1, context, withBinding(bindings, level.name, item));
   }
 }
 
@@ -108,16 +108,16 @@ function nest(walk: Walk, at: number, context: EvaluationContext, bindings: Name
 function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
   const dynamic = walk.plan.dynamic[at];
   if (dynamic === undefined) {
-    walk.rounds += 1;
-    if (!stopped(walk, context)) walk.round(context);
+    walk.iterations += 1;
+    if (!stopped(walk, context)) walk.onIteration(context);
     return;
   }
   const filled = expandText(dynamic.name, context);
   const value = resolveName(filled, context);
-  if (value === undefined && dynamic.isAwaited && !roundTexts.test(filled)) return;
+  if (value === undefined && dynamic.isAwaited && !iterationVariables.test(filled)) return;
   if (value?.kind === "data" && value.json === null) {
     const what = `$(${filled}), which is null, so nothing is promised for it; write "" for an empty field`;
-    context.state.doubts.meet({ what, position: walk.position, fault: nullField });
+    context.state.uncertainties.record({ what, position: walk.position, fault: nullField });
   }
   const items = value === undefined ? undefined : itemsOf(value);
   if (items === undefined) {
@@ -126,7 +126,7 @@ function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
   }
   for (const item of items) {
     if (stopped(walk, context)) return;
-    nestDynamic(walk, at + 1, { ...context, bindings: withText(context.bindings, filled, item) });
+    nestDynamic(walk, at + 1, { ...context, bindings: withBinding(context.bindings, filled, item) });
   }
 }
 
@@ -134,11 +134,11 @@ function nestDynamic(walk: Walk, at: number, context: EvaluationContext): void {
 const nullField = { code: "POLICY_NULL_FIELD", severity: "warning" } as const;
 
 /** Matches references to `this.*` and `with`, which are only defined within an iteration. */
-const roundTexts = /\$[({](?:this\.|with[)}])/;
+const iterationVariables = /\$[({](?:this\.|with[)}])/;
 
 function stopped(walk: Walk, context: EvaluationContext): boolean {
   if (context.state.budget.exhausted) return true;
-  if (walk.rounds <= evaluationLimits.iterationsPerPromise) return false;
+  if (walk.iterations <= evaluationLimits.iterationsPerPromise) return false;
   const message = `this promise iterates more than ${evaluationLimits.iterationsPerPromise} times`;
   context.state.findings.addFinal("POLICY_TOO_MANY_ITERATIONS", walk.position, message);
   context.state.budget.exhaust();

@@ -1,12 +1,12 @@
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "../syntax/ast.ts";
 import { parsePolicy } from "../syntax/parse-policy.ts";
-import { bundlesBehind } from "./bundles-behind.ts";
+import { requiredBundles } from "./bundles-behind.ts";
 import { isControlSet } from "./control-context.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { hasVariableInputs, inputBodies, inputsOf, type PolicyInput } from "./policy-inputs.ts";
-import { absolutePath, joined, normalised } from "./policy-path.ts";
+import { absolutePath, joined, normalized } from "./policy-path.ts";
 import { readPolicyFile } from "./policy-world.ts";
 
 /**
@@ -31,17 +31,17 @@ export const generatedHeading = "# Written by berth ";
 export function loadPolicy(
   state: EvaluationState,
   entry: { readonly file: string; readonly text: string },
-  rehearseBundles: (bundles: readonly Bundle[]) => void,
+  preEvaluateBundles: (bundles: readonly Bundle[]) => void,
 ): LoadedPolicy {
-  const loader = new PolicyLoader(state, rehearseBundles);
+  const loader = new PolicyLoader(state, preEvaluateBundles);
   loader.add(entry.file, entry.text, true);
   if (/(?:^|\/)promises\.cf$/.test(entry.file) && entry.text.startsWith(generatedHeading)) loader.addGenerated();
   for (let grew = true; grew; ) {
     const needed = loader.neededBundles();
-    if (needed.length > 0) rehearseBundles(needed);
+    if (needed.length > 0) preEvaluateBundles(needed);
     grew = loader.addInputs();
   }
-  loader.tellUnread();
+  loader.reportUnloadedInputs();
   return loader;
 }
 
@@ -53,15 +53,15 @@ class PolicyLoader implements LoadedPolicy {
   readonly files: PolicyFile[] = [];
   readonly sources = new Map<string, string>();
   readonly diagnostics: Diagnostic[] = [];
-  readonly #asked = new Set<string>();
+  readonly #seenPaths = new Set<string>();
   /** Control bodies whose inputs are constant and already loaded, and so need no second check. */
   readonly #settled = new Set<Body>();
   readonly #missing: { readonly input: PolicyInput; readonly message: string }[] = [];
   readonly #state: EvaluationState;
-  readonly #rehearse: (bundles: readonly Bundle[]) => void;
+  readonly #preEvaluate: (bundles: readonly Bundle[]) => void;
 
-  constructor(state: EvaluationState, rehearse: (bundles: readonly Bundle[]) => void) {
-    this.#rehearse = rehearse;
+  constructor(state: EvaluationState, preEvaluate: (bundles: readonly Bundle[]) => void) {
+    this.#preEvaluate = preEvaluate;
     this.#state = state;
   }
 
@@ -69,11 +69,11 @@ class PolicyLoader implements LoadedPolicy {
     const parsed = parsePolicy(text, file);
     this.files.push(parsed.ast);
     this.sources.set(file, text);
-    this.#asked.add(this.#identity(file));
+    this.#seenPaths.add(this.#identity(file));
     this.diagnostics.push(...parsed.diagnostics);
     this.#state.addFile(parsed.ast, isEntry);
     const bundles = parsed.ast.blocks.filter((block) => block.kind === "bundle");
-    this.#rehearse(bundles.filter(({ name }) => isEntry || name.text !== "__main__"));
+    this.#preEvaluate(bundles.filter(({ name }) => isEntry || name.text !== "__main__"));
     this.addInputs([parsed.ast]);
   }
 
@@ -94,10 +94,10 @@ class PolicyLoader implements LoadedPolicy {
 
   /** Returns the bundles that the unresolved inputs depend on. */
   neededBundles(): readonly Bundle[] {
-    const open = inputBodies(this.files).filter(
+    const unresolved = inputBodies(this.files).filter(
       (body) => !this.#settled.has(body) && [...inputsOf(body, this.#state)].some(({ unknown }) => unknown),
     );
-    return open.length === 0 ? [] : bundlesBehind(open, [...this.#state.bundles.values()]);
+    return unresolved.length === 0 ? [] : requiredBundles(unresolved, [...this.#state.bundles.values()]);
   }
 
   addInputs(files: readonly PolicyFile[] = this.files): boolean {
@@ -115,7 +115,7 @@ class PolicyLoader implements LoadedPolicy {
    * Reports unresolved and unreadable inputs. Runs last, because a later file may define the variable or set
    * `ignore_missing_inputs`.
    */
-  tellUnread(): void {
+  reportUnloadedInputs(): void {
     for (const { path, position } of inputBodies(this.files)
       .filter((body) => !this.#settled.has(body))
       .flatMap((body) => [...inputsOf(body, this.#state)])
@@ -130,8 +130,8 @@ class PolicyLoader implements LoadedPolicy {
   #addInput(input: PolicyInput): boolean {
     if (input.unknown) return false;
     const path = joined(this.#state.places.entryDirectory, input.path);
-    if (this.#asked.has(this.#identity(path))) return false;
-    this.#asked.add(this.#identity(path));
+    if (this.#seenPaths.has(this.#identity(path))) return false;
+    this.#seenPaths.add(this.#identity(path));
     if (this.files.length >= evaluationLimits.files) {
       this.#fail(input.position, `a policy may have ${evaluationLimits.files} files; this one is not read`);
       return false;
@@ -143,7 +143,7 @@ class PolicyLoader implements LoadedPolicy {
   }
 
   #identity(path: string): string {
-    return normalised(absolutePath(path, this.#state.places));
+    return normalized(absolutePath(path, this.#state.places));
   }
 
   #fail(position: SourcePosition, message: string): void {

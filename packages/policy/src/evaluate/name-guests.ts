@@ -15,7 +15,7 @@ import { withDefaultBodies } from "./default-bodies.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { runMethod } from "./run-methods.ts";
-import { isCondition, type PromiseRound, runPromise } from "./run-promise.ts";
+import { isCondition, type PromiseIteration, runPromise } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 const bodyAttributes: ReadonlySet<string> = new Set(["environment_resources", "environment_interface", "action"]);
@@ -25,18 +25,18 @@ const bodyAttributes: ReadonlySet<string> = new Set(["environment_resources", "e
  *
  * @param which `behind conditions` if the bundle has already run, so that its other promises are already known
  */
-export function nameGuests(run: BundleRun, context: EvaluationContext, which: "behind conditions" | "all"): void {
+export function collectGuardedGuests(run: BundleRun, context: EvaluationContext, which: "behind conditions" | "all"): void {
   for (const { promiseType, promises } of run.bundle.sections) {
     if (promiseType.text !== "guest_environments" && promiseType.text !== "methods") continue;
-    const note = promiseType.text === "methods" ? noteCall : noteGuest;
+    const collect = promiseType.text === "methods" ? collectCall : collectGuest;
     for (const promise of promises) {
-      if (which === "behind conditions" && isMadeHere(promise, context)) continue;
-      if (!couldBeMeant(promise, context)) continue;
+      if (which === "behind conditions" && wasExecuted(promise, context)) continue;
+      if (!couldApply(promise, context)) continue;
       runPromise(
         withDefaultBodies(promise, promiseType.text, run.state),
         { ...context, unconditional: true },
         bodyAttributes,
-        (round) => note(round, run),
+        (iteration) => collect(iteration, run),
         false,
       );
     }
@@ -44,37 +44,37 @@ export function nameGuests(run: BundleRun, context: EvaluationContext, which: "b
 }
 
 /** Whether the normal run executed the promise: it has no condition, and its guard is absent or true. */
-function isMadeHere({ guard, attributes }: PolicyPromise, context: EvaluationContext): boolean {
+function wasExecuted({ guard, attributes }: PolicyPromise, context: EvaluationContext): boolean {
   if (attributes.some(isCondition)) return false;
   return guard === undefined || (!hasReference(guard.text) && classHolds(guard.text, context, guard.position));
 }
 
 /** Whether the promise's guard could be true on some host. `!any::` is the idiom for disabling a promise. */
-function couldBeMeant({ guard }: PolicyPromise, { state }: EvaluationContext): boolean {
+function couldApply({ guard }: PolicyPromise, { state }: EvaluationContext): boolean {
   if (guard === undefined || hasReference(guard.text)) return true;
   const parsed = state.expression(guard.text);
   return parsed.ok && couldBe(true, parsed.expression);
 }
 
 /** Whether the expression could evaluate to `result` on some host. Contradictions between operands are not detected. */
-function couldBe(answer: boolean, expression: ClassExpression): boolean {
+function couldBe(result: boolean, expression: ClassExpression): boolean {
   switch (expression.kind) {
     case "class":
-      return answer || expression.name !== "any";
+      return result || expression.name !== "any";
     case "not":
-      return couldBe(!answer, expression.operand);
+      return couldBe(!result, expression.operand);
     default: {
-      const needsAll = (expression.kind === "and") === answer;
-      const each = (operand: ClassExpression) => couldBe(answer, operand);
+      const needsAll = (expression.kind === "and") === result;
+      const each = (operand: ClassExpression) => couldBe(result, operand);
       return needsAll ? expression.operands.every(each) : expression.operands.some(each);
     }
   }
 }
 
-function noteGuest(round: PromiseRound, run: BundleRun): void {
+function collectGuest(iteration: PromiseIteration, run: BundleRun): void {
   const environments = new Map<string, EnvironmentPromise>();
   const { guests } = run.sink.guarded;
-  runEnvironment(round, run.scope, { environments, environmentHandles: new Set(), handles: new Set() });
+  runEnvironment(iteration, run.scope, { environments, environmentHandles: new Set(), handles: new Set() });
   for (const [key, promise] of environments) {
     // A guest that is promised `down` or `delete` elsewhere has no running copy to protect.
     const runs = promise.state !== "down" && promise.state !== "delete";
@@ -82,10 +82,10 @@ function noteGuest(round: PromiseRound, run: BundleRun): void {
   }
 }
 
-function noteCall(round: PromiseRound, run: BundleRun): void {
+function collectCall(iteration: PromiseIteration, run: BundleRun): void {
   const { calls, done } = run.sink.guarded;
-  runMethod(round, { ...run, sink: { ...run.sink, done } }, (call) => {
-    if (call.depth < evaluationLimits.hearsayDepth) calls.push(call);
+  runMethod(iteration, { ...run, sink: { ...run.sink, done } }, (call) => {
+    if (call.depth < evaluationLimits.speculativeDepth) calls.push(call);
     return { results: new Map(), isKept: true };
   });
 }

@@ -21,7 +21,7 @@ const handledTypes: ReadonlySet<string> = new Set([
 ]);
 
 /** Attributes of `reports` that depend on CFEngine's own files and databases. Berth prints only the report text. */
-const reportExtras: ReadonlySet<string> = new Set([
+const unhandledReportAttributes: ReadonlySet<string> = new Set([
   "printfile",
   "report_to_file",
   "showstate",
@@ -54,21 +54,21 @@ export function notHandledPromises(files: readonly PolicyFile[], findings: Findi
       },
     );
   }
-  tellReportExtras(files, findings);
+  reportUnhandledAttributes(files, findings);
   return [...rows].map(([type, { count, position }]) => ({ type, count, position }));
 }
 
 /** Adds one diagnostic for each unimplemented `reports` attribute that the policy uses. */
-function tellReportExtras(files: readonly PolicyFile[], findings: FindingList): void {
-  const told = new Set<string>();
+function reportUnhandledAttributes(files: readonly PolicyFile[], findings: FindingList): void {
+  const reported = new Set<string>();
   for (const bundle of files.flatMap((file) => file.blocks)) {
     if (bundle.kind !== "bundle") continue;
     const reports = bundle.sections.filter(({ promiseType }) => promiseType.text === "reports");
     for (const { name } of reports.flatMap(({ promises }) => promises.flatMap(({ attributes }) => attributes))) {
-      if (!reportExtras.has(name.text) || told.has(name.text)) continue;
-      told.add(name.text);
-      const does = name.text === "report_to_file" ? "leaves that file to CFEngine" : "prints the text alone";
-      const message = `${name.text} of reports is not handled by Berth, which ${does}`;
+      if (!unhandledReportAttributes.has(name.text) || reported.has(name.text)) continue;
+      reported.add(name.text);
+      const behavior = name.text === "report_to_file" ? "leaves that file to CFEngine" : "prints the text alone";
+      const message = `${name.text} of reports is not handled by Berth, which ${behavior}`;
       findings.add("POLICY_NOT_HANDLED", name.position, message, { severity: "info" });
     }
   }

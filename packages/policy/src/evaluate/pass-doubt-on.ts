@@ -16,27 +16,27 @@ import type { Uncertainty } from "./uncertainties.ts";
 import { qualifiedScope } from "./variable-table.ts";
 
 /** Marks the classes or variables that a promise defines as uncertain, or warns if the promise leads to guests. */
-export function passDoubtOn(
-  doubt: Uncertainty,
+export function propagateUncertainty(
+  uncertainty: Uncertainty,
   type: string,
   promise: PolicyPromise,
   context: EvaluationContext,
 ): void {
   const { state, scope, bundle } = context;
   if (type === "classes") {
-    for (const name of promisersOf(promise, context)) state.doubts.classes.set(canonify(name), doubt);
+    for (const name of promisersOf(promise, context)) state.uncertainties.classes.set(canonify(name), uncertainty);
   } else if (type === "vars" || type === "defaults") {
     for (const name of promisersOf(promise, context).map((text) => state.variableName(text)))
-      state.doubts.variables.set(`${qualifiedScope(name, scope)}.${name.name}`, doubt);
+      state.uncertainties.variables.set(`${qualifiedScope(name, scope)}.${name.name}`, uncertainty);
   } else if (type === "guest_environments" || (type === "methods" && callsGuests(promise, bundle, state, new Set()))) {
-    warnOfDoubt(doubt, promise.position, state);
+    warnOfUncertainty(uncertainty, promise.position, state);
   }
 }
 
-function warnOfDoubt(doubt: Uncertainty, position: Uncertainty["position"], { findings }: EvaluationState): void {
-  const message = `this depends on ${doubt.what}${doubt.fault ? "" : ": cf-agent and Berth may disagree on which guests are promised"}`;
-  const { code, severity } = doubt.fault ?? { code: "POLICY_OUTCOME_UNKNOWN", severity: "warning" };
-  const related = [{ position: doubt.position, message: "what it depends on" }];
+function warnOfUncertainty(uncertainty: Uncertainty, position: Uncertainty["position"], { findings }: EvaluationState): void {
+  const message = `this depends on ${uncertainty.what}${uncertainty.fault ? "" : ": cf-agent and Berth may disagree on which guests are promised"}`;
+  const { code, severity } = uncertainty.fault ?? { code: "POLICY_OUTCOME_UNKNOWN", severity: "warning" };
+  const related = [{ position: uncertainty.position, message: "what it depends on" }];
   findings.add(code, position, message, { severity, related });
 }
 
@@ -63,13 +63,13 @@ export function withQuietInputs(
  * Warns if `inputs` or `bundlesequence` depends on an uncertain value, since they decide which guests are evaluated at
  * all.
  */
-export function warnOfDoubtfulControls(files: readonly PolicyFile[], state: EvaluationState): void {
+export function warnOfUncertainControls(files: readonly PolicyFile[], state: EvaluationState): void {
   for (const body of inputBodies(files)) {
     const context = controlContext(body, state);
     for (const attribute of body.attributes.filter(({ name }) => /^(?:inputs|bundlesequence)$/.test(name.text))) {
       const evaluate = () => bodyGuardHolds(attribute, context) && evaluateValue(attribute.value, context);
-      const doubt = state.findings.withoutFindings(() => state.doubts.metBy(evaluate));
-      if (doubt !== undefined) warnOfDoubt(doubt, attribute.position, state);
+      const uncertainty = state.findings.withoutFindings(() => state.uncertainties.recordedDuring(evaluate));
+      if (uncertainty !== undefined) warnOfUncertainty(uncertainty, attribute.position, state);
     }
   }
 }
@@ -79,7 +79,7 @@ function promisersOf({ promiser, position }: PolicyPromise, context: EvaluationC
   if (!/^[^[]*\$/.test(promiser.text)) return [promiser.text];
   const names: string[] = [];
   const bare = { kind: "promise" as const, position, promiser, attributes: [] };
-  runPromise(bare, context, new Set(), (round) => names.push(round.promiser));
+  runPromise(bare, context, new Set(), (iteration) => names.push(iteration.promiser));
   return names;
 }
 

@@ -11,21 +11,21 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { isCondition } from "./run-promise.ts";
 
 /** Whether a promise's guard or condition could turn false in a later pass. */
-export function mayPass({ guard, attributes }: PolicyPromise): boolean {
+export function mayTurnFalse({ guard, attributes }: PolicyPromise): boolean {
   return (guard !== undefined && /[!$]/.test(guard.text)) || attributes.some(isCondition);
 }
 
 /** Records the guests that an early pass of the bundle promised and the last pass did not. */
-export function notePassingGuests({ earlyGuests, state, scope, sink }: BundleRun): void {
-  const aside = { environments: sink.passing, environmentHandles: new Set<string>(), handles: sink.handles };
-  for (const round of earlyGuests.values()) state.findings.withoutFindings(() => runEnvironment(round, scope, aside));
+export function recordEarlyPassGuests({ earlyGuests, state, scope, sink }: BundleRun): void {
+  const earlySink = { environments: sink.earlyPassGuests, environmentHandles: new Set<string>(), handles: sink.handles };
+  for (const iteration of earlyGuests.values()) state.findings.withoutFindings(() => runEnvironment(iteration, scope, earlySink));
 }
 
 /**
  * Warns about each early-pass guest that is not promised elsewhere in the policy, and adds it if its promise starts it.
  */
-export function addPassingGuests(state: EvaluationState, sink: RunSink): void {
-  for (const [key, promise] of sink.passing) {
+export function addEarlyPassGuests(state: EvaluationState, sink: RunSink): void {
+  for (const [key, promise] of sink.earlyPassGuests) {
     if (sink.environments.has(key)) continue;
     if (starts(promise)) sink.environments.set(key, promise);
     if (starts(promise) && promise.handle !== undefined) sink.environmentHandles.add(promise.handle);

@@ -47,15 +47,15 @@ class AugmentsLoader implements LoadedAugments {
   }
 
   /** @param includedAt position of the reference from another augments file; undefined if the file is optional */
-  read(path: string, kind: AugmentsKind, asked: SourcePosition | undefined): void {
+  read(path: string, kind: AugmentsKind, includedAt: SourcePosition | undefined): void {
     if (this.#seen.has(path) || this.#seen.size >= filesMax) return;
     this.#seen.add(path);
     const file = this.#state.world.readFile(path);
     if (!file.ok) {
-      const isThere = this.#state.world.fileStatus(path)?.kind === "file";
-      const position = asked ?? { file: path, line: 1, column: 1 };
-      if (isThere) this.#tell(this.#severity, position, `${path} cannot be read: ${file.error}`);
-      else if (asked !== undefined) this.#tell("warning", position, `the augments file ${path} does not exist`);
+      const exists = this.#state.world.fileStatus(path)?.kind === "file";
+      const position = includedAt ?? { file: path, line: 1, column: 1 };
+      if (exists) this.#report(this.#severity, position, `${path} cannot be read: ${file.error}`);
+      else if (includedAt !== undefined) this.#report("warning", position, `the augments file ${path} does not exist`);
       return;
     }
     // Hosts compare their `sources`, so host-specific data must not be among them.
@@ -64,15 +64,15 @@ class AugmentsLoader implements LoadedAugments {
     if (parsed.ok && isJsonObject(parsed.value)) this.#define(parsed.value, path, kind);
     else {
       const reason = parsed.ok ? "the file must hold one JSON object, { ... }" : parsed.error;
-      this.#tell(this.#severity, positionOf(file.text, path, parsed.ok ? 0 : (parsed.index ?? 0)), reason);
+      this.#report(this.#severity, positionOf(file.text, path, parsed.ok ? 0 : (parsed.index ?? 0)), reason);
     }
   }
 
   #define(content: JsonObject, path: string, kind: AugmentsKind): void {
     const position = { file: path, line: 1, column: 1 };
-    const tell = (message: string) => this.#tell("warning", position, message);
-    defineVariables(content, kind, this.#state, tell);
-    defineClasses(content, kind, this.#state, tell);
+    const report = (message: string) => this.#report("warning", position, message);
+    defineVariables(content, kind, this.#state, report);
+    defineClasses(content, kind, this.#state, report);
     const further = kind === "augments" ? content.get("augments") : undefined;
     for (const each of further !== undefined && isJsonArray(further) ? further : []) {
       const name = jsonScalarText(each);
@@ -80,7 +80,7 @@ class AugmentsLoader implements LoadedAugments {
     }
   }
 
-  #tell(severity: "error" | "warning", position: SourcePosition, message: string): void {
+  #report(severity: "error" | "warning", position: SourcePosition, message: string): void {
     this.diagnostics.push({ severity, code: "POLICY_AUGMENTS", message, position });
   }
 }

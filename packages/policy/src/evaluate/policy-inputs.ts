@@ -1,6 +1,6 @@
 import type { SourcePosition } from "@berth/model";
 import type { Body, PolicyFile, Value } from "../syntax/ast.ts";
-import { controlContext, heldAttributes } from "./control-context.ts";
+import { controlContext, activeAttributes } from "./control-context.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
 import { isUnresolved, scalar } from "./policy-value.ts";
@@ -19,7 +19,7 @@ export interface PolicyInput {
  */
 export function* inputsOf(body: Body, state: EvaluationState): Iterable<PolicyInput> {
   const context = controlContext(body, state);
-  for (const { value } of heldAttributes(body, "inputs", context)) {
+  for (const { value } of activeAttributes(body, "inputs", context)) {
     for (const element of value.kind === "list" ? value.elements : [value]) {
       const { position } = element;
       const single = evaluateValue({ kind: "list", position, elements: [element] }, context);

@@ -10,7 +10,7 @@ export function joined(directory: string, path: string): string {
 }
 
 /** Removes `.` and `..` segments, so that `a/./b/../c` becomes `a/c`. */
-export function normalised(path: string): string {
+export function normalized(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {
     if (part === "" || part === ".") continue;
@@ -20,13 +20,13 @@ export function normalised(path: string): string {
   return (path.startsWith("/") ? "/" : "") + parts.join("/");
 }
 
-export interface PolicyPlaces {
+export interface PolicyDirectories {
   /** Directory of the entry file, as the user gave it. */
   readonly entryDirectory: string;
   /** Absolute path of the user's working directory, or empty if unknown. */
   readonly workingDirectory: string;
 }
 
-export function absolutePath(path: string, { workingDirectory }: PolicyPlaces): string {
-  return path.startsWith("/") || workingDirectory === "" ? path : normalised(`${workingDirectory}/${path}`);
+export function absolutePath(path: string, { workingDirectory }: PolicyDirectories): string {
+  return path.startsWith("/") || workingDirectory === "" ? path : normalized(`${workingDirectory}/${path}`);
 }

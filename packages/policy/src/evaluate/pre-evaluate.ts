@@ -9,14 +9,14 @@ import type { EvaluationState } from "./evaluation-state.ts";
 import { newRun, runSections } from "./run-bundle.ts";
 
 export function preEvaluate(state: EvaluationState, sink: RunSink, bundles: readonly Bundle[]): void {
-  for (const bundle of bundles) if (isCommon(bundle)) look(state, sink, bundle, ["vars", "classes", "vars"]);
-  for (const bundle of bundles) if (!isCommon(bundle)) look(state, sink, bundle, ["vars"]);
+  for (const bundle of bundles) if (isCommon(bundle)) preEvaluateBundle(state, sink, bundle, ["vars", "classes", "vars"]);
+  for (const bundle of bundles) if (!isCommon(bundle)) preEvaluateBundle(state, sink, bundle, ["vars"]);
 }
 
 /** Pre-evaluates the complete policy twice. */
-export function rehearseAll(state: EvaluationState, sink: RunSink): void {
+export function preEvaluateAll(state: EvaluationState, sink: RunSink): void {
   const bundles = [...state.bundles.values()];
-  for (const bundle of bundles) look(state, sink, bundle, ["meta", "vars"]);
+  for (const bundle of bundles) preEvaluateBundle(state, sink, bundle, ["meta", "vars"]);
   preEvaluate(state, sink, bundles);
 }
 
@@ -24,7 +24,7 @@ function isCommon({ bundleType }: Bundle): boolean {
   return bundleType.text === "common";
 }
 
-function look(
+function preEvaluateBundle(
   state: EvaluationState,
   sink: RunSink,
   bundle: Bundle,
@@ -32,17 +32,17 @@ function look(
 ): void {
   let run: BundleRun | undefined;
   for (const type of types) {
-    if (type === "vars" && state.rehearsed.has(bundle)) continue;
+    if (type === "vars" && state.preEvaluated.has(bundle)) continue;
     if (!bundle.sections.some(({ promiseType }) => promiseType.text === type)) continue;
     const current = run ?? newRun(state, sink, { bundle, depth: 0 });
     run = current;
     state.findings.withoutFindings(() => runSections(current, type, 1));
-    if (type === "vars" && isPlain(bundle)) state.rehearsed.add(bundle);
+    if (type === "vars" && hasOnlyLiteralVariables(bundle)) state.preEvaluated.add(bundle);
   }
 }
 
 /** Whether all variables of a bundle are unconditional literals, so that one pre-evaluation is enough. */
-function isPlain({ sections }: Bundle): boolean {
+function hasOnlyLiteralVariables({ sections }: Bundle): boolean {
   const isText = (value: Value): boolean =>
     value.kind === "list" ? value.elements.every(isText) : value.kind === "string" && !/[$@]/.test(value.text);
   return sections

@@ -7,15 +7,15 @@ import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
 import { printValue } from "./policy-value.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
-export function promiseIdentity(type: string, scope: string, round: PromiseRound): string {
-  const { context, promise } = round;
+export function promiseIdentity(type: string, scope: string, iteration: PromiseIteration): string {
+  const { context, promise } = iteration;
   const guard =
     promise.guard !== undefined && hasReference(promise.guard.text) ? expandText(promise.guard.text, context) : "";
-  const attributes = [...round.attributes].map(([name, { value }]) => `${name}=${valueIdentity(value, context)}`);
-  return [type, scope, guard, round.promiser, ...attributes].join("\u0000");
+  const attributes = [...iteration.attributes].map(([name, { value }]) => `${name}=${valueIdentity(value, context)}`);
+  return [type, scope, guard, iteration.promiser, ...attributes].join("\u0000");
 }
 
 /** Body and bundle references are compared by name and arguments, and all other values by their evaluated result. */

@@ -5,11 +5,11 @@
  */
 
 import { canonify } from "../hard-classes/canonify.ts";
-import { heedAborts } from "./abort-classes.ts";
+import { checkAbortClasses } from "./abort-classes.ts";
 import type { BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { type ResolvedBody, resolveBody } from "./resolve-body.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 /** `done` means either kept or repaired. `unknown` also includes failure. */
@@ -24,9 +24,9 @@ const lists = {
 const cancelLists = { kept: "cancel_kept", repaired: "cancel_repaired", failed: "cancel_notkept" } as const;
 
 /** Defines and cancels the classes that a promise's `classes` body names for an outcome. */
-export function defineOutcome(round: PromiseRound, run: BundleRun, outcome: PromiseOutcome): void {
-  const attribute = round.attributes.get("classes");
-  const body = attribute === undefined ? undefined : resolveBody("classes", attribute.value, round.context);
+export function defineOutcome(iteration: PromiseIteration, run: BundleRun, outcome: PromiseOutcome): void {
+  const attribute = iteration.attributes.get("classes");
+  const body = attribute === undefined ? undefined : resolveBody("classes", attribute.value, iteration.context);
   if (body === undefined) return;
   const possible =
     outcome === "done"
@@ -35,14 +35,14 @@ export function defineOutcome(round: PromiseRound, run: BundleRun, outcome: Prom
         ? (["kept", "repaired", "failed"] as const)
         : [outcome];
   const named = possible.map((each) => new Set(lists[each].flatMap((name) => classesIn(body, name))));
-  const sure = [...(named[0] ?? [])].filter((name) => named.every((names) => names.has(name)));
+  const certain = [...(named[0] ?? [])].filter((name) => named.every((names) => names.has(name)));
   const isLocal = textIn(body, "scope") === "bundle";
-  const { classes } = round.context.state;
-  const { namespace } = round.context.bundle;
-  for (const name of sure) {
+  const { classes } = iteration.context.state;
+  const { namespace } = iteration.context.bundle;
+  for (const name of certain) {
     if (isLocal) run.classes.add(name, outcomeTags);
     else classes.define(name, namespace, outcomeTags);
-    heedAborts(name, round.promise.position, run);
+    checkAbortClasses(name, iteration.promise.position, run);
   }
   const only = possible.length === 1 ? possible[0] : undefined;
   for (const name of only === undefined ? [] : classesIn(body, cancelLists[only])) {
@@ -50,10 +50,10 @@ export function defineOutcome(round: PromiseRound, run: BundleRun, outcome: Prom
     classes.cancel(name, namespace);
   }
   for (const name of named.flatMap((names) => [...names])) {
-    if (!sure.includes(name))
-      round.context.state.doubts.classes.set(name, {
+    if (!certain.includes(name))
+      iteration.context.state.uncertainties.classes.set(name, {
         what: `the class ${name}, which a promise that is left to CFEngine defines by its outcome`,
-        position: round.promise.position,
+        position: iteration.promise.position,
       });
   }
 }
@@ -74,9 +74,9 @@ export function textIn(body: ResolvedBody, name: string): string | undefined {
 }
 
 /** Whether the promise's `action_policy` is `warn` or `nop`. */
-export function changesNothing(round: PromiseRound): boolean {
-  const attribute = round.attributes.get("action");
-  const body = attribute === undefined ? undefined : resolveBody("action", attribute.value, round.context);
+export function changesNothing(iteration: PromiseIteration): boolean {
+  const attribute = iteration.attributes.get("action");
+  const body = attribute === undefined ? undefined : resolveBody("action", attribute.value, iteration.context);
   const policy = body === undefined ? undefined : textIn(body, "action_policy");
   return policy === "warn" || policy === "nop";
 }

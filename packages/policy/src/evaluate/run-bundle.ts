@@ -1,24 +1,24 @@
 import { runEnvironment } from "../guest-environments/environment-promises.ts";
 import type { Attribute, Bundle, Section } from "../syntax/ast.ts";
-import { heedAborts } from "./abort-classes.ts";
+import { checkAbortClasses } from "./abort-classes.ts";
 import type { BundleCall, BundleResult, BundleRun, RunSink } from "./bundle-run.ts";
 import { ClassScope } from "./class-table.ts";
 import { withDefaultBodies } from "./default-bodies.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import { type EvaluationContext, type EvaluationState, passes } from "./evaluation-state.ts";
-import { nameGuests } from "./name-guests.ts";
-import { type NamedTexts, withText } from "./named-texts.ts";
-import { passDoubtOn } from "./pass-doubt-on.ts";
-import { mayPass, notePassingGuests } from "./passing-guests.ts";
+import { collectGuardedGuests } from "./name-guests.ts";
+import { type Bindings, withBinding } from "./named-texts.ts";
+import { propagateUncertainty } from "./pass-doubt-on.ts";
+import { mayTurnFalse, recordEarlyPassGuests } from "./passing-guests.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import { defineOutcome } from "./promise-outcome.ts";
 import { runClass } from "./run-classes.ts";
 import { runDefault } from "./run-defaults.ts";
-import { runLeft } from "./run-left.ts";
+import { runUnhandled } from "./run-left.ts";
 import { runMethod } from "./run-methods.ts";
-import { type PromiseRound, runPromise } from "./run-promise.ts";
+import { type PromiseIteration, runPromise } from "./run-promise.ts";
 import { runReport } from "./run-reports.ts";
 import { runService } from "./run-services.ts";
 import { runVariable } from "./run-vars.ts";
@@ -81,12 +81,12 @@ export function runBundle(state: EvaluationState, sink: RunSink, call: BundleCal
   const restore = setParameters(run, call.args);
   for (let pass = 1; pass <= passes && !state.budget.exhausted && !run.outcome.isAborted; pass += 1) runPass(run, pass);
   // cf-agent would have acted on the guests before the bundle was aborted.
-  if (run.outcome.isAborted && run.outcome.cameToGuests) {
+  if (run.outcome.isAborted && run.outcome.reachedGuests) {
     run.outcome.isAborted = false;
     runSections(run, "guest_environments", passes);
   }
-  notePassingGuests(run);
-  state.hearsay(() => nameGuests({ ...run, depth: 0 }, contextOf(run, passes), "behind conditions"));
+  recordEarlyPassGuests(run);
+  state.speculate(() => collectGuardedGuests({ ...run, depth: 0 }, contextOf(run, passes), "behind conditions"));
   restore();
   return { results: run.results, isKept: run.outcome.isKept };
 }
@@ -95,7 +95,7 @@ function runPass(run: BundleRun, pass: number): void {
   const hasClasses = run.bundle.sections.some(({ promiseType }) => promiseType.text === "classes");
   for (const type of pass < passes ? normalOrder : lastOrder) {
     if (run.outcome.isAborted) return;
-    if (type === "guest_environments") run.outcome.cameToGuests = true;
+    if (type === "guest_environments") run.outcome.reachedGuests = true;
     runSections(run, type, pass);
     if (type !== "classes" || !hasClasses) continue;
     runSections(run, "vars", pass);
@@ -104,15 +104,15 @@ function runPass(run: BundleRun, pass: number): void {
 }
 
 /** Speculatively evaluates the bundles that only other hosts call, to discover their guests. */
-export function nameCalledGuests(state: EvaluationState, sink: RunSink): void {
-  state.hearsay(() => {
+export function collectGuestsOfGuardedCalls(state: EvaluationState, sink: RunSink): void {
+  state.speculate(() => {
     // The list grows during the loop, because these bundles call further bundles.
     for (const call of sink.guarded.calls) {
       if (state.budget.exhausted) return;
       const run = newRun(state, sink, call);
       setParameters(run, call.args);
       runSections(run, "vars", passes);
-      nameGuests(run, contextOf(run, passes), "all");
+      collectGuardedGuests(run, contextOf(run, passes), "all");
     }
   });
 }
@@ -149,7 +149,7 @@ function contextOf(run: BundleRun, pass: number): EvaluationContext {
   return { state, bundle, scope, classes, specials, pass };
 }
 
-function specialsOf(bundle: Bundle, scope: string, { places, facts }: EvaluationState): NamedTexts | undefined {
+function specialsOf(bundle: Bundle, scope: string, { places, facts }: EvaluationState): Bindings | undefined {
   const file = absolutePath(bundle.position.file, places);
   const texts = {
     "this.bundle": scope.slice(scope.indexOf(":") + 1),
@@ -158,8 +158,8 @@ function specialsOf(bundle: Bundle, scope: string, { places, facts }: Evaluation
     "this.promise_dirname": directoryOf(file),
     ...(facts.user && { "this.promiser_uid": String(facts.user.uid), "this.promiser_gid": String(facts.user.gid) }),
   };
-  let specials: NamedTexts | undefined;
-  for (const [name, text] of Object.entries(texts)) specials = withText(specials, name, text);
+  let specials: Bindings | undefined;
+  for (const [name, text] of Object.entries(texts)) specials = withBinding(specials, name, text);
   return specials;
 }
 
@@ -171,69 +171,69 @@ export function newRun(
   const scope = scopeOf(bundle);
   const specials = specialsOf(bundle, scope, state);
   const classes = new ClassScope(inherited);
-  const outcome = { isKept: true, isAborted: false, cameToGuests: false };
+  const outcome = { isKept: true, isAborted: false, reachedGuests: false };
   return { state, sink, bundle, scope, specials, classes, depth, results: new Map(), earlyGuests: new Map(), outcome };
 }
 
 function runSection(run: BundleRun, section: Section, type: RunType, context: EvaluationContext, scope: string): void {
   const { state } = run;
   const isGuest = type === "guest_environments";
-  const actOn = (round: PromiseRound) => {
-    if (dependenciesKept(round, run.sink) || isGuest) act(run, type, round, scope);
+  const executeIteration = (iteration: PromiseIteration) => {
+    if (dependenciesKept(iteration, run.sink) || isGuest) execute(run, type, iteration, scope);
   };
   for (const written of section.promises) {
     if (state.budget.exhausted || run.outcome.isAborted) return;
-    if (isGuest && context.pass < passes && !mayPass(written)) continue;
+    if (isGuest && context.pass < passes && !mayTurnFalse(written)) continue;
     const promise = withDefaultBodies(written, type, state);
     // A guest with unresolved variables is not deferred, so that it is reported instead of silently skipped.
-    const doubt = state.doubts.metBy(() => runPromise(promise, context, bodyAttributes, actOn, !isGuest));
-    if (doubt !== undefined) passDoubtOn(doubt, type, promise, context);
+    const uncertainty = state.uncertainties.recordedDuring(() => runPromise(promise, context, bodyAttributes, executeIteration, !isGuest));
+    if (uncertainty !== undefined) propagateUncertainty(uncertainty, type, promise, context);
   }
 }
 
-function runGuest(round: PromiseRound, run: BundleRun): void {
+function runGuest(iteration: PromiseIteration, run: BundleRun): void {
   run.outcome.isKept = false;
-  if (round.context.pass < passes) {
-    run.earlyGuests.set(round.promiser, round);
+  if (iteration.context.pass < passes) {
+    run.earlyGuests.set(iteration.promiser, iteration);
     return;
   }
-  run.earlyGuests.delete(round.promiser);
-  runEnvironment(round, run.scope, run.sink);
+  run.earlyGuests.delete(iteration.promiser);
+  runEnvironment(iteration, run.scope, run.sink);
 }
 
-function act(run: BundleRun, type: RunType, round: PromiseRound, scope: string): void {
+function execute(run: BundleRun, type: RunType, iteration: PromiseIteration, scope: string): void {
   switch (type) {
     case "meta":
     case "vars":
-      runVariable(round, scope);
-      if (type === "vars" && round.attributes.has("classes")) defineOutcome(round, run, "kept");
+      runVariable(iteration, scope);
+      if (type === "vars" && iteration.attributes.has("classes")) defineOutcome(iteration, run, "kept");
       break;
     case "classes":
-      for (const name of runClass(round)) heedAborts(name, round.promise.position, run);
+      for (const name of runClass(iteration)) checkAbortClasses(name, iteration.promise.position, run);
       break;
     case "defaults":
-      runDefault(round, scope);
+      runDefault(iteration, scope);
       break;
     case "methods":
-      if (!runMethod(round, run, (call) => runBundle(run.state, run.sink, call))) return;
+      if (!runMethod(iteration, run, (call) => runBundle(run.state, run.sink, call))) return;
       break;
     case "services":
-      if (!runService(round, run, (call) => runBundle(run.state, run.sink, call))) return;
+      if (!runService(iteration, run, (call) => runBundle(run.state, run.sink, call))) return;
       break;
     case "guest_environments":
-      runGuest(round, run);
+      runGuest(iteration, run);
       return;
     case "reports":
-      if (!runReport(round, run)) return;
+      if (!runReport(iteration, run)) return;
       break;
     default:
-      if (!runLeft(type, round, run)) return;
+      if (!runUnhandled(type, iteration, run)) return;
   }
-  keepHandle(round.attributes.get("handle"), round, run.sink);
+  keepHandle(iteration.attributes.get("handle"), iteration, run.sink);
 }
 
-function keepHandle(attribute: Attribute | undefined, round: PromiseRound, sink: RunSink): void {
-  const handle = attribute === undefined ? undefined : evaluateValue(attribute.value, round.context);
+function keepHandle(attribute: Attribute | undefined, iteration: PromiseIteration, sink: RunSink): void {
+  const handle = attribute === undefined ? undefined : evaluateValue(attribute.value, iteration.context);
   if (handle?.kind === "scalar") sink.handles.add(handle.text);
 }
 
@@ -241,12 +241,12 @@ function keepHandle(attribute: Attribute | undefined, round: PromiseRound, sink:
  * Whether the promises listed in `depends_on` have been kept. For guests, the agent checks dependencies instead,
  * because their outcome is known only when they are applied.
  */
-function dependenciesKept(round: PromiseRound, sink: RunSink): boolean {
-  const attribute = round.attributes.get("depends_on");
+function dependenciesKept(iteration: PromiseIteration, sink: RunSink): boolean {
+  const attribute = iteration.attributes.get("depends_on");
   if (attribute === undefined) return true;
-  const value = evaluateValue(attribute.value, round.context);
+  const value = evaluateValue(attribute.value, iteration.context);
   const handles =
     value === undefined ? [] : value.kind === "scalar" ? [value.text] : value.kind === "list" ? value.items : [];
-  for (const handle of handles) round.context.state.doubts.meet(round.context.state.doubts.handles.get(handle));
+  for (const handle of handles) iteration.context.state.uncertainties.record(iteration.context.state.uncertainties.handles.get(handle));
   return handles.every((handle) => sink.handles.has(handle) || sink.environmentHandles.has(handle));
 }

@@ -1,46 +1,46 @@
 import type { BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import { defineOutcome, type PromiseOutcome } from "./promise-outcome.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
  * Defines the outcome classes that can be inferred without executing the promise. @returns whether the promise is known
  * to be kept
  */
-export function runLeft(type: string, round: PromiseRound, run: BundleRun): boolean {
-  const outcome = type === "files" ? fileOutcome(round) : "unknown";
+export function runUnhandled(type: string, iteration: PromiseIteration, run: BundleRun): boolean {
+  const outcome = type === "files" ? fileOutcome(iteration) : "unknown";
   if (outcome !== "kept") run.outcome.isKept = false;
-  if (round.attributes.has("classes")) defineOutcome(round, run, outcome);
-  if (outcome !== "kept") noteDoubts(round);
+  if (iteration.attributes.has("classes")) defineOutcome(iteration, run, outcome);
+  if (outcome !== "kept") recordUncertainties(iteration);
   return outcome === "kept";
 }
 
-function noteDoubts({ attributes, context, promise: { position } }: PromiseRound): void {
+function recordUncertainties({ attributes, context, promise: { position } }: PromiseIteration): void {
   const [handle, module] = ["handle", "module"].map((name) => {
     const attribute = attributes.get(name);
     const value = attribute && evaluateValue(attribute.value, context);
     return value?.kind === "scalar" ? value.text : "";
   });
-  const { doubts } = context.state;
-  if (handle) doubts.handles.set(handle, { what: `the promise ${handle}, which is left to CFEngine`, position });
+  const { uncertainties } = context.state;
+  if (handle) uncertainties.handles.set(handle, { what: `the promise ${handle}, which is left to CFEngine`, position });
   if (/^(?:true|yes|on)$/.test(module ?? ""))
-    doubts.module ??= { what: "a class that a module may define, which only cf-agent runs", position };
+    uncertainties.module ??= { what: "a class that a module may define, which only cf-agent runs", position };
 }
 
 /** Attributes of a `files` promise that do not modify the file. */
-const harmless = /^(?:action|classes|comment|depends_on|handle|if|ifvarclass|meta|unless|with|pathtype)$/;
+const nonModifying = /^(?:action|classes|comment|depends_on|handle|if|ifvarclass|meta|unless|with|pathtype)$/;
 
-function fileOutcome(round: PromiseRound): PromiseOutcome {
-  const { promiser, attributes, context } = round;
+function fileOutcome(iteration: PromiseIteration): PromiseOutcome {
+  const { promiser, attributes, context } = iteration;
   if (hasReference(promiser) || !promiser.startsWith("/")) return "unknown";
-  const isThere = context.state.world.fileStatus(promiser.replace(/\/\.$/, "")) !== undefined;
-  const asked = [...attributes.keys()].filter((name) => !harmless.test(name));
-  if (asked.length === 1 && asked[0] === "delete") return isThere ? "unknown" : "kept";
-  return isThere && asked.every((name) => name === "create" || isContentThere(name, round)) ? "kept" : "unknown";
+  const exists = context.state.world.fileStatus(promiser.replace(/\/\.$/, "")) !== undefined;
+  const modifying = [...attributes.keys()].filter((name) => !nonModifying.test(name));
+  if (modifying.length === 1 && modifying[0] === "delete") return exists ? "unknown" : "kept";
+  return exists && modifying.every((name) => name === "create" || hasContent(name, iteration)) ? "kept" : "unknown";
 }
 
-function isContentThere(name: string, { promiser, attributes, context }: PromiseRound): boolean {
+function hasContent(name: string, { promiser, attributes, context }: PromiseIteration): boolean {
   const attribute = name === "content" ? attributes.get(name) : undefined;
   const wanted = attribute === undefined ? undefined : evaluateValue(attribute.value, context);
   const file = context.state.world.readFile(promiser);

@@ -7,15 +7,15 @@ import { reportArgumentCount, reportMissingBundle, skippedNote } from "./missing
 import { isUnresolved, type PolicyValue, scalar } from "./policy-value.ts";
 import { promiseIdentity } from "./promise-identity.ts";
 import { changesNothing, defineOutcome } from "./promise-outcome.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 import { wholeListReference } from "./text-template.ts";
 
 /** A `methods` promise runs another bundle, at most once for the same bundle and arguments. */
 
 /** @returns whether the bundle has run, in this call or an earlier one */
-export function runMethod(round: PromiseRound, run: BundleRun, callBundle: BundleCaller): boolean {
-  const called = round.attributes.get("usebundle")?.value ?? round.promise.promiser;
-  return runCall({ called, context: round.context }, round, run, callBundle);
+export function runMethod(iteration: PromiseIteration, run: BundleRun, callBundle: BundleCaller): boolean {
+  const called = iteration.attributes.get("usebundle")?.value ?? iteration.promise.promiser;
+  return runCall({ called, context: iteration.context }, iteration, run, callBundle);
 }
 
 export interface CalledBundle {
@@ -28,26 +28,26 @@ export interface CalledBundle {
 /** Runs the bundle that a promise names, and defines the promise's outcome classes. */
 export function runCall(
   { called, context, isImplicit = false }: CalledBundle,
-  round: PromiseRound,
+  iteration: PromiseIteration,
   run: BundleRun,
   callBundle: BundleCaller,
 ): boolean {
-  const name = bundleName(called, context, round);
+  const name = bundleName(called, context, iteration);
   const args = called.kind === "call" ? called.args.map((argument) => argumentValue(argument, context)) : [];
   const waiting = name === undefined || args.some((argument) => argument === undefined || isUnresolved(argument));
   if (waiting && context.pass < passes) return false;
   const bundle = isImplicit ? lookUp(name ?? "", context) : bundleToRun(name, called, context);
   if (name === undefined || bundle === undefined || args.some((argument) => argument === undefined)) return false;
   const known = args.filter((argument) => argument !== undefined);
-  const key = promiseIdentity("methods", run.scope, round);
+  const key = promiseIdentity("methods", run.scope, iteration);
   if (run.sink.done.has(key)) return true;
   run.sink.done.add(key);
-  if (changesNothing(round)) {
-    tellNotRun(name, round);
-    defineOutcome(round, run, "failed");
+  if (changesNothing(iteration)) {
+    reportNotRun(name, iteration);
+    defineOutcome(iteration, run, "failed");
     return true;
   }
-  const inherits = isTrue(round, "inherit");
+  const inherits = isTrue(iteration, "inherit");
   const { results, isKept } = callBundle({
     bundle,
     args: known,
@@ -55,19 +55,19 @@ export function runCall(
     ...(inherits ? { inherited: run.classes } : {}),
   });
   if (!isKept) run.outcome.isKept = false;
-  storeResults(round, results);
-  defineOutcome(round, run, isKept ? "kept" : "done");
+  storeResults(iteration, results);
+  defineOutcome(iteration, run, isKept ? "kept" : "done");
   return true;
 }
 
-function tellNotRun(name: string, { promise, context }: PromiseRound): void {
+function reportNotRun(name: string, { promise, context }: PromiseIteration): void {
   const message = `the bundle ${name} is not run, because this promise's action_policy is warn-only: its guests are not promised`;
   context.state.findings.add("POLICY_BUNDLE_NOT_RUN", promise.position, message, { severity: "info" });
 }
 
-function bundleName(called: Value, context: EvaluationContext, round: PromiseRound): string | undefined {
+function bundleName(called: Value, context: EvaluationContext, iteration: PromiseIteration): string | undefined {
   if (called.kind === "call") return expandText(called.name.text, context);
-  if (called === round.promise.promiser) return round.promiser;
+  if (called === iteration.promise.promiser) return iteration.promiser;
   const value = evaluateValue(called, context);
   return value?.kind === "scalar" ? value.text : undefined;
 }
@@ -113,17 +113,17 @@ function bundleToRun(name: string | undefined, called: Value, context: Evaluatio
   return undefined;
 }
 
-function isTrue(round: PromiseRound, name: string): boolean {
-  const attribute = round.attributes.get(name);
-  const value = attribute === undefined ? undefined : evaluateValue(attribute.value, round.context);
+function isTrue(iteration: PromiseIteration, name: string): boolean {
+  const attribute = iteration.attributes.get(name);
+  const value = attribute === undefined ? undefined : evaluateValue(attribute.value, iteration.context);
   return value?.kind === "scalar" && /^(?:true|yes|on)$/i.test(value.text);
 }
 
-function storeResults(round: PromiseRound, results: ReadonlyMap<string, string>): void {
-  const attribute = round.attributes.get("useresult");
-  const value = attribute === undefined ? undefined : evaluateValue(attribute.value, round.context);
+function storeResults(iteration: PromiseIteration, results: ReadonlyMap<string, string>): void {
+  const attribute = iteration.attributes.get("useresult");
+  const value = attribute === undefined ? undefined : evaluateValue(attribute.value, iteration.context);
   if (value?.kind !== "scalar") return;
   for (const [index, text] of results) {
-    round.context.state.variables.set({ name: value.text, indices: [index] }, round.context.scope, scalar(text));
+    iteration.context.state.variables.set({ name: value.text, indices: [index] }, iteration.context.scope, scalar(text));
   }
 }

@@ -5,14 +5,14 @@ import { evaluateCall, evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, passes } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
 import { iterate, ReferenceCollector } from "./iterate.ts";
-import { withText } from "./named-texts.ts";
+import { withBinding } from "./named-texts.ts";
 import { findBody, resolveBody } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
  * One iteration of a promise: its guard and conditions are true, and each list that it references is bound to one item.
  */
-export interface PromiseRound {
+export interface PromiseIteration {
   readonly promise: PolicyPromise;
   readonly promiser: string;
   readonly attributes: ReadonlyMap<string, Attribute>;
@@ -34,16 +34,16 @@ export function runPromise(
   promise: PolicyPromise,
   context: EvaluationContext,
   bodies: BodyAttributes,
-  act: (round: PromiseRound) => void,
+  execute: (iteration: PromiseIteration) => void,
   mayWait = true,
 ): void {
   if (!plainGuardHolds(promise, context)) return;
   const attributes = new Map<string, Attribute>();
   for (const attribute of promise.attributes) attributes.set(attribute.name.text, attribute);
   const plan = collect(promise, context, bodies, mayWait).plan();
-  iterate(plan, context, promise.position, (roundContext) => {
+  iterate(plan, context, promise.position, (iterationContext) => {
     if (!context.state.budget.takeSteps(1)) return;
-    runRound(promise, attributes, roundContext, act);
+    runIteration(promise, attributes, iterationContext, execute);
   });
   if (context.state.budget.exhausted) context.state.budget.stoppedAt ??= promise.position;
 }
@@ -80,25 +80,25 @@ function collectBody(attribute: Attribute, context: EvaluationContext, collector
   for (const inner of resolved?.attributes.values() ?? []) collector.addValue(inner.attribute.value, inner.context);
 }
 
-function runRound(
+function runIteration(
   promise: PolicyPromise,
   attributes: ReadonlyMap<string, Attribute>,
   context: EvaluationContext,
-  act: (round: PromiseRound) => void,
+  execute: (iteration: PromiseIteration) => void,
 ): void {
   const { guard } = promise;
   if (!context.unconditional && guard !== undefined && hasReference(guard.text)) {
     const text = expandText(guard.text, context);
     if (hasReference(text) || !classHolds(text, context, guard.position)) return;
   }
-  const withText = attributes.get("with");
-  const withValue = withText === undefined ? undefined : scalarText(withText.value, context);
+  const withAttribute = attributes.get("with");
+  const withValue = withAttribute === undefined ? undefined : scalarText(withAttribute.value, context);
   const handled = withHandle({ ...context, promise }, attributes);
   const outer = withValue === undefined ? handled : withSpecial(handled, "with", withValue);
   const promiser = expandText(promise.promiser.text, outer);
   const inner = withSpecial(outer, "this.promiser", promiser);
   if (context.unconditional || conditionsHold(promise, attributes, inner))
-    act({ promise, promiser, attributes, context: inner });
+    execute({ promise, promiser, attributes, context: inner });
 }
 
 function withHandle(context: EvaluationContext, attributes: ReadonlyMap<string, Attribute>): EvaluationContext {
@@ -108,7 +108,7 @@ function withHandle(context: EvaluationContext, attributes: ReadonlyMap<string, 
 }
 
 function withSpecial(context: EvaluationContext, name: string, text: string): EvaluationContext {
-  return { ...context, specials: withText(context.specials, name, text) };
+  return { ...context, specials: withBinding(context.specials, name, text) };
 }
 
 function scalarText(value: Value, context: EvaluationContext): string | undefined {
@@ -126,11 +126,11 @@ function conditionsHold(
   context: EvaluationContext,
 ): boolean {
   for (const { name, value } of promise.attributes)
-    if ((name.text === "if" || name.text === "ifvarclass") && conditionAnswer(value, context) !== true) return false;
+    if ((name.text === "if" || name.text === "ifvarclass") && evaluateCondition(value, context) !== true) return false;
   const exception = attributes.get("unless");
   if (exception === undefined) return true;
-  const answer = conditionAnswer(exception.value, context);
-  return answer === undefined ? context.pass === passes : !answer;
+  const result = evaluateCondition(exception.value, context);
+  return result === undefined ? context.pass === passes : !result;
 }
 
 export function isCondition({ name }: Attribute): boolean {
@@ -138,7 +138,7 @@ export function isCondition({ name }: Attribute): boolean {
 }
 
 /** Evaluates a class expression or call as a condition. Returns `undefined` if it contains an unresolved variable. */
-export function conditionAnswer(value: Value, context: EvaluationContext): boolean | undefined {
+export function evaluateCondition(value: Value, context: EvaluationContext): boolean | undefined {
   const result = value.kind === "call" ? evaluateCall(value, context) : evaluateValue(value, context);
   if (result === undefined || typeof result === "boolean") return result;
   if (result.kind !== "scalar" || hasReference(result.text)) return undefined;
@@ -146,7 +146,7 @@ export function conditionAnswer(value: Value, context: EvaluationContext): boole
 }
 
 /** Returns the tags for the variable or class that a promise defines: `source=promise` and its `meta` tags. */
-export function tagsOf({ attributes, context }: PromiseRound): readonly string[] {
+export function tagsOf({ attributes, context }: PromiseIteration): readonly string[] {
   const meta = attributes.get("meta");
   const value = meta === undefined ? undefined : evaluateValue(meta.value, context);
   const own = value?.kind === "list" ? value.items : value?.kind === "scalar" ? [value.text] : [];

@@ -5,7 +5,7 @@ import { passes } from "./evaluation-state.ts";
 import { promiseIdentity } from "./promise-identity.ts";
 import { changesNothing, defineOutcome, textIn } from "./promise-outcome.ts";
 import { resolveBody } from "./resolve-body.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 import { hasReference } from "./text-template.ts";
 
 /**
@@ -14,24 +14,24 @@ import { hasReference } from "./text-template.ts";
  */
 
 /** @returns whether the report was made, in this call or an earlier one */
-export function runReport(round: PromiseRound, run: BundleRun): boolean {
-  const { context } = round;
-  const expanded = round.promiser;
+export function runReport(iteration: PromiseIteration, run: BundleRun): boolean {
+  const { context } = iteration;
+  const expanded = iteration.promiser;
   if (isUnknownIn(expanded) && context.pass < passes) return false;
-  const index = round.attributes.get("bundle_return_value_index");
+  const index = iteration.attributes.get("bundle_return_value_index");
   if (index !== undefined) {
     const value = evaluateValue(index.value, context);
     if (value?.kind === "scalar") run.results.set(value.text, expanded);
     return true;
   }
-  const key = promiseIdentity("reports", run.scope, round);
+  const key = promiseIdentity("reports", run.scope, iteration);
   if (run.sink.done.has(key)) return true;
   run.sink.done.add(key);
-  if (context.state.isAborted || changesNothing(round)) return true;
+  if (context.state.isAborted || changesNothing(iteration)) return true;
   // A report that is directed to a file is omitted from the output.
-  if (!round.attributes.has("report_to_file"))
-    for (const text of [expanded, ...printedLines(round)]) run.sink.reports.push(text);
-  defineOutcome(round, run, "kept");
+  if (!iteration.attributes.has("report_to_file"))
+    for (const text of [expanded, ...printedLines(iteration)]) run.sink.reports.push(text);
+  defineOutcome(iteration, run, "kept");
   return true;
 }
 
@@ -40,7 +40,7 @@ function isUnknownIn(text: string): boolean {
 }
 
 /** Implements `printfile`: returns the first lines of the file, or the last lines if the count is negative. */
-function printedLines({ attributes, context }: PromiseRound): readonly string[] {
+function printedLines({ attributes, context }: PromiseIteration): readonly string[] {
   const named = attributes.get("printfile");
   const body = named && resolveBody("printfile", named.value, context);
   const file = body && context.state.world.readFile(textIn(body, "file_to_print") ?? "");

@@ -5,33 +5,33 @@ import type { Value } from "../syntax/ast.ts";
 import type { BundleCaller, BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
-import { withText } from "./named-texts.ts";
+import { withBinding } from "./named-texts.ts";
 import { resolveBody } from "./resolve-body.ts";
 import { runCall } from "./run-methods.ts";
-import type { PromiseRound } from "./run-promise.ts";
+import type { PromiseIteration } from "./run-promise.ts";
 
 /** @returns whether the bundle has run, in this call or an earlier one */
-export function runService(round: PromiseRound, run: BundleRun, callBundle: BundleCaller): boolean {
-  const policy = round.attributes.get("service_policy");
-  const value = policy === undefined ? undefined : evaluateValue(policy.value, round.context);
+export function runService(iteration: PromiseIteration, run: BundleRun, callBundle: BundleCaller): boolean {
+  const policy = iteration.attributes.get("service_policy");
+  const value = policy === undefined ? undefined : evaluateValue(policy.value, iteration.context);
   const wanted = value?.kind === "scalar" ? value.text : "start";
   const context: EvaluationContext = {
-    ...round.context,
-    specials: withText(round.context.specials, "this.service_policy", wanted),
+    ...iteration.context,
+    specials: withBinding(iteration.context.specials, "this.service_policy", wanted),
   };
-  const method = round.attributes.get("service_method");
+  const method = iteration.attributes.get("service_method");
   const body = method === undefined ? undefined : resolveBody("service_method", method.value, context);
   const named = body?.attributes.get("service_bundle");
-  const called = named?.attribute.value ?? standardServices(round, wanted);
+  const called = named?.attribute.value ?? standardServices(iteration, wanted);
   return runCall(
     { called, context: named?.context ?? context, isImplicit: named === undefined },
-    round,
+    iteration,
     run,
     callBundle,
   );
 }
 
-function standardServices({ promiser, promise }: PromiseRound, wanted: string): Value {
+function standardServices({ promiser, promise }: PromiseIteration, wanted: string): Value {
   const { position } = promise;
   const text = (inner: string): Value => ({ kind: "string", position, text: inner, raw: `"${inner}"` });
   return {

@@ -4,7 +4,7 @@ import { evaluateValue } from "./evaluate-value.ts";
 import { expandText, resolveName } from "./expand-text.ts";
 import { parseJson } from "./json-value.ts";
 import { data, isUnresolved, list, type PolicyType, type PolicyValue, scalar } from "./policy-value.ts";
-import { type PromiseRound, tagsOf } from "./run-promise.ts";
+import { type PromiseIteration, tagsOf } from "./run-promise.ts";
 import { hasReference, wholeListReference } from "./text-template.ts";
 import { isLegalVariableName } from "./variable-name.ts";
 import { qualifiedScope } from "./variable-table.ts";
@@ -24,9 +24,9 @@ export function valueAttribute(attributes: ReadonlyMap<string, Attribute>): [Pol
  * Defines the variable of a `vars` promise, or reports why that fails. @param scope the qualified bundle that owns the
  * variable
  */
-export function runVariable(round: PromiseRound, scope: string): void {
-  const { context, promiser, promise } = round;
-  const typed = valueAttribute(round.attributes);
+export function runVariable(iteration: PromiseIteration, scope: string): void {
+  const { context, promiser, promise } = iteration;
+  const typed = valueAttribute(iteration.attributes);
   if (typed === undefined || hasReference(promiser)) return;
   if (!isLegalVariableName(promiser)) {
     context.state.findings.add(
@@ -38,29 +38,29 @@ export function runVariable(round: PromiseRound, scope: string): void {
     return;
   }
   const name = context.state.variableName(promiser);
-  const home = qualifiedScope(name, scope);
-  if (home !== scope && context.state.bundles.has(home)) {
+  const owningScope = qualifiedScope(name, scope);
+  if (owningScope !== scope && context.state.bundles.has(owningScope)) {
     const message = `${promiser} belongs to another bundle, which alone can define it: this promise does nothing`;
     context.state.findings.add("POLICY_INVALID_VARIABLE_NAME", promise.position, message, { severity: "warning" });
     return;
   }
-  const policy = redefinitionPolicy(round);
+  const policy = redefinitionPolicy(iteration);
   const earlier = context.state.variables.find(name, scope);
   if (policy === "constant" && earlier !== undefined && !isUnresolved(earlier)) return;
   const [type, attribute] = typed;
-  const value = typedValue(type, attribute, round);
+  const value = typedValue(type, attribute, iteration);
   if (value === undefined) return;
   const kept = policy === "ifdefined" ? withoutUnknownLists(value) : value;
-  context.state.variables.set(name, scope, kept, tagsOf(round));
+  context.state.variables.set(name, scope, kept, tagsOf(iteration));
 }
 
 /**
  * Returns the `policy` attribute: `free` (the default) overwrites, `constant` keeps the first value, and `ifdefined`
  * omits undefined lists.
  */
-function redefinitionPolicy(round: PromiseRound): string {
-  const policy = round.attributes.get("policy");
-  const value = policy === undefined ? undefined : evaluateValue(policy.value, round.context);
+function redefinitionPolicy(iteration: PromiseIteration): string {
+  const policy = iteration.attributes.get("policy");
+  const value = policy === undefined ? undefined : evaluateValue(policy.value, iteration.context);
   return value?.kind === "scalar" ? value.text : "free";
 }
 
@@ -72,28 +72,28 @@ function withoutUnknownLists(value: PolicyValue): PolicyValue {
   );
 }
 
-function typedValue(type: PolicyType, attribute: Attribute, round: PromiseRound): PolicyValue | undefined {
-  const { context } = round;
+function typedValue(type: PolicyType, attribute: Attribute, iteration: PromiseIteration): PolicyValue | undefined {
+  const { context } = iteration;
   const { value } = attribute;
-  if (type === "data") return dataValue(attribute, round);
+  if (type === "data") return dataValue(attribute, iteration);
   const evaluated = evaluateValue(value, context);
   if (evaluated === undefined) return undefined;
   if (type === "string" || type === "int" || type === "real") {
     return evaluated.kind === "scalar"
-      ? scalarOf(type, evaluated.text, attribute, round)
-      : mismatch(type, attribute, round);
+      ? scalarOf(type, evaluated.text, attribute, iteration)
+      : mismatch(type, attribute, iteration);
   }
-  if (evaluated.kind === "scalar") return mismatch(type, attribute, round);
-  return evaluated.kind === "list" ? list(evaluated.items, type) : mismatch(type, attribute, round);
+  if (evaluated.kind === "scalar") return mismatch(type, attribute, iteration);
+  return evaluated.kind === "list" ? list(evaluated.items, type) : mismatch(type, attribute, iteration);
 }
 
-function mismatch(type: PolicyType, attribute: Attribute, round: PromiseRound): undefined {
-  const message = `${round.promiser} is declared as ${type}, but this value is ${isListType(type) ? "not a list" : "a list or container"}`;
-  return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, round);
+function mismatch(type: PolicyType, attribute: Attribute, iteration: PromiseIteration): undefined {
+  const message = `${iteration.promiser} is declared as ${type}, but this value is ${isListType(type) ? "not a list" : "a list or container"}`;
+  return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, iteration);
 }
 
 /** Warns about an invalid value. As in CFEngine, the variable stays undefined and evaluation continues. */
-function withoutValue(code: string, message: string, { value }: Attribute, { context }: PromiseRound): undefined {
+function withoutValue(code: string, message: string, { value }: Attribute, { context }: PromiseIteration): undefined {
   context.state.findings.add(code, value.position, `${message}: it stays undefined`, { severity: "warning" });
   return undefined;
 }
@@ -107,7 +107,7 @@ function scalarOf(
   type: "string" | "int" | "real",
   text: string,
   attribute: Attribute,
-  round: PromiseRound,
+  iteration: PromiseIteration,
 ): PolicyValue | undefined {
   if (type === "string" || hasReference(text)) return scalar(text, type);
   const number = type === "int" ? parseLenientInteger(text) : parseReal(text);
@@ -116,12 +116,12 @@ function scalarOf(
     if (!Number.isFinite(number)) return scalar("999999999", type);
     return scalar(type === "int" ? printInteger(number) : printReal(number), type);
   }
-  const message = `${round.promiser} must be ${type === "int" ? "a whole number" : "a number"}, not ${JSON.stringify(text)}`;
-  return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, round);
+  const message = `${iteration.promiser} must be ${type === "int" ? "a whole number" : "a number"}, not ${JSON.stringify(text)}`;
+  return withoutValue("POLICY_TYPE_MISMATCH", message, attribute, iteration);
 }
 
-function dataValue(attribute: Attribute, round: PromiseRound): PolicyValue | undefined {
-  const { context } = round;
+function dataValue(attribute: Attribute, iteration: PromiseIteration): PolicyValue | undefined {
+  const { context } = iteration;
   const { value } = attribute;
   if (value.kind === "variable" && value.sigil === "@") {
     const found = resolveName(expandText(value.name, context), context);
@@ -135,5 +135,5 @@ function dataValue(attribute: Attribute, round: PromiseRound): PolicyValue | und
   const isYaml = /^\s*---\s/.test(text);
   const parsed = (isYaml ? context.state.world.parseYaml?.(text) : undefined) ?? parseJson(text);
   if (parsed.ok) return data(parsed.value);
-  return withoutValue("POLICY_INVALID_JSON", `${round.promiser}: ${parsed.error}`, attribute, round);
+  return withoutValue("POLICY_INVALID_JSON", `${iteration.promiser}: ${parsed.error}`, attribute, iteration);
 }

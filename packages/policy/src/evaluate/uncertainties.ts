@@ -20,23 +20,23 @@ export class Uncertainties {
   readonly handles = new Map<string, Uncertainty>();
   /** Set if a module that Berth does not run could define any class. */
   module: Uncertainty | undefined;
-  #met: Uncertainty | undefined;
+  #recorded: Uncertainty | undefined;
 
   /** Records that the current promise depends on an uncertainty. */
-  meet(doubt: Uncertainty | undefined): void {
-    if (this.#met === undefined || doubt?.fault?.severity === "error") this.#met = doubt;
+  record(uncertainty: Uncertainty | undefined): void {
+    if (this.#recorded === undefined || uncertainty?.fault?.severity === "error") this.#recorded = uncertainty;
   }
 
   /**
    * Calls `evaluate` and returns the first uncertainty recorded, or else an error that overrides it. Promises in called
    * bundles are tracked separately.
    */
-  metBy(evaluate: () => void): Uncertainty | undefined {
-    const outer = this.#met;
-    this.#met = undefined;
+  recordedDuring(evaluate: () => void): Uncertainty | undefined {
+    const outer = this.#recorded;
+    this.#recorded = undefined;
     evaluate();
-    const met = this.#met;
-    this.#met = outer;
-    return met;
+    const recorded = this.#recorded;
+    this.#recorded = outer;
+    return recorded;
   }
 }

@@ -2,8 +2,8 @@
 import type { Diagnostic } from "@berth/model";
 import type { PolicyFile } from "../syntax/ast.ts";
 import { parsePolicy } from "../syntax/parse-policy.ts";
-import { piecesOf } from "./policy-pieces.ts";
-import { printPieces } from "./print-policy.ts";
+import { tokenize } from "./policy-pieces.ts";
+import { printTokens } from "./print-policy.ts";
 
 export type FormatResult =
   | { readonly kind: "formatted"; readonly text: string }
@@ -21,20 +21,20 @@ export function formatPolicy(text: string, file: string): FormatResult {
   const before = parsePolicy(text, file);
   const errors = before.diagnostics.filter(({ severity }) => severity === "error");
   if (errors.length > 0) return { kind: "broken", diagnostics: errors };
-  const pieces = piecesOf(text);
-  const plain = printPieces(pieces);
+  const tokens = tokenize(text);
+  const plain = printTokens(tokens);
   // Preserve CRLF line endings.
   const printed = text.includes("\r\n") ? plain.replace(/\r?\n/g, "\r\n") : plain;
   const after = parsePolicy(printed, file);
-  const isSame = meaningOf(before.ast) === meaningOf(after.ast) && commentsOf(pieces) === commentsOf(piecesOf(printed));
+  const isSame = serializeAst(before.ast) === serializeAst(after.ast) && commentsOf(tokens) === commentsOf(tokenize(printed));
   return isSame ? { kind: "formatted", text: printed } : { kind: "unsafe" };
 }
 
 /** Serializes the syntax tree without positions, for comparison. */
-function meaningOf(ast: PolicyFile): string {
+function serializeAst(ast: PolicyFile): string {
   return JSON.stringify(ast, (key, value) => (key === "position" ? undefined : value));
 }
 
-function commentsOf(pieces: ReturnType<typeof piecesOf>): string {
-  return pieces.flatMap(({ role, text }) => (role === "comment" || role === "macro" ? [text] : [])).join("\n");
+function commentsOf(tokens: ReturnType<typeof tokenize>): string {
+  return tokens.flatMap(({ role, text }) => (role === "comment" || role === "macro" ? [text] : [])).join("\n");
 }

@@ -5,7 +5,7 @@
 import { isGuardCode, isWordCode } from "../syntax/character-class.ts";
 
 /** Role of a token in the layout. `start` is the first token of a promise or of a body's attribute. */
-export type PieceRole =
+export type TokenRole =
   | "comment"
   | "macro"
   | "block"
@@ -16,8 +16,8 @@ export type PieceRole =
   | "start"
   | "rest";
 
-export interface Piece {
-  readonly role: PieceRole;
+export interface FormatToken {
+  readonly role: TokenRole;
   readonly text: string;
   /** Number of line feeds since the previous token. */
   readonly newlines: number;
@@ -26,7 +26,7 @@ export interface Piece {
 }
 
 /** Tokenizer state. It is saved at `@if` and restored at `@else`. */
-interface Place {
+interface TokenizerState {
   readonly block: "none" | "head" | "open";
   readonly isBundle: boolean;
   /** Number of open brackets in the current statement. */
@@ -34,44 +34,44 @@ interface Place {
   readonly isStarted: boolean;
 }
 
-const outside: Place = { block: "none", isBundle: false, depth: 0, isStarted: false };
+const outside: TokenizerState = { block: "none", isBundle: false, depth: 0, isStarted: false };
 
-export function piecesOf(text: string): readonly Piece[] {
-  const pieces: Piece[] = [];
-  const branches: Place[] = [];
-  let place = outside;
+export function tokenize(text: string): readonly FormatToken[] {
+  const tokens: FormatToken[] = [];
+  const branches: TokenizerState[] = [];
+  let state = outside;
   for (let at = 0; at < text.length; ) {
     const from = blanksEnd(text, at);
     if (from >= text.length) break;
     const newlines = countNewlines(text, at, from);
-    const found = pieceAt(text, from, place);
-    if (found.text.startsWith("@if")) branches.push(place);
-    if (found.text.startsWith("@else") && found.role === "macro") place = branches.at(-1) ?? place;
+    const found = formatTokenAt(text, from, state);
+    if (found.text.startsWith("@if")) branches.push(state);
+    if (found.text.startsWith("@else") && found.role === "macro") state = branches.at(-1) ?? state;
     if (found.text.startsWith("@endif")) branches.pop();
-    pieces.push({ ...found, newlines, isInBundle: place.isBundle });
-    place = after(found, place);
+    tokens.push({ ...found, newlines, isInBundle: state.isBundle });
+    state = after(found, state);
     at = from + found.text.length;
   }
-  return pieces;
+  return tokens;
 }
 
-type Found = Pick<Piece, "role" | "text">;
+type Found = Pick<FormatToken, "role" | "text">;
 
-function pieceAt(text: string, at: number, place: Place): Found {
+function formatTokenAt(text: string, at: number, state: TokenizerState): Found {
   if (text[at] === "#") return { role: "comment", text: lineFrom(text, at).trimEnd() };
   const isLineStart = at === 0 || text[at - 1] === "\n";
   if (isLineStart && /^@(if|else|endif)(?![a-zA-Z0-9_])/.test(text.slice(at, at + 8))) {
     return { role: "macro", text: lineFrom(text, at).trimEnd() };
   }
-  if (place.block === "none") return { role: "block", text: tokenAt(text, at) };
-  if (place.block === "head") {
+  if (state.block === "none") return { role: "block", text: tokenAt(text, at) };
+  if (state.block === "head") {
     const token = tokenAt(text, at);
     return { role: token === "{" ? "open-block" : "rest", text: token };
   }
-  return place.isStarted ? { role: "rest", text: tokenAt(text, at) } : statementAt(text, at, place);
+  return state.isStarted ? { role: "rest", text: tokenAt(text, at) } : statementAt(text, at, state);
 }
 
-function statementAt(text: string, at: number, { isBundle }: Place): Found {
+function statementAt(text: string, at: number, { isBundle }: TokenizerState): Found {
   const token = tokenAt(text, at);
   if (token === "}") return { role: "close-block", text: token };
   const end = at + token.length;
@@ -82,21 +82,21 @@ function statementAt(text: string, at: number, { isBundle }: Place): Found {
   return guard === undefined ? { role: "start", text: token } : { role: "guard", text: guard };
 }
 
-function after({ role, text }: Found, place: Place): Place {
+function after({ role, text }: Found, state: TokenizerState): TokenizerState {
   switch (role) {
     case "block":
       return { ...outside, block: "head", isBundle: text === "bundle" };
     case "open-block":
-      return { ...place, block: "open" };
+      return { ...state, block: "open" };
     case "close-block":
       return outside;
     case "start":
     case "rest":
-      if (place.block !== "open") return place;
-      if (text === ";" && place.depth === 0) return { ...place, isStarted: false };
-      return { ...place, isStarted: true, depth: place.depth + bracketOf(text) };
+      if (state.block !== "open") return state;
+      if (text === ";" && state.depth === 0) return { ...state, isStarted: false };
+      return { ...state, isStarted: true, depth: state.depth + bracketOf(text) };
     default:
-      return place;
+      return state;
   }
 }
 

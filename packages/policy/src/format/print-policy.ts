@@ -2,27 +2,27 @@
  * Lays out the tokens of a policy. Blocks, promise types, guards and promises each start a line, indented by two spaces
  * per level. Line breaks within a promise are preserved, and a block that was written on one line stays on one line.
  */
-import { bracketOf, type Piece } from "./policy-pieces.ts";
+import { bracketOf, type FormatToken } from "./policy-pieces.ts";
 import { joinLines, type PrintedLine } from "./printed-lines.ts";
 
 const step = 2;
 
-export function printPieces(pieces: readonly Piece[]): string {
+export function printTokens(tokens: readonly FormatToken[]): string {
   const printer = new Printer();
-  for (let index = 0; index < pieces.length; ) {
-    const length = oneLineBlock(pieces, index);
-    if (length > 0) printer.addWhole(pieces.slice(index, index + length));
-    else printer.add(pieces[index] as Piece);
+  for (let index = 0; index < tokens.length; ) {
+    const length = oneLineBlock(tokens, index);
+    if (length > 0) printer.addOneLineBlock(tokens.slice(index, index + length));
+    else printer.add(tokens[index] as FormatToken);
     index += Math.max(1, length);
   }
   return joinLines(printer.finish());
 }
 
 /** Returns the number of tokens in the block at `from` if it is on a single line, and otherwise 0. */
-function oneLineBlock(pieces: readonly Piece[], from: number): number {
-  if (pieces[from]?.role !== "block") return 0;
-  for (let index = from + 1; index < pieces.length; index += 1) {
-    const { newlines, role, text } = pieces[index] as Piece;
+function oneLineBlock(tokens: readonly FormatToken[], from: number): number {
+  if (tokens[from]?.role !== "block") return 0;
+  for (let index = from + 1; index < tokens.length; index += 1) {
+    const { newlines, role, text } = tokens[index] as FormatToken;
     if (newlines > 0 || role === "comment" || text.includes("\n")) return 0;
     if (role === "close-block") return index - from + 1;
   }
@@ -32,7 +32,7 @@ function oneLineBlock(pieces: readonly Piece[], from: number): number {
 class Printer {
   readonly #lines: PrintedLine[] = [];
   /** Pending comment lines, which take the indentation of the next token. */
-  #waiting: { readonly text: string; readonly isApart: boolean }[] = [];
+  #pendingComments: { readonly text: string; readonly isApart: boolean }[] = [];
   #words: string[] = [];
   #indent = 0;
   #comment: string | undefined;
@@ -40,21 +40,21 @@ class Printer {
   /** Indentation of the promise or attribute that is being printed. */
   #statement = 0;
   #open: number[] = [];
-  #before: Piece | undefined;
+  #previous: FormatToken | undefined;
 
-  add(piece: Piece): void {
-    if (piece.role === "comment") this.#addComment(piece);
-    else if (this.#breaksBefore(piece)) this.#startLine(piece);
-    else this.#words.push(piece.text);
-    this.#follow(piece);
+  add(token: FormatToken): void {
+    if (token.role === "comment") this.#addComment(token);
+    else if (this.#breaksBefore(token)) this.#startLine(token);
+    else this.#words.push(token.text);
+    this.#follow(token);
   }
 
-  addWhole(pieces: readonly Piece[]): void {
-    const [first, ...rest] = pieces;
+  addOneLineBlock(tokens: readonly FormatToken[]): void {
+    const [first, ...rest] = tokens;
     if (first === undefined) return;
     this.add(first);
-    for (const piece of rest) this.#words.push(piece.text);
-    this.#before = rest.at(-1);
+    for (const token of rest) this.#words.push(token.text);
+    this.#previous = rest.at(-1);
     this.#isGuarded = false;
   }
 
@@ -64,29 +64,29 @@ class Printer {
     return this.#lines;
   }
 
-  #addComment({ text, newlines }: Piece): void {
+  #addComment({ text, newlines }: FormatToken): void {
     if (newlines === 0 && this.#words.length > 0 && this.#comment === undefined) {
       this.#comment = text;
       return;
     }
     this.#endLine();
-    this.#waiting.push({ text, isApart: newlines > 1 });
+    this.#pendingComments.push({ text, isApart: newlines > 1 });
   }
 
-  #breaksBefore({ role, text, newlines }: Piece): boolean {
-    if (role !== "rest" || this.#before === undefined || this.#before.role === "comment") return true;
-    return this.#before.role === "macro" || (newlines > 0 && text !== ";" && text !== ",");
+  #breaksBefore({ role, text, newlines }: FormatToken): boolean {
+    if (role !== "rest" || this.#previous === undefined || this.#previous.role === "comment") return true;
+    return this.#previous.role === "macro" || (newlines > 0 && text !== ";" && text !== ",");
   }
 
-  #startLine(piece: Piece): void {
-    const indent = this.#indentOf(piece);
+  #startLine(token: FormatToken): void {
+    const indent = this.#indentOf(token);
     this.#endLine();
-    this.#flushComments(piece.role === "close-block" ? this.#inner() : indent, piece);
+    this.#flushComments(token.role === "close-block" ? this.#inner() : indent, token);
     this.#indent = indent;
-    this.#words = [piece.text];
+    this.#words = [token.text];
   }
 
-  #indentOf({ role, text, isInBundle }: Piece): number {
+  #indentOf({ role, text, isInBundle }: FormatToken): number {
     switch (role) {
       case "heading":
         this.#isGuarded = false;
@@ -100,7 +100,7 @@ class Printer {
       case "rest": {
         const line = this.#open.at(-1);
         if (line !== undefined) return bracketOf(text) < 0 ? line : line + step;
-        const isValue = this.#before?.text === "=>" && isInBundle;
+        const isValue = this.#previous?.text === "=>" && isInBundle;
         return isValue ? Math.max(this.#indent, this.#statement) + step : this.#statement + step;
       }
       default:
@@ -112,14 +112,14 @@ class Printer {
     return this.#isGuarded ? 2 * step : step;
   }
 
-  #follow(piece: Piece): void {
-    const { role, text } = piece;
+  #follow(token: FormatToken): void {
+    const { role, text } = token;
     if (role === "block" || role === "close-block") this.#isGuarded = false;
     if (role === "start" || role === "rest") {
       if (bracketOf(text) > 0) this.#open.push(this.#indent);
       if (bracketOf(text) < 0) this.#open.pop();
     }
-    this.#before = piece;
+    this.#previous = token;
   }
 
   #endLine(): void {
@@ -132,22 +132,22 @@ class Printer {
   }
 
   /** Writes the pending comments, and a blank line where the source had one or a block begins. */
-  #flushComments(indent: number, next?: Piece): void {
+  #flushComments(indent: number, next?: FormatToken): void {
     const isBlock = next?.role === "block" && this.#lines.length > 0;
-    const [first] = this.#waiting;
+    const [first] = this.#pendingComments;
     if (first === undefined) {
       if (next !== undefined && (isBlock || next.newlines > 1)) this.#addGap(next);
       return;
     }
-    for (const { text, isApart } of this.#waiting) {
+    for (const { text, isApart } of this.#pendingComments) {
       if (isApart) this.#addGap();
       this.#lines.push({ indent, text, columns: [] });
     }
-    this.#waiting = [];
+    this.#pendingComments = [];
     if (next !== undefined && next.newlines > 1) this.#addGap(next);
   }
 
-  #addGap(next?: Piece): void {
+  #addGap(next?: FormatToken): void {
     const last = this.#lines.at(-1);
     const isEdge = last === undefined || last.text === "" || (last.text === "{" && last.indent === 0);
     if (isEdge || next?.role === "close-block" || next?.role === "open-block") return;

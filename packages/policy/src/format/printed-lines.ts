@@ -12,11 +12,11 @@ export interface PrintedLine {
 const spreadMax = 24;
 
 export function joinLines(lines: readonly PrintedLine[]): string {
-  const set = groupsOf(lines, (a, b) => a.columns.length > 0 && a.columns.length === b.columns.length).flatMap(
+  const aligned = groupsOf(lines, (a, b) => a.columns.length > 0 && a.columns.length === b.columns.length).flatMap(
     inColumns,
   );
-  const noted = groupsOf(set, (a, b) => a.comment !== undefined && b.comment !== undefined).flatMap(withComments);
-  const text = noted.map(({ indent, text: line }) => (line === "" ? "" : `${" ".repeat(indent)}${line}`)).join("\n");
+  const commented = groupsOf(aligned, (a, b) => a.comment !== undefined && b.comment !== undefined).flatMap(withComments);
+  const text = commented.map(({ indent, text: line }) => (line === "" ? "" : `${" ".repeat(indent)}${line}`)).join("\n");
   return text === "" ? "" : `${text}\n`;
 }
 
@@ -41,12 +41,12 @@ function inColumns(group: readonly PrintedLine[]): readonly PrintedLine[] {
   let lines = group;
   for (let column = count - 1; column >= 0; column -= 1) {
     const widths = group.map(({ columns }) => columns[column] ?? 0);
-    const most = Math.max(...widths);
-    if (most - Math.min(...widths) > spreadMax) continue;
+    const widest = Math.max(...widths);
+    if (widest - Math.min(...widths) > spreadMax) continue;
     lines = lines.map((line, index) => {
       const start = (group[index]?.columns ?? []).slice(0, column).reduce((sum, width) => sum + width + 1, 0);
       const end = start + (widths[index] ?? 0);
-      return { ...line, text: line.text.slice(0, end).padEnd(start + most) + line.text.slice(end) };
+      return { ...line, text: line.text.slice(0, end).padEnd(start + widest) + line.text.slice(end) };
     });
   }
   return lines;
@@ -54,11 +54,11 @@ function inColumns(group: readonly PrintedLine[]): readonly PrintedLine[] {
 
 function withComments(group: readonly PrintedLine[]): readonly PrintedLine[] {
   const widths = group.map(({ text }) => lastLineOf(text).length);
-  const most = Math.max(...widths);
-  const isSpread = most - Math.min(...widths) > 2 * spreadMax;
+  const widest = Math.max(...widths);
+  const isSpread = widest - Math.min(...widths) > 2 * spreadMax;
   return group.map((line, index) => {
     if (line.comment === undefined) return line;
-    const gap = isSpread ? 0 : most - (widths[index] ?? 0);
+    const gap = isSpread ? 0 : widest - (widths[index] ?? 0);
     return { ...line, text: `${line.text}${" ".repeat(gap + 2)}${line.comment}` };
   });
 }

@@ -4,8 +4,8 @@
  */
 import { type FunctionFamily, type Parameter, type PolicyFunction, parameter } from "./function-types.ts";
 
-const answers = ["true", "false", "yes", "no", "on", "off"];
-const ldapPlace = [parameter("URI"), parameter("distinguished name"), parameter("filter")];
+const booleanOptions = ["true", "false", "yes", "no", "on", "off"];
+const ldapQuery = [parameter("URI"), parameter("distinguished name"), parameter("filter")];
 const ldapScope = parameter("scope", "string", ["subtree", "onelevel", "base"]);
 const ldapSecurity = parameter("security", "string", ["none", "ssl", "sasl"]);
 const packagePatterns = ["name", "version", "architecture", "method"].map((name) => parameter(name, "regex"));
@@ -21,11 +21,11 @@ export const absentFunctions = {
   ]),
   hostswithclass: absent("slist", enterprise, [parameter("class"), parameter("kind", "string", ["name", "address"])]),
   hubknowledge: absent("string", enterprise, [parameter("name", "name")]),
-  ldaparray: absent("class", enterprise, [parameter("array", "name"), ...ldapPlace, ldapScope, ldapSecurity]),
-  ldaplist: absent("slist", enterprise, [...ldapPlace, parameter("record"), ldapScope, ldapSecurity]),
-  ldapvalue: absent("string", enterprise, [...ldapPlace, parameter("record"), ldapScope, ldapSecurity]),
+  ldaparray: absent("class", enterprise, [parameter("array", "name"), ...ldapQuery, ldapScope, ldapSecurity]),
+  ldaplist: absent("slist", enterprise, [...ldapQuery, parameter("record"), ldapScope, ldapSecurity]),
+  ldapvalue: absent("string", enterprise, [...ldapQuery, parameter("record"), ldapScope, ldapSecurity]),
   regldap: absent("class", enterprise, [
-    ...ldapPlace,
+    ...ldapQuery,
     parameter("record"),
     ldapScope,
     parameter("pattern", "regex"),
@@ -38,13 +38,13 @@ export const absentFunctions = {
   remoteclassesmatching: absent("class", enterprise, [
     parameter("pattern", "regex"),
     parameter("host"),
-    parameter("encrypted", "string", answers),
+    parameter("encrypted", "string", booleanOptions),
     parameter("prefix"),
   ]),
   remotescalar: absent("string", enterprise, [
     parameter("name", "name"),
     parameter("host"),
-    parameter("encrypted", "string", answers),
+    parameter("encrypted", "string", booleanOptions),
   ]),
   url_get: absent("data", "Debian's cf-agent lacks it too; use execresult with curl", [
     parameter("URL"),

@@ -20,9 +20,9 @@ export function argumentProblem(parameter: Parameter, value: PolicyValue): strin
 function numberProblem({ name, range }: Parameter, text: string): string | undefined {
   const number = parseLenientInteger(text);
   if (number === undefined) return `${name} must be a whole number, not ${JSON.stringify(text)}`;
-  const [least, most] = range ?? [0, Number.POSITIVE_INFINITY];
-  if (number >= least && number <= most) return undefined;
-  return `${name} must be ${range === undefined ? "0 or more" : `from ${least} to ${most}`}, not ${text}`;
+  const [min, max] = range ?? [0, Number.POSITIVE_INFINITY];
+  if (number >= min && number <= max) return undefined;
+  return `${name} must be ${range === undefined ? "0 or more" : `from ${min} to ${max}`}, not ${text}`;
 }
 
 function takesCollections(parameter: Parameter): boolean {

@@ -55,7 +55,7 @@ interface Reader {
 const depthMax = 100;
 
 /** Evaluates the expression at the start of `text`, or returns `undefined` if there is none. An empty string is 0. */
-export function valueOfSum(text: string): number | undefined {
+export function evaluateArithmetic(text: string): number | undefined {
   if (text.trim() === "") return 0;
   return readLevel({ text, at: 0, depth: 0 }, 0);
 }

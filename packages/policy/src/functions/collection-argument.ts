@@ -46,7 +46,7 @@ export function jsonOf(value: PolicyValue): JsonValue {
 /**
  * Returns the strings in a value: the items of a list, the scalar members of a data container, or the scalar itself.
  */
-export function textsOf(value: PolicyValue, digits: FractionDigits = 2): readonly string[] {
+export function stringsOf(value: PolicyValue, digits: FractionDigits = 2): readonly string[] {
   if (value.kind === "scalar") return [value.text];
   if (value.kind === "list") return value.items;
   return members(value.json).flatMap(([, item]) => jsonScalarText(item, digits) ?? []);
@@ -65,7 +65,7 @@ export function itemsOfArgument(
   digits: FractionDigits = 2,
 ): readonly string[] | undefined {
   const collection = collectionOf(argument, context);
-  return collection === undefined ? undefined : textsOf(collection, digits);
+  return collection === undefined ? undefined : stringsOf(collection, digits);
 }
 
 export function jsonOfArgument(argument: Argument | undefined, context: FunctionContext): JsonValue | undefined {

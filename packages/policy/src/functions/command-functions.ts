@@ -54,7 +54,7 @@ export function runCommand(
   const { allowCommands, world } = context;
   if (!allowCommands || world.runCommand === undefined) {
     const message = `${name} runs a command during policy evaluation; it is disabled unless the configuration sets allow_execresult`;
-    context.doubt(`${name}, which runs no command without allow_execresult`, position);
+    context.recordUncertainty(`${name}, which runs no command without allow_execresult`, position);
     context.fail("POLICY_COMMANDS_NOT_ALLOWED", message, position, "warning");
     return undefined;
   }

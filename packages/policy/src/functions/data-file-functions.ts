@@ -80,7 +80,7 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
   // As observed in CFEngine, a line that the size limit truncates is dropped.
   const whole = part.length < text.length ? part.replace(/[^\r\n]*$/, "") : part;
   if (read === readers.CSV) {
-    tellSeparator(whole, textAt(args, 0), context, position);
+    warnOfSeparator(whole, textAt(args, 0), context, position);
     warnOfBlankRow(whole, textAt(args, 0), context, position);
   }
   return fileContainerOf(read(whole, context), textAt(args, 0), context, position);
@@ -93,7 +93,7 @@ function readData(read: Reader, args: readonly Argument[], context: FunctionCont
 function fileContainerOf(parsed: JsonParse, path: string, context: FunctionContext, position: Argument["position"]) {
   if (!parsed.ok) {
     const what = `${path}, which cannot be read (${parsed.error}); correct that file`;
-    context.doubt(what, position, { code: "POLICY_INVALID_JSON", severity: "error" });
+    context.recordUncertainty(what, position, { code: "POLICY_INVALID_JSON", severity: "error" });
   }
   return containerOf(parsed, path, context, position);
 }
@@ -101,7 +101,7 @@ function fileContainerOf(parsed: JsonParse, path: string, context: FunctionConte
 const separatorNames: Readonly<Record<string, string>> = { ";": "semicolons", "\t": "tabs", ",": "commas" };
 
 /** Warns about a separator other than a comma, since cf-agent would read each line as one field. */
-function tellSeparator(text: string, path: string, context: FunctionContext, position: Argument["position"]): void {
+function warnOfSeparator(text: string, path: string, context: FunctionContext, position: Argument["position"]): void {
   const { separator, start } = separatorOf(text);
   if (separator === "," && start === 0) return;
   const heading = start === 0 ? "" : ", as its first line says";
@@ -135,10 +135,10 @@ function containerOf(
 function kindOf(args: readonly Argument[]): Reader {
   const kind = textAt(args, 1);
   if (kind === "CSV" || kind === "YAML" || kind === "JSON" || kind === "ENV") return readers[kind];
-  const ending = /\.(\w+)$/.exec(textAt(args, 0))?.[1]?.toLowerCase();
-  if (ending === "csv") return readers.CSV;
-  if (ending === "yaml" || ending === "yml") return readers.YAML;
-  return ending === "env" ? readers.ENV : readers.JSON;
+  const extension = /\.(\w+)$/.exec(textAt(args, 0))?.[1]?.toLowerCase();
+  if (extension === "csv") return readers.CSV;
+  if (extension === "yaml" || extension === "yml") return readers.YAML;
+  return extension === "env" ? readers.ENV : readers.JSON;
 }
 
 function readJson(text: string): JsonParse {
@@ -182,7 +182,7 @@ function validity(parameters: FunctionFamily[string]["parameters"]): FunctionFam
 function rowsOfClasses(args: readonly Argument[], context: FunctionContext, position: Argument["position"]) {
   const text = readText(args, 0, context, position);
   if (text === undefined) return undefined;
-  tellSeparator(text, textAt(args, 0), context, position);
+  warnOfSeparator(text, textAt(args, 0), context, position);
   const rows = parseCsv(text);
   const width = rows[0]?.length;
   const heading = ["true", "yes", "on"].includes(textAt(args, 1)) ? rows.shift() : undefined;

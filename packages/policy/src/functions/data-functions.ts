@@ -1,6 +1,6 @@
 import { isJsonArray, isJsonObject, type JsonValue, printJsonIndented } from "../evaluate/json-value.ts";
 import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
-import { collectionOf, jsonOfArgument, members, textsOf } from "./collection-argument.ts";
+import { collectionOf, jsonOfArgument, members, stringsOf } from "./collection-argument.ts";
 import { type FunctionFamily, parameter } from "./function-types.ts";
 
 export const dataFunctions = {
@@ -18,7 +18,7 @@ export const dataFunctions = {
     apply: (args, context) => {
       const collection = collectionOf(args[0], context);
       if (collection === undefined) return list([]);
-      return list(collection.kind === "data" ? leavesOf(collection.json) : textsOf(collection));
+      return list(collection.kind === "data" ? leavesOf(collection.json) : stringsOf(collection));
     },
   },
   mergedata: {
@@ -47,7 +47,7 @@ export const dataFunctions = {
       if (json === undefined || argument === undefined) return undefined;
       const expand = (text: string): string =>
         context.expandLazily({ kind: "string", position: argument.position, text, raw: text }, {}) ?? text;
-      return data(mapTexts(json, expand));
+      return data(mapStrings(json, expand));
     },
   },
 } satisfies FunctionFamily;
@@ -55,7 +55,7 @@ export const dataFunctions = {
 /** Returns all scalars at any depth except `null`, as CFEngine's `getvalues` does for a data container. */
 function leavesOf(json: JsonValue): string[] {
   return members(json).flatMap(([, item]) =>
-    isJsonArray(item) || isJsonObject(item) ? leavesOf(item) : textsOf({ kind: "data", json: [item] }),
+    isJsonArray(item) || isJsonObject(item) ? leavesOf(item) : stringsOf({ kind: "data", json: [item] }),
   );
 }
 
@@ -73,10 +73,10 @@ function mergedPair(left: JsonValue, right: JsonValue): JsonValue {
   return new Map([...members(left), ...members(right)]);
 }
 
-function mapTexts(json: JsonValue, change: (text: string) => string): JsonValue {
+function mapStrings(json: JsonValue, change: (text: string) => string): JsonValue {
   if (typeof json === "string") return change(json);
-  if (isJsonArray(json)) return json.map((item) => mapTexts(item, change));
+  if (isJsonArray(json)) return json.map((item) => mapStrings(item, change));
   if (isJsonObject(json))
-    return new Map([...json].map(([key, item]) => [change(key), mapTexts(item, change)] as const));
+    return new Map([...json].map(([key, item]) => [change(key), mapStrings(item, change)] as const));
   return json;
 }

@@ -7,17 +7,17 @@ import { compilePattern } from "./pattern.ts";
 
 const depthOfStars = 6;
 /** Maximum number of directory entries that one pattern may examine, so that it cannot scan a whole disk. */
-const looksMax = 200_000;
+const entriesMax = 200_000;
 
 interface Search {
   readonly context: FunctionContext;
-  looks: number;
+  entries: number;
 }
 
 /** Returns the paths that match a glob, sorted within each directory. A relative pattern matches nothing. */
 export function filesMatching(pattern: string, context: FunctionContext): string[] {
   if (!pattern.startsWith("/") || pattern.includes("\0")) return [];
-  const search: Search = { context, looks: 0 };
+  const search: Search = { context, entries: 0 };
   const variants = pattern.includes("**")
     ? Array.from({ length: depthOfStars }, (_, depth) =>
         pattern.replace(
@@ -28,24 +28,24 @@ export function filesMatching(pattern: string, context: FunctionContext): string
         ),
       )
     : [pattern];
-  return variants.flatMap((variant) => fill("", variant.split("/").slice(1), search));
+  return variants.flatMap((variant) => expandGlob("", variant.split("/").slice(1), search));
 }
 
-function fill(directory: string, parts: readonly string[], search: Search): string[] {
+function expandGlob(directory: string, parts: readonly string[], search: Search): string[] {
   const [part, ...rest] = parts;
   if (part === undefined) return [directory];
   if (!/[*?[\\]/.test(part)) {
     const path = `${directory}/${part}`;
-    return rest.length > 0 || exists(path, search) ? fill(path, rest, search) : [];
+    return rest.length > 0 || exists(path, search) ? expandGlob(path, rest, search) : [];
   }
-  const names = search.looks > looksMax ? undefined : search.context.world.folderNames?.(directory || "/");
-  search.looks += names?.length ?? 0;
+  const names = search.entries > entriesMax ? undefined : search.context.world.folderNames?.(directory || "/");
+  search.entries += names?.length ?? 0;
   search.context.spend(names?.length ?? 0);
   const isNamed = nameMatcher(part, search.context);
   return [...(names ?? [])]
     .filter((name) => isNamed(name) && (part.startsWith(".") || !name.startsWith(".")))
     .sort()
-    .flatMap((name) => fill(`${directory}/${name}`, rest, search));
+    .flatMap((name) => expandGlob(`${directory}/${name}`, rest, search));
 }
 
 function exists(path: string, { context: { world } }: Search): boolean {

@@ -10,8 +10,8 @@ const upwards: FunctionFamily[string] = {
   optional: 1,
   returns: "data",
   apply: (args, context) => {
-    const isThere = context.world.fileStatus(textAt(args, 0)) !== undefined;
-    return isThere ? data(filesAbove(args, context)) : undefined;
+    const exists = context.world.fileStatus(textAt(args, 0)) !== undefined;
+    return exists ? data(filesAbove(args, context)) : undefined;
   },
 };
 

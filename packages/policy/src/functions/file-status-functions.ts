@@ -9,10 +9,10 @@ const file = parameter("file", "path");
 const twoFiles = [parameter("first file", "path"), parameter("second file", "path")];
 
 export const fileStatusFunctions = {
-  fileexists: statusQuestion(() => true),
-  isdir: statusQuestion((status) => status.kind === "directory"),
-  isplain: statusQuestion((status) => status.kind === "file"),
-  isexecutable: statusQuestion((status) => status.executable),
+  fileexists: statusPredicate(() => true),
+  isdir: statusPredicate((status) => status.kind === "directory"),
+  isplain: statusPredicate((status) => status.kind === "file"),
+  isexecutable: statusPredicate((status) => status.executable),
   islink: {
     parameters: [file],
     returns: "class",
@@ -55,8 +55,8 @@ export const fileStatusFunctions = {
       const named = textAt(args, 1).startsWith("/") ? [textAt(args, 1)] : itemsOfArgument(args[1], context);
       const sources = named?.map((path) => context.world.fileDetails?.(path));
       if (sources === undefined || !sources.every((source) => source !== undefined)) return undefined;
-      const made = context.world.fileDetails?.(textAt(args, 0));
-      return made === undefined || sources.some((source) => source.modifiedSeconds > made.modifiedSeconds);
+      const target = context.world.fileDetails?.(textAt(args, 0));
+      return target === undefined || sources.some((source) => source.modifiedSeconds > target.modifiedSeconds);
     },
   },
   diskfree: {
@@ -66,7 +66,7 @@ export const fileStatusFunctions = {
   },
 } satisfies FunctionFamily;
 
-function statusQuestion(holds: (status: FileStatus) => boolean): FunctionFamily[string] {
+function statusPredicate(holds: (status: FileStatus) => boolean): FunctionFamily[string] {
   return {
     parameters: [file],
     returns: "class",

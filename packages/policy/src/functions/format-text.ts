@@ -24,7 +24,7 @@ interface Conversion {
 /** An argument of `format`: its string form, and the full value for `%S`. */
 export interface FormatArgument {
   readonly text: string;
-  readonly whole: PolicyValue;
+  readonly value: PolicyValue;
 }
 
 export function formatText(pattern: string, args: readonly FormatArgument[]): FormatResult {
@@ -36,7 +36,7 @@ export function formatText(pattern: string, args: readonly FormatArgument[]): Fo
       if (letter === "%") return "%";
       const argument = args[next];
       next += 1;
-      if (argument === undefined || (letter === "S" && argument.whole.kind === "scalar")) missing = true;
+      if (argument === undefined || (letter === "S" && argument.value.kind === "scalar")) missing = true;
       const parsed = {
         flags,
         width: Number(width || "0"),
@@ -53,7 +53,7 @@ export function formatText(pattern: string, args: readonly FormatArgument[]): Fo
     : { ok: true, text: whole };
 }
 
-function convert({ letter, precision, flags }: Conversion, { text, whole }: FormatArgument): string {
+function convert({ letter, precision, flags }: Conversion, { text, value: whole }: FormatArgument): string {
   const real = parseReal(text) ?? 0;
   const sign = flags.includes("+") && real >= 0 ? "+" : "";
   switch (letter) {
@@ -68,7 +68,7 @@ function convert({ letter, precision, flags }: Conversion, { text, whole }: Form
     case "s":
       return precision === undefined ? text : utf8Prefix(text, precision);
     case "S":
-      return printWhole(whole);
+      return printCollection(whole);
     default:
       return "(unhandled format)";
   }
@@ -97,7 +97,7 @@ function pad(text: string, { flags, width, letter }: Conversion): string {
  * Formats a value for `%S`. As observed in CFEngine, a list prints as `{ "a", "b" }` with only quotes escaped, and a
  * data container as JSON.
  */
-function printWhole(value: PolicyValue): string {
+function printCollection(value: PolicyValue): string {
   if (value.kind === "data") return printJson(value.json);
   if (value.kind === "list")
     return value.items.length === 0

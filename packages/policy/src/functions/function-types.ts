@@ -68,7 +68,7 @@ export interface FunctionContext {
    * Records that cf-agent may compute a different result, or that the data has a `fault`. @param what completes the
    * message "this depends on ..."
    */
-  doubt(what: string, position: SourcePosition, fault?: Pick<Diagnostic, "code" | "severity">): void;
+  recordUncertainty(what: string, position: SourcePosition, fault?: Pick<Diagnostic, "code" | "severity">): void;
   /** Adds a diagnostic for the call. The severity defaults to `error`. */
   fail(code: string, message: string, position: SourcePosition, severity?: "error" | "warning"): void;
 }

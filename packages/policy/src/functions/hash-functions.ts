@@ -37,7 +37,7 @@ export const hashFunctions = {
     returns: "slist",
     // The order is deterministic for a seed, but differs from that of cf-agent.
     apply: (args, context, position) => {
-      context.doubt("shuffle, whose order differs from cf-agent's", position);
+      context.recordUncertainty("shuffle, whose order differs from cf-agent's", position);
       const keyed = itemsOfArgument(args[0], context)?.map((item, index) => ({
         item,
         key: context.world.digest?.("sha256", { text: `${textAt(args, 1)} ${index} ${item}` }) ?? "",

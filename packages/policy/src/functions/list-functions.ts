@@ -1,6 +1,6 @@
 import { jsonScalarText } from "../evaluate/json-value.ts";
 import { list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
-import { collectionOf, itemsOfArgument, members, textsOf } from "./collection-argument.ts";
+import { collectionOf, itemsOfArgument, members, stringsOf } from "./collection-argument.ts";
 import { type Argument, type FunctionContext, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
 import { parseLenientInteger } from "./number-text.ts";
@@ -14,7 +14,7 @@ export const listFunctions = {
     apply: (args, context) => {
       const collection = collectionOf(args[1], context);
       if (collection === undefined || collection.kind === "scalar") return undefined;
-      return scalar(textsOf(collection, 4).join(textAt(args, 0)));
+      return scalar(stringsOf(collection, 4).join(textAt(args, 0)));
     },
   },
   length: {
@@ -56,8 +56,8 @@ export const listFunctions = {
     returns: "slist",
     apply: (args, context) => transform(args, context, (items) => sorted(items, textAt(args, 1))),
   },
-  reverse: whole((items) => [...items].reverse()),
-  unique: whole((items) => [...new Set(items)]),
+  reverse: listTransform((items) => [...items].reverse()),
+  unique: listTransform((items) => [...new Set(items)]),
   sublist: {
     parameters: [parameter("list", "list"), parameter("end", "string", ["head", "tail"]), parameter("maximum", "int")],
     returns: "slist",
@@ -94,7 +94,7 @@ function nth(collection: PolicyValue | undefined, key: string): PolicyValue | un
     const text = member === null ? "null" : member === undefined ? undefined : jsonScalarText(member, 4);
     return text === undefined ? undefined : scalar(text);
   }
-  const item = index === undefined ? undefined : textsOf(collection).at(index);
+  const item = index === undefined ? undefined : stringsOf(collection).at(index);
   return item === undefined ? undefined : scalar(item);
 }
 
@@ -124,7 +124,7 @@ function transform(
   return items === undefined ? undefined : list(change(items));
 }
 
-function whole(change: (items: readonly string[]) => readonly string[]): FunctionFamily[string] {
+function listTransform(change: (items: readonly string[]) => readonly string[]): FunctionFamily[string] {
   return {
     parameters: [parameter("list", "list")],
     returns: "slist",

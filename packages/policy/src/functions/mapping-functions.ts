@@ -1,7 +1,7 @@
 import { isJsonArray, isJsonObject, type JsonValue, jsonScalarText, parseJson } from "../evaluate/json-value.ts";
 import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.ts";
 import { canonify } from "../hard-classes/canonify.ts";
-import { collectionOf, jsonOfArgument, members, textsOf } from "./collection-argument.ts";
+import { collectionOf, jsonOfArgument, members, stringsOf } from "./collection-argument.ts";
 import {
   type Argument,
   type FunctionContext,
@@ -57,7 +57,7 @@ export const mappingFunctions = {
 /** Expands the pattern for each item. There is no result if any expansion fails. */
 function mappedList(pattern: Argument | undefined, collection: PolicyValue | undefined, context: FunctionContext) {
   if (pattern === undefined || collection === undefined) return undefined;
-  const texts = textsOf(collection, 4).map((item) => context.expandLazily(pattern.source, { this: item }));
+  const texts = stringsOf(collection, 4).map((item) => context.expandLazily(pattern.source, { this: item }));
   return texts.every((text) => text !== undefined) ? list(texts) : undefined;
 }
 

@@ -18,7 +18,7 @@ export const moduleFunctions = {
       const text = `${context.facts.workDir}/modules/${name} ${textAt(args, 1)}`;
       const result = runCommand("usemodule", [{ text }], context, position);
       if (result === undefined) return undefined;
-      takeModuleLines(result.output, name, context);
+      applyModuleOutput(result.output, name, context);
       return result.ok;
     },
   },
@@ -27,7 +27,7 @@ export const moduleFunctions = {
     returns: "class",
     apply: (args, context) => {
       const file = context.world.readFile(textAt(args, 0));
-      if (file.ok) takeModuleLines(file.text, textAt(args, 0), context);
+      if (file.ok) applyModuleOutput(file.text, textAt(args, 0), context);
       return file.ok;
     },
   },
@@ -37,7 +37,7 @@ export const moduleFunctions = {
  * Defines the classes and variables in a module's output. @param name the module's path or name, which gives the
  * default bundle name
  */
-function takeModuleLines(text: string, name: string, context: FunctionContext): void {
+function applyModuleOutput(text: string, name: string, context: FunctionContext): void {
   let bundle = canonify(name.slice(name.lastIndexOf("/") + 1));
   for (const line of text.split(/\r?\n/)) {
     const [, sign = "", rest = ""] = /^([-+=@%^])(.*)$/.exec(line.trim()) ?? [];

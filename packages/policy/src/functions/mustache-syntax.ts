@@ -47,7 +47,7 @@ export function parseMustache(text: string): MustacheParse {
     const top = stack.at(-1);
     if (top === undefined) break;
     if (tag.before !== "") top.parts.push(tag.before);
-    const error = takeTag(tag, stack, reader);
+    const error = applyTag(tag, stack, reader);
     if (error !== undefined) return { ok: false, error };
   }
   const [root, unclosed] = stack;
@@ -94,7 +94,7 @@ function ownLine(text: string, start: number, after: number): { indent: number; 
 }
 
 /** Applies a tag to the stack of open sections. @returns an error message, or undefined on success */
-function takeTag({ sign, name }: Tag, stack: OpenSection[], reader: Reader): string | undefined {
+function applyTag({ sign, name }: Tag, stack: OpenSection[], reader: Reader): string | undefined {
   const top = stack.at(-1);
   if (top === undefined || sign === "!" || sign === ">") return undefined;
   if (sign === "#" || sign === "^") {

@@ -39,18 +39,18 @@ export const networkFunctions = {
   host2ip: {
     parameters: [parameter("host")],
     returns: "string",
-    apply: (args, { world, doubt }, position) => {
+    apply: (args, { world, recordUncertainty }, position) => {
       const address = world.resolveHost?.(textAt(args, 0));
-      if (address === undefined) doubt(`the host ${textAt(args, 0)}, which is not in /etc/hosts`, position);
+      if (address === undefined) recordUncertainty(`the host ${textAt(args, 0)}, which is not in /etc/hosts`, position);
       return address === undefined ? undefined : scalar(address);
     },
   },
   ip2host: {
     parameters: [parameter("address")],
     returns: "string",
-    apply: (args, { world, doubt }, position) => {
+    apply: (args, { world, recordUncertainty }, position) => {
       const name = world.hostOfAddress?.(textAt(args, 0));
-      if (name === undefined) doubt(`the host ${textAt(args, 0)}, which is not in /etc/hosts`, position);
+      if (name === undefined) recordUncertainty(`the host ${textAt(args, 0)}, which is not in /etc/hosts`, position);
       return name === undefined ? undefined : scalar(name);
     },
   },

@@ -1,5 +1,5 @@
 import { scalar } from "../evaluate/policy-value.ts";
-import { valueOfSum } from "./arithmetic.ts";
+import { evaluateArithmetic } from "./arithmetic.ts";
 import { itemsOfArgument } from "./collection-argument.ts";
 import { type Argument, type FunctionFamily, parameter, textAt } from "./function-types.ts";
 import { parseLenientInteger, parseReal, printInteger, printReal } from "./number-text.ts";
@@ -14,8 +14,8 @@ export const numberFunctions = {
   product: aggregate((numbers) => numbers.reduce((total, each) => total * each, 1)),
   mean: aggregate((numbers) => numbers.reduce((total, each) => total + each, 0) / numbers.length, 1),
   variance: aggregate((numbers) => {
-    const middle = numbers.reduce((total, each) => total + each, 0) / numbers.length;
-    const squares = numbers.reduce((total, each) => total + (each - middle) ** 2, 0);
+    const mean = numbers.reduce((total, each) => total + each, 0) / numbers.length;
+    const squares = numbers.reduce((total, each) => total + (each - mean) ** 2, 0);
     return numbers.length < 2 ? 0 : squares / (numbers.length - 1);
   }, 1),
   eval: {
@@ -27,7 +27,7 @@ export const numberFunctions = {
     optional: 2,
     returns: "string",
     apply: (args) => {
-      const value = valueOfSum(textAt(args, 0));
+      const value = evaluateArithmetic(textAt(args, 0));
       if (textAt(args, 1) === "class") return value !== undefined && value !== 0;
       return scalar(value === undefined ? "" : printFloat(value));
     },
@@ -53,18 +53,18 @@ function printFloat(value: number): string {
 }
 
 /** Parses a leading number. As observed in CFEngine, `2k` is 2 and a non-numeric string is 0. */
-function numberBefore(text: string): number {
+function leadingNumber(text: string): number {
   return /^\s*0x[0-9a-f]/i.test(text) ? Number.parseInt(text, 16) : Number.parseFloat(text) || 0;
 }
 
 /** @param minCount the number of items required for a result. @default 0 */
-function aggregate(combine: (numbers: readonly number[]) => number, least = 0): FunctionFamily[string] {
+function aggregate(combine: (numbers: readonly number[]) => number, minCount = 0): FunctionFamily[string] {
   return {
     parameters: [parameter("list", "list")],
     returns: "real",
     apply: (args, context) => {
-      const numbers = itemsOfArgument(args[0], context)?.map(numberBefore);
-      if (numbers === undefined || numbers.length < least) return undefined;
+      const numbers = itemsOfArgument(args[0], context)?.map(leadingNumber);
+      if (numbers === undefined || numbers.length < minCount) return undefined;
       return scalar(printReal(combine(numbers)), "real");
     },
   };

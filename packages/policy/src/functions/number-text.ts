@@ -59,8 +59,8 @@ export function fixedText(value: number, digits: number): string {
   const text = value.toFixed(digits);
   if (digits > 70 || !Number.isFinite(value) || text.includes("e")) return text;
   const exact = value.toFixed(digits + 30);
-  const isBetween = /^50*$/.test(exact.slice(-30));
-  if (!isBetween) return text;
+  const isHalfway = /^50*$/.test(exact.slice(-30));
+  if (!isHalfway) return text;
   const lower = exact.slice(0, -30).replace(/\.$/, "");
   return /[02468]$/.test(lower) ? lower : text;
 }

@@ -9,9 +9,9 @@ export const pathFunctions = {
     returns: "string",
     apply: (args) => {
       const name = baseNameOf(textAt(args, 0));
-      const ending = textAt(args, 1);
-      const isLonger = ending !== "" && name.length > ending.length && name.endsWith(ending);
-      return scalar(isLonger ? name.slice(0, -ending.length) : name);
+      const suffix = textAt(args, 1);
+      const isLonger = suffix !== "" && name.length > suffix.length && name.endsWith(suffix);
+      return scalar(isLonger ? name.slice(0, -suffix.length) : name);
     },
   },
   dirname: {

@@ -1,7 +1,7 @@
 export type CharacterTest = (character: string) => boolean;
 
 /** As observed in CFEngine, a no-break space is not whitespace. */
-function isBlank(character: string): boolean {
+function isWhitespace(character: string): boolean {
   return character === " " || (character >= "\t" && character <= "\r");
 }
 
@@ -11,8 +11,8 @@ export const classLetters: Readonly<Record<string, CharacterTest>> = {
   D: (character) => /\D/.test(character),
   w: (character) => /\w/.test(character),
   W: (character) => /\W/.test(character),
-  s: isBlank,
-  S: (character) => !isBlank(character),
+  s: isWhitespace,
+  S: (character) => !isWhitespace(character),
 };
 
 /** Control character escapes such as `\n`. */
@@ -32,7 +32,7 @@ export const posixClasses: Readonly<Record<string, CharacterTest>> = {
   alnum: (character) => /[a-zA-Z0-9]/.test(character),
   upper: (character) => /[A-Z]/.test(character),
   lower: (character) => /[a-z]/.test(character),
-  space: isBlank,
+  space: isWhitespace,
   punct: (character) => /[!-/:-@[-`{-~]/.test(character),
   xdigit: (character) => /[0-9a-fA-F]/.test(character),
   blank: (character) => /[ \t]/.test(character),

@@ -8,7 +8,7 @@
  * {n,m}`, lookahead and lookbehind, backreferences, and a leading `(?i)`. The parser rejects everything else.
  */
 import { type PatternNode, type PatternParse, parsePattern } from "./pattern-syntax.ts";
-import { type QuickPattern, quickBeginning, quickPattern } from "./quick-pattern.ts";
+import { type QuickPattern, literalPrefix, quickPattern } from "./quick-pattern.ts";
 
 /** Result of a search. `groups[0]` is the whole match. */
 export type PatternMatch =
@@ -58,7 +58,7 @@ export function compilePattern(source: string, spend: (steps: number) => void = 
     return match;
   };
   const start = parsed.ignoreCase ? "" : literalStart(parsed.node);
-  const beginning = quickBeginning(source);
+  const beginning = literalPrefix(source);
   return {
     ok: true,
     pattern: {
@@ -82,25 +82,25 @@ interface ReadPattern {
 }
 
 /** Cache of parsed patterns, since every pass and iteration uses the same ones. */
-const readPatterns = new Map<string, ReadPattern>();
-const readPatternsMax = 500;
+const parseCache = new Map<string, ReadPattern>();
+const parseCacheMax = 500;
 
 function readPattern(source: string): ReadPattern {
-  const known = readPatterns.get(source);
+  const known = parseCache.get(source);
   if (known !== undefined) return known;
   const parsed = parsePattern(source);
   const read = { parsed, quick: parsed.ok ? quickPattern(source, parsed.node, parsed.ignoreCase) : undefined };
-  if (readPatterns.size >= readPatternsMax) readPatterns.clear();
-  readPatterns.set(source, read);
+  if (parseCache.size >= parseCacheMax) parseCache.clear();
+  parseCache.set(source, read);
   return read;
 }
 
-function findQuickly({ here, beyond }: QuickPattern, text: string, from: number, last: number): PatternMatch {
-  here.lastIndex = from;
-  let match = here.exec(text);
+function findQuickly({ anchored, unanchored }: QuickPattern, text: string, from: number, last: number): PatternMatch {
+  anchored.lastIndex = from;
+  let match = anchored.exec(text);
   if (match === null && last > from) {
-    beyond.lastIndex = from;
-    match = beyond.exec(text);
+    unanchored.lastIndex = from;
+    match = unanchored.exec(text);
   }
   if (match === null) return { kind: "no-match" };
   return { kind: "match", start: match.index, end: match.index + match[0].length, groups: [match[0]] };

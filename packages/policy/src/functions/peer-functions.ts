@@ -21,7 +21,7 @@ export const peerFunctions = {
     returns: "slist",
     apply: (args, context, position) => {
       const own = ownGroup(args, context, position);
-      return own === undefined ? undefined : list(own.filter((host) => !isHere(host, context)));
+      return own === undefined ? undefined : list(own.filter((host) => !isThisHost(host, context)));
     },
   },
   peerleader: {
@@ -29,7 +29,7 @@ export const peerFunctions = {
     returns: "string",
     apply: (args, context, position) => {
       const leader = ownGroup(args, context, position)?.[0];
-      return leader === undefined ? undefined : scalar(isHere(leader, context) ? "localhost" : leader);
+      return leader === undefined ? undefined : scalar(isThisHost(leader, context) ? "localhost" : leader);
     },
   },
   peerleaders: {
@@ -37,7 +37,7 @@ export const peerFunctions = {
     returns: "slist",
     apply: (args, context, position) => {
       const leaders = groupsOf(args, context, position)?.flatMap(([leader]) => leader ?? []);
-      return leaders && list(leaders.map((leader) => (isHere(leader, context) ? "localhost" : leader)));
+      return leaders && list(leaders.map((leader) => (isThisHost(leader, context) ? "localhost" : leader)));
     },
   },
 } satisfies FunctionFamily;
@@ -55,10 +55,10 @@ function groupsOf(args: readonly Argument[], context: FunctionContext, position:
 }
 
 function ownGroup(args: readonly Argument[], context: FunctionContext, position: Argument["position"]) {
-  return groupsOf(args, context, position)?.find((group) => group.some((host) => isHere(host, context)));
+  return groupsOf(args, context, position)?.find((group) => group.some((host) => isThisHost(host, context)));
 }
 
-function isHere(host: string, { facts }: FunctionContext): boolean {
+function isThisHost(host: string, { facts }: FunctionContext): boolean {
   const { fqhost, uqhost } = hostNames(facts);
   return [fqhost.toLowerCase(), uqhost.toLowerCase()].includes(host.toLowerCase());
 }

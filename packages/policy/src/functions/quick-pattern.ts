@@ -19,9 +19,9 @@ const others = ["\u00a0", "\u00e4", "\u00c4", "\u017f", "\u2028", "\u212a", "\u3
 
 export interface QuickPattern {
   /** Matches only at `lastIndex`. */
-  readonly here: RegExp;
+  readonly anchored: RegExp;
   /** Searches forward, for use after {@link QuickPattern.anchored} has failed. */
-  readonly beyond: RegExp;
+  readonly unanchored: RegExp;
 }
 
 /** @returns `undefined` if the pattern does not qualify for the fast path */
@@ -35,13 +35,13 @@ export function quickPattern(source: string, node: PatternNode, ignoreCase: bool
     if (unit === undefined) return undefined;
     units.push(unit);
   }
-  if (!units.every((unit, index) => unit.max === 1 || isAlone(units, index))) return undefined;
+  if (!units.every((unit, index) => unit.max === 1 || isUnambiguous(units, index))) return undefined;
   const [first] = units;
   // A match that starts inside a run of its first element would also have started earlier, so such positions are
   // skipped.
   const edge = first === undefined || first.max === 1 ? "" : `(?<!${setOf(first)})`;
-  const row = units.map((unit) => setOf(unit) + countOf(unit)).join("");
-  return { here: new RegExp(row, "y"), beyond: new RegExp(edge + row, "g") };
+  const sequence = units.map((unit) => setOf(unit) + countOf(unit)).join("");
+  return { anchored: new RegExp(sequence, "y"), unanchored: new RegExp(edge + sequence, "g") };
 }
 
 /** Matches a non-ASCII character, whether literal or as a hexadecimal escape. */
@@ -69,21 +69,21 @@ function unitOf(node: PatternNode, ignoreCase: boolean): Unit | undefined {
  * Whether the repeated element at `index` is disjoint from its neighbors, up to the nearest required element on each
  * side.
  */
-function isAlone(units: readonly Unit[], index: number): boolean {
+function isUnambiguous(units: readonly Unit[], index: number): boolean {
   // If the rest of the pattern is optional, it cannot fail and cause backtracking.
   if (units.slice(index + 1).every(({ min }) => min === 0)) return true;
   for (const step of [1, -1]) {
     for (let at = index + step; ; at += step) {
       const [unit, other] = [units[index], units[at]];
       if (unit === undefined || other === undefined) break;
-      if (meet(unit, other)) return false;
+      if (overlaps(unit, other)) return false;
       if (other.min > 0) break;
     }
   }
   return true;
 }
 
-function meet(one: Unit, other: Unit): boolean {
+function overlaps(one: Unit, other: Unit): boolean {
   if (one.acceptsOthers && other.acceptsOthers) return true;
   return one.accepted.some((accepts, code) => accepts && other.accepted[code] === true);
 }
@@ -102,6 +102,6 @@ const plain = String.raw`[A-Za-z0-9_:;,=#@/ \t\n"'<>~%&-]|\\[.+*?()|[\]{}^$/:-]`
 const beginning = new RegExp(String.raw`^(?:${plain})*\.\*$`);
 
 /** Returns the prefix of a pattern that consists of a literal followed by `.*`. */
-export function quickBeginning(source: string): string | undefined {
+export function literalPrefix(source: string): string | undefined {
   return beginning.test(source) ? source.slice(0, -2).replace(/\\(.)/g, "$1") : undefined;
 }

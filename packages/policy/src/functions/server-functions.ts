@@ -7,28 +7,28 @@ import { type Argument, type FunctionContext, type FunctionFamily, parameter, te
 import { numberAt } from "./number-functions.ts";
 import { patternAt } from "./pattern-argument.ts";
 
-const question = [parameter("port"), parameter("query")];
+const requestParameters = [parameter("port"), parameter("query")];
 const limit = parameter("maximum bytes", "int");
 
 export const serverFunctions = {
   readtcp: {
-    parameters: [parameter("host"), ...question, limit],
+    parameters: [parameter("host"), ...requestParameters, limit],
     returns: "string",
     apply: (args, context, position) => {
-      const asked = {
+      const request = {
         hosts: [textAt(args, 0)],
         port: textAt(args, 1),
         query: textAt(args, 2),
         bytes: numberAt(args, 3),
       };
-      const answer = ask("readtcp", asked, context, position)?.[0];
-      return answer === undefined ? undefined : scalar(answer);
+      const response = queryServers("readtcp", request, context, position)?.[0];
+      return response === undefined ? undefined : scalar(response);
     },
   },
   selectservers: {
     parameters: [
       parameter("hosts", "list"),
-      ...question,
+      ...requestParameters,
       parameter("answer", "regex"),
       limit,
       parameter("array", "name"),
@@ -38,11 +38,11 @@ export const serverFunctions = {
       const [hosts, query, pattern] = [itemsOfArgument(args[0], context), textAt(args, 2), patternAt(args, 3, context)];
       if (hosts === undefined || pattern === undefined) return undefined;
       const bytes = query === "" ? 0 : numberAt(args, 4);
-      const answers = ask("selectservers", { hosts, port: textAt(args, 1), query, bytes }, context, position);
-      if (answers === undefined) return undefined;
-      const fits = (answer: string | undefined) =>
-        answer !== undefined && (query === "" || textAt(args, 3) === "" || pattern.matchesWhole(answer) === true);
-      const chosen = hosts.filter((_, index) => fits(answers[index]));
+      const responses = queryServers("selectservers", { hosts, port: textAt(args, 1), query, bytes }, context, position);
+      if (responses === undefined) return undefined;
+      const fits = (response: string | undefined) =>
+        response !== undefined && (query === "" || textAt(args, 3) === "" || pattern.matchesWhole(response) === true);
+      const chosen = hosts.filter((_, index) => fits(responses[index]));
       context.setArray(
         textAt(args, 5),
         chosen.map((host, index) => ({ indices: [String(index)], value: scalar(host) })),
@@ -52,11 +52,11 @@ export const serverFunctions = {
   },
 } satisfies FunctionFamily;
 
-function ask(name: string, asked: ServerQuestion, context: FunctionContext, position: Argument["position"]) {
-  const answers = context.world.askServers?.(asked);
-  if (answers !== undefined) return answers;
+function queryServers(name: string, request: ServerQuestion, context: FunctionContext, position: Argument["position"]) {
+  const responses = context.world.askServers?.(request);
+  if (responses !== undefined) return responses;
   const message = `${name} contacts other hosts; it is disabled unless the configuration sets allow_network`;
   context.fail("POLICY_NETWORK_NOT_ALLOWED", message, position, "warning");
-  context.doubt(`${name}, which contacts no host without allow_network`, position);
+  context.recordUncertainty(`${name}, which contacts no host without allow_network`, position);
   return undefined;
 }

@@ -22,10 +22,10 @@ const ranks: Readonly<Record<string, Rank>> = {
 };
 
 /** Sorts strings in one of the {@link sortings}. Any other order sorts lexically. */
-export function sorted(texts: readonly string[], order: string): readonly string[] {
+export function sorted(items: readonly string[], order: string): readonly string[] {
   const rank = ranks[order];
-  if (rank === undefined) return [...texts].sort(compare);
-  return texts
+  if (rank === undefined) return [...items].sort(compare);
+  return items
     .map((text, index) => ({ text, index, rank: rank(text) }))
     .sort((left, right) => {
       if (left.rank === undefined && right.rank === undefined) return compare(left.text, right.text);

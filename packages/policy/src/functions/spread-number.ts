@@ -2,7 +2,7 @@
  * Bob Jenkins' one-at-a-time hash, reduced to 0 to 8191. `splayclass` uses it to assign hosts the same time slots as
  * cf-agent does.
  */
-export function spreadNumber(text: string): number {
+export function splayHash(text: string): number {
   let hash = 0;
   for (const byte of utf8Bytes(text)) {
     hash = (hash + byte) >>> 0;

@@ -21,22 +21,22 @@ type IsField = (text: string) => boolean;
 
 const array = parameter("array", "name");
 const file = parameter("file", "path");
-const isWhole: IsField = (text) => parseInteger(text) !== undefined;
+const isInteger: IsField = (text) => parseInteger(text) !== undefined;
 const isReal: IsField = (text) => parseReal(text) !== undefined;
 
 export const tableFunctions = {
   readstringarray: intoArray("file"),
   readstringarrayidx: intoArray("file", { byIndex: true }),
-  readintarray: intoArray("file", { isField: isWhole }),
+  readintarray: intoArray("file", { isField: isInteger }),
   readrealarray: intoArray("file", { isField: isReal }),
   parsestringarray: intoArray("text"),
   parsestringarrayidx: intoArray("text", { byIndex: true }),
-  parseintarray: intoArray("text", { isField: isWhole }),
+  parseintarray: intoArray("text", { isField: isInteger }),
   parserealarray: intoArray("text", { isField: isReal }),
   data_readstringarray: intoContainer((rows) => new Map(rows.map(([key = "", ...fields]) => [key, fields]))),
   data_readstringarrayidx: intoContainer((rows) => rows),
   readstringlist: intoList("slist", () => true),
-  readintlist: intoList("ilist", isWhole),
+  readintlist: intoList("ilist", isInteger),
   readreallist: intoList("rlist", isReal),
   getfields: {
     parameters: [parameter("lines", "regex"), file, parameter("separator", "regex"), array],
@@ -65,8 +65,8 @@ function intoArray(source: "file" | "text", { byIndex = false, isField }: ArrayO
       if (rows === undefined) return undefined;
       // cf-agent truncates within a multibyte character at the byte limit, and that fragment is not a valid number.
       const part = utf8Prefix(text, numberAt(args, 5));
-      const isCut = part !== text && utf8Length(part) < numberAt(args, 5) && rows.length === 0 && numberAt(args, 4) > 0;
-      if (isCut && !fieldsFit([[text.charAt(part.length)]], isField, context, position)) return undefined;
+      const isTruncated = part !== text && utf8Length(part) < numberAt(args, 5) && rows.length === 0 && numberAt(args, 4) > 0;
+      if (isTruncated && !fieldsFit([[text.charAt(part.length)]], isField, context, position)) return undefined;
       if (!fieldsFit(rows, isField, context, position)) return undefined;
       context.setArray(textAt(args, 0), elementsOf(rows, byIndex));
       return scalar(String(rows.length), "int");
@@ -108,7 +108,7 @@ function intoList(type: "slist" | "ilist" | "rlist", isField: IsField): Function
     returns: type,
     apply: (args, context, position) => {
       const text = readText(args, 0, context, position);
-      const part = text && utf8Prefix(withKnownLineEnds(text, textAt(args, 2)), numberAt(args, 4));
+      const part = text && utf8Prefix(normalizeLineEnds(text, textAt(args, 2)), numberAt(args, 4));
       const bare = part && withoutComments(part, args, 1, context);
       const separator = patternAt(args, 2, context);
       if (bare === undefined || separator === undefined) return undefined;
@@ -120,7 +120,7 @@ function intoList(type: "slist" | "ilist" | "rlist", isField: IsField): Function
 }
 
 /** Converts CRLF and CR to LF, unless the separator explicitly matches CR. */
-function withKnownLineEnds(text: string, separator: string): string {
+function normalizeLineEnds(text: string, separator: string): string {
   return /\r|\\r/.test(separator) ? text : text.replace(/\r\n?/g, "\n");
 }
 

@@ -83,7 +83,7 @@ export const textFunctions = {
     variadic: true,
     returns: "string",
     apply: (args, context, position) => {
-      const values = args.slice(1).map((argument) => ({ text: argument.text, whole: wholeValue(argument, context) }));
+      const values = args.slice(1).map((argument) => ({ text: argument.text, value: collectionValue(argument, context) }));
       const result = formatText(textAt(args, 0), values);
       if (result.ok) return scalar(result.text);
       context.fail("POLICY_FORMAT_ARGUMENTS", `format: ${result.error}`, position, "warning");
@@ -130,7 +130,7 @@ function textOf(value: Argument["value"]): string {
  * Resolves an argument for `%S`, which accepts lists and data containers by value or by name. `%s` prints a name
  * literally.
  */
-function wholeValue(argument: Argument, context: FunctionContext): Argument["value"] {
+function collectionValue(argument: Argument, context: FunctionContext): Argument["value"] {
   const named = argument.value.kind === "scalar" ? context.variable(argument.text) : undefined;
   return named === undefined || named.kind === "scalar" ? argument.value : named;
 }

@@ -11,7 +11,7 @@ import {
   textAt,
 } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
-import { spreadNumber } from "./spread-number.ts";
+import { splayHash } from "./spread-number.ts";
 
 /** Declares the parameters from years to seconds, with CFEngine's ranges. */
 function timeParts(years: readonly [number, number], secondsMax: number): readonly Parameter[] {
@@ -38,12 +38,12 @@ export const timeFunctions = {
   on: {
     parameters: timeParts([1970, 3000], 1000),
     returns: "int",
-    apply: (args, context) => scalar(String(momentOf(args, context)), "int"),
+    apply: (args, context) => scalar(String(timestampOf(args, context)), "int"),
   },
   laterthan: {
     parameters: timeParts([0, 10_000], 40_000),
     returns: "class",
-    apply: (args, context) => context.facts.epochSeconds > momentOf(args, context),
+    apply: (args, context) => context.facts.epochSeconds > timestampOf(args, context),
   },
   strftime: {
     parameters: [
@@ -53,9 +53,9 @@ export const timeFunctions = {
     ],
     returns: "string",
     apply: (args, { world }) => {
-      const moment = numberAt(args, 2);
-      const ahead = textAt(args, 0) === "localtime" ? (world.secondsAheadOfGmt?.(moment) ?? 0) : 0;
-      return scalar(dateText(textAt(args, 1), moment, ahead));
+      const timestamp = numberAt(args, 2);
+      const ahead = textAt(args, 0) === "localtime" ? (world.secondsAheadOfGmt?.(timestamp) ?? 0) : 0;
+      return scalar(dateText(textAt(args, 1), timestamp, ahead));
     },
   },
   splayclass: {
@@ -63,7 +63,7 @@ export const timeFunctions = {
     returns: "class",
     apply: (args, { facts: { localTime } }) => {
       const hours = textAt(args, 1) === "daily" ? 24 : 1;
-      const slot = Math.floor((spreadNumber(textAt(args, 0)) * hours * slotsPerHour) / spreadMax);
+      const slot = Math.floor((splayHash(textAt(args, 0)) * hours * slotsPerHour) / splayHashMax);
       const minutes = (hours === 1 ? 0 : localTime.hour * 60) + localTime.minute;
       return slot === Math.floor(minutes / 5);
     },
@@ -73,7 +73,7 @@ export const timeFunctions = {
 /** A splay class is true for one five-minute slot of its hour or day. */
 const slotsPerHour = 12;
 /** Exclusive upper bound of {@link splayHash}. */
-const spreadMax = 8192;
+const splayHashMax = 8192;
 
 /** As observed in CFEngine, a year counts as 365 days and a month as 30. */
 function spanSeconds(args: readonly Argument[]): number {
@@ -85,7 +85,7 @@ function spanSeconds(args: readonly Argument[]): number {
  * Converts the arguments to Unix time. As observed in CFEngine, months and days count from 0, so `on(2020, 0, 0, 0, 0,
  * 0)` is January 1.
  */
-function momentOf(args: readonly Argument[], { world }: FunctionContext): number {
+function timestampOf(args: readonly Argument[], { world }: FunctionContext): number {
   const seconds = secondsOf({
     year: numberAt(args, 0),
     month: numberAt(args, 1) + 1,

@@ -2,14 +2,14 @@
 import { type FunctionFamily, parameter, textAt } from "./function-types.ts";
 
 /** Must match `$(sys.cf_version)`. */
-const spoken = [3, 21, 0];
+const emulatedVersion = [3, 21, 0];
 
 export const versionFunctions = {
-  cf_version_minimum: question((order) => order >= 0),
-  cf_version_maximum: question((order) => order <= 0),
-  cf_version_at: question((order) => order === 0),
-  cf_version_after: question((order) => order > 0),
-  cf_version_before: question((order) => order < 0),
+  cf_version_minimum: versionPredicate((order) => order >= 0),
+  cf_version_maximum: versionPredicate((order) => order <= 0),
+  cf_version_at: versionPredicate((order) => order === 0),
+  cf_version_after: versionPredicate((order) => order > 0),
+  cf_version_before: versionPredicate((order) => order < 0),
   cf_version_between: {
     parameters: [parameter("lowest version"), parameter("highest version")],
     returns: "class",
@@ -17,7 +17,7 @@ export const versionFunctions = {
   },
 } satisfies FunctionFamily;
 
-function question(holds: (order: number) => boolean): FunctionFamily[string] {
+function versionPredicate(holds: (order: number) => boolean): FunctionFamily[string] {
   return { parameters: [parameter("version")], returns: "class", apply: (args) => holds(orderOf(textAt(args, 0))) };
 }
 
@@ -27,7 +27,7 @@ function question(holds: (order: number) => boolean): FunctionFamily[string] {
  */
 function orderOf(version: string): number {
   for (const [index, part] of version.split(".").entries()) {
-    const difference = (spoken[index] ?? 0) - Number.parseInt(part, 10);
+    const difference = (emulatedVersion[index] ?? 0) - Number.parseInt(part, 10);
     if (difference !== 0) return Number.isNaN(difference) ? -1 : difference;
   }
   return 0;

@@ -1,5 +1,5 @@
 import type { CloudLogin, EnvironmentResources } from "@berth/model";
-import type { PromiseRound } from "../evaluate/run-promise.ts";
+import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import type { AttributeReader } from "./environment-attributes.ts";
 
 export const defaultCloudUser = "berth";
@@ -23,13 +23,13 @@ interface Guest {
  * Reads the login from the `meta` tags. An invalid tag is an error, because cloud-init creates the login only at first
  * boot.
  */
-export function readLogin(round: PromiseRound, reader: AttributeReader, guest: Guest): { readonly login?: CloudLogin } {
+export function readLogin(iteration: PromiseIteration, reader: AttributeReader, guest: Guest): { readonly login?: CloudLogin } {
   const values = (tag: RegExp) => guest.meta.flatMap((entry) => tag.exec(entry)?.[1]?.trim() ?? []);
   const [users, keys] = [values(/^\s*cloud_user\s*=(.*)$/s), values(/^\s*cloud_key\s*=(.*)$/s)];
   if (users.length === 0 && keys.length === 0) return {};
   const problem = problemOf(guest, users, keys);
   if (problem === undefined) return { login: { user: users[0] ?? defaultCloudUser, keys } };
-  const { position } = round.attributes.get("meta")?.value ?? round.promise;
+  const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
   reader.fail("GUEST_META_INVALID", position, `meta: ${problem}`);
   return {};
 }

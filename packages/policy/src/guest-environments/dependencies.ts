@@ -39,13 +39,13 @@ export function dependenciesOf(promises: readonly EnvironmentPromise[]): readonl
 export function dependencyFindings(
   promises: readonly EnvironmentPromise[],
   guarded: readonly EnvironmentPromise[],
-  left: { has(handle: string): boolean },
+  unhandled: { has(handle: string): boolean },
 ): readonly Diagnostic[] {
   const elsewhere = new Set(guarded);
   const found = new Map<string, Diagnostic>();
   for (const dependency of dependenciesOf([...promises, ...guarded])) {
     const { promise, handle } = dependency;
-    const fault = elsewhere.has(promise) || left.has(handle) ? undefined : faultOf(dependency, elsewhere);
+    const fault = elsewhere.has(promise) || unhandled.has(handle) ? undefined : faultOf(dependency, elsewhere);
     if (fault === undefined) continue;
     const [severity, code, what] = fault;
     const { name, position } = promise;

@@ -3,7 +3,7 @@ import { type GuestAttribute, guestAttribute } from "@berth/model";
 import { evaluateValue } from "../evaluate/evaluate-value.ts";
 import type { EvaluationContext } from "../evaluate/evaluation-state.ts";
 import { type ResolvedBody, resolveBody } from "../evaluate/resolve-body.ts";
-import type { PromiseRound } from "../evaluate/run-promise.ts";
+import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import { hasReference } from "../evaluate/text-template.ts";
 import type { Attribute } from "../syntax/ast.ts";
 import { attributeProblems } from "./attribute-problem.ts";
@@ -13,12 +13,12 @@ import { attributeProblems } from "./attribute-problem.ts";
  * an invalid attribute is reported and dropped.
  */
 export class AttributeReader {
-  readonly #round: PromiseRound;
+  readonly #iteration: PromiseIteration;
   readonly #bodies = new Map<string, ResolvedBody | undefined>();
   #failed = false;
 
-  constructor(round: PromiseRound) {
-    this.#round = round;
+  constructor(iteration: PromiseIteration) {
+    this.#iteration = iteration;
   }
 
   get failed(): boolean {
@@ -27,14 +27,14 @@ export class AttributeReader {
 
   fail(code: string, position: SourcePosition, message: string, extras: Parameters<FindingAdder>[3] = {}): void {
     this.#failed ||= extras?.severity !== "warning";
-    this.#round.context.state.findings.add(code, position, message, extras);
+    this.#iteration.context.state.findings.add(code, position, message, extras);
   }
 
   /**
    * Returns the value and position of a scalar attribute. Returns undefined if it is absent, or unresolved and
    * reported.
    */
-  text(place: GuestAttribute["place"], name: string): PlacedText | undefined {
+  text(place: GuestAttribute["place"], name: string): PositionedText | undefined {
     const found = this.#find(place, name);
     if (found === undefined) return undefined;
     const { attribute, context } = found;
@@ -54,7 +54,7 @@ export class AttributeReader {
     }
     const row = guestAttribute(place, name);
     for (const problem of row === undefined ? [] : attributeProblems(row, value.text)) {
-      this.fail(problem.code, position, this.#told(problem.message, attribute), problem);
+      this.fail(problem.code, position, this.#withGuestName(problem.message, attribute), problem);
     }
     return { text: value.text, position };
   }
@@ -73,32 +73,32 @@ export class AttributeReader {
 
   /** Resolves the body that an attribute names, or returns undefined if the promise has no such attribute. */
   body(name: string): ResolvedBody | undefined {
-    const attribute = this.#round.attributes.get(name);
+    const attribute = this.#iteration.attributes.get(name);
     if (attribute === undefined) return undefined;
-    if (!this.#bodies.has(name)) this.#bodies.set(name, resolveBody(name, attribute.value, this.#round.context));
+    if (!this.#bodies.has(name)) this.#bodies.set(name, resolveBody(name, attribute.value, this.#iteration.context));
     return this.#bodies.get(name);
   }
 
   /** Appends the guest's name to the message if the value is computed, since it may be valid for other guests. */
-  #told(message: string, { value }: Attribute): string {
+  #withGuestName(message: string, { value }: Attribute): string {
     const isLiteral = value.kind === "string" && !hasReference(value.text);
     return isLiteral ? message : `${message} (for ${this.#name()})`;
   }
 
   #find(place: GuestAttribute["place"], name: string) {
     if (place !== "promise") return this.body(place)?.attributes.get(name);
-    const attribute = this.#round.attributes.get(name);
-    return attribute === undefined ? undefined : { attribute, context: this.#round.context };
+    const attribute = this.#iteration.attributes.get(name);
+    return attribute === undefined ? undefined : { attribute, context: this.#iteration.context };
   }
 
   #name(): string {
-    return JSON.stringify(this.#round.promiser);
+    return JSON.stringify(this.#iteration.promiser);
   }
 }
 
 type FindingAdder = EvaluationContext["state"]["findings"]["add"];
 
-export interface PlacedText {
+export interface PositionedText {
   readonly text: string;
   readonly position: SourcePosition;
 }

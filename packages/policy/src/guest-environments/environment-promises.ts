@@ -10,7 +10,7 @@ import {
 } from "@berth/model";
 import { agentControlText, isDryRun } from "../evaluate/agent-control.ts";
 import { classHolds } from "../evaluate/class-holds.ts";
-import type { PromiseRound } from "../evaluate/run-promise.ts";
+import type { PromiseIteration } from "../evaluate/run-promise.ts";
 import { hasReference } from "../evaluate/text-template.ts";
 import { parseInteger } from "../functions/number-text.ts";
 import { canonify } from "../hard-classes/canonify.ts";
@@ -18,11 +18,11 @@ import { hostNames } from "../hard-classes/hard-classes.ts";
 import { hostByName } from "./attribute-problem.ts";
 import { readLogin } from "./cloud-login.ts";
 import { contradictionOf, environmentKey } from "./contradiction.ts";
-import { AttributeReader, type PlacedText } from "./environment-attributes.ts";
+import { AttributeReader, type PositionedText } from "./environment-attributes.ts";
 import { suspendedNetwork } from "./guest-combinations.ts";
 import { checkHostClass } from "./host-class-warnings.ts";
 import { classOfHostName } from "./host-name.ts";
-import { warnOfLacks } from "./lacking-attributes.ts";
+import { warnOfUnsupportedAttributes } from "./lacking-attributes.ts";
 import { readPlacement } from "./meta-tags.ts";
 import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";
@@ -37,53 +37,53 @@ export interface EnvironmentSink {
 }
 
 /** @param scope the qualified bundle, such as `default:main` */
-export function runEnvironment(round: PromiseRound, scope: string, sink: EnvironmentSink): void {
-  const reader = new AttributeReader(round);
-  const promise = readPromise(round, scope, reader, sink);
+export function runEnvironment(iteration: PromiseIteration, scope: string, sink: EnvironmentSink): void {
+  const reader = new AttributeReader(iteration);
+  const promise = readPromise(iteration, scope, reader, sink);
   if (promise === undefined || reader.failed) return;
   if (promise.handle !== undefined) sink.environmentHandles.add(promise.handle);
   addPromise(promise, reader, sink);
 }
 
 function readPromise(
-  round: PromiseRound,
+  iteration: PromiseIteration,
   scope: string,
   reader: AttributeReader,
   sink: EnvironmentSink,
 ): EnvironmentPromise | undefined {
-  checkName(round, reader);
-  const host = readHost(round, reader);
+  checkName(iteration, reader);
+  const host = readHost(iteration, reader);
   const state = (reader.text("promise", "environment_state")?.text ?? "create") as EnvironmentState;
   const type = reader.text("promise", "environment_type")?.text ?? "test";
-  const resources = readResources(reader, round.context.state.world, type);
+  const resources = readResources(reader, iteration.context.state.world, type);
   const comment = optionalText(reader, "comment");
   const handle = optionalText(reader, "handle");
   if (host === undefined) return undefined;
   const shared = {
-    name: round.promiser,
+    name: iteration.promiser,
     state,
     hostClass: host.hostClass,
     hostHolds: host.hostHolds,
     resources,
-    action: readAction(reader, round),
+    action: readAction(reader, iteration),
     classes: readClasses(reader),
     meta: reader.items("promise", "meta"),
     dependsOn: reader.items("promise", "depends_on").filter((each) => !sink.handles.has(each)),
     bundle: scope.replace(/^default:/, ""),
-    position: round.promise.position,
+    position: iteration.promise.position,
     ...(comment !== undefined && { comment }),
     ...(handle !== undefined && { handle }),
   };
   if (isNetworkType(type)) {
-    checkNetwork(round, type, state, reader);
+    checkNetwork(iteration, type, state, reader);
     return { kind: "network", type, ...shared };
   }
   if (!isGuestType(type)) return undefined;
   const environmentInterface = readInterface(reader);
-  warnOfLacks(type, state, reader);
+  warnOfUnsupportedAttributes(type, state, reader);
   const tags = {
-    ...readPlacement(round, shared.meta),
-    ...readLogin(round, reader, { type, resources, meta: shared.meta }),
+    ...readPlacement(iteration, shared.meta),
+    ...readLogin(iteration, reader, { type, resources, meta: shared.meta }),
   };
   const guest = Object.assign(shared, { kind: "guest" as const, type }, tags);
   return environmentInterface === undefined ? guest : { ...guest, interface: environmentInterface };
@@ -93,8 +93,8 @@ function readPromise(
  * Validates a guest's name. libvirt rejects slashes, and control characters or surrounding whitespace are never
  * intended. "." and ".." are invalid because libvirt uses the name as a file name.
  */
-function checkName(round: PromiseRound, reader: AttributeReader): void {
-  const { promiser, promise } = round;
+function checkName(iteration: PromiseIteration, reader: AttributeReader): void {
+  const { promiser, promise } = iteration;
   if (hasReference(promiser)) {
     reader.fail(
       "POLICY_UNRESOLVED_VARIABLE",
@@ -118,17 +118,17 @@ function checkName(round: PromiseRound, reader: AttributeReader): void {
   }
 }
 
-function readHost(round: PromiseRound, reader: AttributeReader) {
-  const { context } = round;
-  if (!round.attributes.has("environment_host")) {
-    const message = `${JSON.stringify(round.promiser)} does not say where it is to run: environment_host is missing`;
-    reader.fail("GUEST_HOST_MISSING", round.promise.position, message);
+function readHost(iteration: PromiseIteration, reader: AttributeReader) {
+  const { context } = iteration;
+  if (!iteration.attributes.has("environment_host")) {
+    const message = `${JSON.stringify(iteration.promiser)} does not say where it is to run: environment_host is missing`;
+    reader.fail("GUEST_HOST_MISSING", iteration.promise.position, message);
     return undefined;
   }
   const read = reader.text("promise", "environment_host");
   if (read === undefined) return undefined;
   const named = classOfHostName(read.text, hostNames(context.state.facts).domain);
-  if (named !== undefined && classOfHostName(read.text) === undefined) tellHostByName(reader, read, named);
+  if (named !== undefined && classOfHostName(read.text) === undefined) warnOfHostName(reader, read, named);
   const hostClass = named ?? read.text;
   const parsed = context.state.expression(hostClass);
   if (!parsed.ok) return undefined;
@@ -138,7 +138,7 @@ function readHost(round: PromiseRound, reader: AttributeReader) {
 }
 
 /** Reports a host name that is recognizable only by this host's domain. The static check reports the others. */
-function tellHostByName(reader: AttributeReader, { text, position }: PlacedText, named: string): void {
+function warnOfHostName(reader: AttributeReader, { text, position }: PositionedText, named: string): void {
   const row = guestAttribute("promise", "environment_host");
   const problem = row === undefined ? undefined : hostByName(row, text, named);
   if (problem !== undefined) reader.fail(problem.code, position, problem.message, problem);
@@ -148,19 +148,19 @@ function optionalText(reader: AttributeReader, name: string): string | undefined
   return reader.text("promise", name)?.text;
 }
 
-function readAction(reader: AttributeReader, round: PromiseRound): PromiseAction {
+function readAction(reader: AttributeReader, iteration: PromiseIteration): PromiseAction {
   const policy = reader.text("action", "action_policy")?.text;
-  const otherwise = isDryRun(round.context.state) ? "warn" : "fix";
+  const otherwise = isDryRun(iteration.context.state) ? "warn" : "fix";
   return {
     policy: policy === "warn" || policy === "nop" ? policy : otherwise,
-    ifElapsedMinutes: minutes(reader, round, "ifelapsed", 0),
-    expireAfterMinutes: minutes(reader, round, "expireafter", 1),
+    ifElapsedMinutes: minutes(reader, iteration, "ifelapsed", 0),
+    expireAfterMinutes: minutes(reader, iteration, "expireafter", 1),
   };
 }
 
 /** Reads a duration from the promise's `action` body, then from `body agent control`, and falls back to `otherwise`. */
-function minutes(reader: AttributeReader, round: PromiseRound, name: string, otherwise: number): number {
-  const text = reader.text("action", name)?.text ?? agentControlText(name, round.context.state);
+function minutes(reader: AttributeReader, iteration: PromiseIteration, name: string, otherwise: number): number {
+  const text = reader.text("action", name)?.text ?? agentControlText(name, iteration.context.state);
   const number = text === undefined ? undefined : parseInteger(text)?.value;
   // `inf` is clamped to the maximum.
   return number === undefined ? otherwise : Math.min(number, minutesMax);
@@ -195,10 +195,10 @@ function readInterface(reader: AttributeReader): EnvironmentInterface | undefine
 }
 
 /** Rejects `suspended` for a network, and warns about resource attributes that apply only to guests. */
-function checkNetwork(round: PromiseRound, type: string, state: EnvironmentState, reader: AttributeReader): void {
+function checkNetwork(iteration: PromiseIteration, type: string, state: EnvironmentState, reader: AttributeReader): void {
   const suspended = suspendedNetwork(type, state);
   if (suspended !== undefined) {
-    const position = round.attributes.get("environment_state")?.value.position ?? round.promise.position;
+    const position = iteration.attributes.get("environment_state")?.value.position ?? iteration.promise.position;
     reader.fail(suspended.code, position, suspended.message, suspended.extras);
   }
   for (const name of ["env_cpus", "env_memory", "env_disk", "env_baseline"]) {
@@ -214,7 +214,7 @@ function addPromise(promise: EnvironmentPromise, reader: AttributeReader, sink: 
   const key = environmentKey(promise);
   const earlier = sink.environments.get(key);
   if (earlier === undefined) {
-    warnOfTwin(promise, reader, sink);
+    warnOfLookalike(promise, reader, sink);
     sink.environments.set(key, promise);
     return;
   }
@@ -223,19 +223,19 @@ function addPromise(promise: EnvironmentPromise, reader: AttributeReader, sink: 
 }
 
 /** Promises with non-ASCII names, keyed by their NFKC form. */
-const looks = new WeakMap<EnvironmentSink["environments"], Map<string, EnvironmentPromise>>();
+const byNormalizedName = new WeakMap<EnvironmentSink["environments"], Map<string, EnvironmentPromise>>();
 
 /**
  * Warns about names that differ only in Unicode normalization, such as `ä` as one or two code points. They look the
  * same, but libvirt treats them as two guests.
  */
-function warnOfTwin(promise: EnvironmentPromise, reader: AttributeReader, { environments }: EnvironmentSink): void {
+function warnOfLookalike(promise: EnvironmentPromise, reader: AttributeReader, { environments }: EnvironmentSink): void {
   if (!/[^ -~]/.test(promise.name)) return;
-  const known = looks.get(environments) ?? new Map<string, EnvironmentPromise>();
-  looks.set(environments, known);
-  const look = promise.name.normalize("NFKC");
-  const other = known.get(look);
-  known.set(look, promise);
+  const known = byNormalizedName.get(environments) ?? new Map<string, EnvironmentPromise>();
+  byNormalizedName.set(environments, known);
+  const normalizedName = promise.name.normalize("NFKC");
+  const other = known.get(normalizedName);
+  known.set(normalizedName, promise);
   if (other === undefined || other.name === promise.name) return;
   const message = `${promise.name} looks like another guest's name and is not the same: they differ in Unicode normalization`;
   const related = [{ position: other.position, message: "the similar name" }];

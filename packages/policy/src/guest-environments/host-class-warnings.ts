@@ -44,7 +44,7 @@ function warnOfOwnName(operands: readonly ClassExpression[], position: SourcePos
  * Warns if a class is undefined but a hard class differs from it only in letter case. Host name classes are lowercase.
  */
 export function warnOfCase(name: string, position: SourcePosition, state: EvaluationState): void {
-  const other = state.classes.spelledOtherwise(name);
+  const other = state.classes.caseVariantOf(name);
   if (other === undefined) return;
   const message = `the class ${name} is not set, but ${other} is; classes made from host names are lower case`;
   state.findings.add("POLICY_CLASS_CASE", position, message, { severity: "warning", hint: other });

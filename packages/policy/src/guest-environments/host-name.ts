@@ -30,8 +30,8 @@ export function classOfHostName(text: string, domain = ""): string | undefined {
   }
   if (ipv4.test(text) || ipv6.test(text)) return canonify(text.toLowerCase());
   if (!hostName.test(text)) return undefined;
-  const isOwn = domain !== "" && text.toLowerCase().endsWith(`.${domain.toLowerCase()}`);
+  const isInOwnDomain = domain !== "" && text.toLowerCase().endsWith(`.${domain.toLowerCase()}`);
   // A class name cannot contain a hyphen.
-  if (!isOwn && !text.includes("-") && !domains.test(text) && !countries.test(text)) return undefined;
+  if (!isInOwnDomain && !text.includes("-") && !domains.test(text) && !countries.test(text)) return undefined;
   return canonify(text.toLowerCase().replace(/\.$/, ""));
 }

@@ -3,7 +3,7 @@ import type { EnvironmentState, GuestType } from "@berth/model";
 import type { AttributeReader } from "./environment-attributes.ts";
 
 /** These are only warnings: the rest of the promise still applies. */
-export function warnOfLacks(type: GuestType, state: EnvironmentState, reader: AttributeReader): void {
+export function warnOfUnsupportedAttributes(type: GuestType, state: EnvironmentState, reader: AttributeReader): void {
   const warn = (place: "environment_resources" | "environment_interface", name: string, why: string) => {
     const position = reader.raw(place, name)?.attribute.value.position;
     if (position !== undefined) reader.fail("GUEST_ATTRIBUTE_LACKING", position, why, { severity: "warning" });

@@ -1,7 +1,7 @@
 /** The `meta` tags that Berth interprets on a guest. All other tags are ignored. */
 import type { PlacementTags } from "@berth/model";
 import { evaluateClassExpression } from "../class-expression/class-expression.ts";
-import type { PromiseRound } from "../evaluate/run-promise.ts";
+import type { PromiseIteration } from "../evaluate/run-promise.ts";
 
 /** Allowed values and description of each tag. The agent itself reads the tags that are not about placement. */
 export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]> = new Map([
@@ -46,23 +46,23 @@ export const metaTags: ReadonlyMap<string, readonly [takes: string, doc: string]
 ]);
 
 /** Reads the placement tags. An invalid tag causes a warning and is ignored. */
-export function readPlacement(round: PromiseRound, meta: readonly string[]): { readonly placement?: PlacementTags } {
+export function readPlacement(iteration: PromiseIteration, meta: readonly string[]): { readonly placement?: PlacementTags } {
   let placement: PlacementTags = {};
   for (const entry of meta) {
     const [, tag = "", rest = ""] = /^\s*(\w+)\s*=(.*)$/s.exec(entry) ?? [];
     const value = rest.trim();
-    const read = readTag(tag, value, placement, round);
+    const read = readTag(tag, value, placement, iteration);
     if (read !== false) placement = { ...placement, ...read };
     else {
       const message = `meta: ${tag} must be ${metaTags.get(tag)?.[0]}, not ${JSON.stringify(value)}; the tag is ignored`;
-      const { position } = round.attributes.get("meta")?.value ?? round.promise;
-      round.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
+      const { position } = iteration.attributes.get("meta")?.value ?? iteration.promise;
+      iteration.context.state.findings.add("GUEST_META_INVALID", position, message, { severity: "warning" });
     }
   }
   return Object.keys(placement).length === 0 ? {} : { placement };
 }
 
-function readTag(tag: string, value: string, before: PlacementTags, { context }: PromiseRound): PlacementTags | false {
+function readTag(tag: string, value: string, before: PlacementTags, { context }: PromiseIteration): PlacementTags | false {
   const added = (list: readonly string[] = []) => [...new Set([...list, value])];
   switch (tag) {
     case "priority":

@@ -11,7 +11,7 @@ import { timeClasses } from "./time-classes.ts";
 /** Returns all hard classes of a host. An invalid or empty fact yields no class rather than an error. */
 export function hardClasses(facts: HostFacts): ReadonlySet<string> {
   const classes = new Set<string>();
-  const groups = [agentClasses, nameClasses, networkClasses, systemClasses, hypervisorClasses, momentClasses];
+  const groups = [agentClasses, nameClasses, networkClasses, systemClasses, hypervisorClasses, currentTimeClasses];
   for (const group of groups) {
     for (const name of group(facts)) {
       if (name !== "") classes.add(name);
@@ -125,6 +125,6 @@ function hypervisorClasses(facts: HostFacts): string[] {
   return [...reachable, ...versions].map(canonify);
 }
 
-function momentClasses(facts: HostFacts): string[] {
+function currentTimeClasses(facts: HostFacts): string[] {
   return [...timeClasses(facts.localTime), ...timeClasses(facts.gmtTime).map((name) => `GMT_${name}`)];
 }

@@ -8,20 +8,20 @@ import { hostNames } from "./hard-classes.ts";
 import type { HostFacts, InterfaceFacts } from "./host-facts.ts";
 import { monthName, weekdayName } from "./time-classes.ts";
 
-export interface HostPlace {
+export interface SystemVariableInput {
   readonly facts: HostFacts;
   /** Absolute path of the policy's entry file. */
   readonly entryFile: string;
-  readonly entryFolder: string;
+  readonly entryDirectory: string;
 }
 
-type Elements = (host: HostPlace) => readonly (readonly [index: string, text: string])[];
+type Elements = (host: SystemVariableInput) => readonly (readonly [index: string, text: string])[];
 
 /** A variable with a scalar, list or data value. `value` returns `undefined` if the host has none. */
 export interface ValueRow {
   readonly doc: string;
   readonly type: "string" | "int" | "slist" | "data";
-  readonly value: (host: HostPlace) => string | readonly string[] | JsonObject | undefined;
+  readonly value: (host: SystemVariableInput) => string | readonly string[] | JsonObject | undefined;
   readonly elements?: Elements;
 }
 
@@ -38,21 +38,21 @@ export interface AbsentRow {
   readonly absent: string;
 }
 
-const text = (doc: string, value: (host: HostPlace) => string | undefined): ValueRow => ({
+const text = (doc: string, value: (host: SystemVariableInput) => string | undefined): ValueRow => ({
   doc,
   type: "string",
   value,
 });
-const whole = (doc: string, value: (host: HostPlace) => number | undefined): ValueRow => ({
+const integer = (doc: string, value: (host: SystemVariableInput) => number | undefined): ValueRow => ({
   doc,
   type: "int",
   value: (host) => value(host)?.toString(),
 });
-const texts = (doc: string, value: (host: HostPlace) => readonly string[]): ValueRow => ({ doc, type: "slist", value });
+const texts = (doc: string, value: (host: SystemVariableInput) => readonly string[]): ValueRow => ({ doc, type: "slist", value });
 const array = (doc: string, elements: Elements): ArrayRow => ({ doc, type: "array", elements });
 const fixed = (doc: string, value: string): ValueRow => text(doc, () => value);
-const below = (doc: string, path: string): ValueRow => text(doc, ({ facts }) => facts.workDir + path);
-const beside = (doc: string, path: string): ValueRow => text(doc, ({ entryFolder }) => `${entryFolder}/${path}`);
+const inWorkDir = (doc: string, path: string): ValueRow => text(doc, ({ facts }) => facts.workDir + path);
+const inEntryDirectory = (doc: string, path: string): ValueRow => text(doc, ({ entryDirectory }) => `${entryDirectory}/${path}`);
 
 const program = (name: string): AbsentRow => ({
   doc: `The program ${name}.`,
@@ -61,27 +61,27 @@ const program = (name: string): AbsentRow => ({
 const windows = (doc: string): AbsentRow => ({ doc, absent: "it exists only on Windows" });
 const enterprise = (doc: string): AbsentRow => ({ doc, absent: "only CFEngine Enterprise has it" });
 const hub = (doc: string): AbsentRow => ({ doc, absent: "Berth has no policy hub" });
-const restless = (doc: string): AbsentRow => ({ doc, absent: "the value changes too often" });
+const volatile = (doc: string): AbsentRow => ({ doc, absent: "the value changes too often" });
 
 const isUp = (each: InterfaceFacts) => each.up;
-const outward = ({ facts }: HostPlace) => facts.interfaces.filter((each) => each.up && each.name !== "lo");
-const firstOutward = (host: HostPlace) => outward(host).find((each) => each.ipv4.length > 0) ?? outward(host)[0];
-const system = ({ facts }: HostPlace) => facts.kernel.name.toLowerCase();
-const majorVersion = ({ facts }: HostPlace) => facts.distribution?.versionId?.split(".")[0];
+const externalInterfaces = ({ facts }: SystemVariableInput) => facts.interfaces.filter((each) => each.up && each.name !== "lo");
+const firstExternalInterface = (host: SystemVariableInput) => externalInterfaces(host).find((each) => each.ipv4.length > 0) ?? externalInterfaces(host)[0];
+const system = ({ facts }: SystemVariableInput) => facts.kernel.name.toLowerCase();
+const majorVersion = ({ facts }: SystemVariableInput) => facts.distribution?.versionId?.split(".")[0];
 
-const flavor = (host: HostPlace) => {
+const flavor = (host: SystemVariableInput) => {
   const id = host.facts.distribution?.id.toLowerCase();
   return id === undefined ? undefined : [id, majorVersion(host) ?? []].flat().join("_");
 };
 
-const dateText = ({ facts: { localTime: time } }: HostPlace) => {
+const dateText = ({ facts: { localTime: time } }: SystemVariableInput) => {
   const clock = [time.hour, time.minute, time.second].map((part) => String(part).padStart(2, "0")).join(":");
   const day = `${weekdayName(time.weekday).slice(0, 3)} ${monthName(time.month).slice(0, 3)}`;
   return `${day} ${String(time.day).padStart(2, " ")} ${clock} ${time.year}`;
 };
 
 /** Returns the first `parts` octets of each interface's first IPv4 address. */
-const addressStarts =
+const addressPrefixes =
   (parts: number): Elements =>
   ({ facts }) =>
     facts.interfaces.filter(isUp).flatMap(({ name, ipv4: [address] }) => {
@@ -91,7 +91,7 @@ const addressStarts =
 /** CFEngine's display names for distributions, where they are not just the capitalized `ID`. */
 const humanNames: Readonly<Record<string, string>> = { rhel: "RHEL", centos: "CentOS", sles: "SUSE", opensuse: "SUSE" };
 
-const humanName = ({ facts }: HostPlace) => {
+const humanName = ({ facts }: SystemVariableInput) => {
   const id = facts.distribution?.id.toLowerCase();
   return id === undefined ? undefined : (humanNames[id] ?? id.charAt(0).toUpperCase() + id.slice(1));
 };
@@ -123,9 +123,9 @@ export const systemVariableRows = {
   },
   date: text("Date and time of the evaluation.", dateText),
   cdate: text("`sys.date`, canonified.", (host) => canonify(dateText(host))),
-  systime: whole("Seconds since 1970.", ({ facts }) => facts.epochSeconds),
-  sysday: whole("Days since 1970.", ({ facts }) => Math.floor(facts.epochSeconds / 86_400)),
-  uptime: whole("Minutes since boot.", ({ facts }) =>
+  systime: integer("Seconds since 1970.", ({ facts }) => facts.epochSeconds),
+  sysday: integer("Days since 1970.", ({ facts }) => Math.floor(facts.epochSeconds / 86_400)),
+  uptime: integer("Minutes since boot.", ({ facts }) =>
     facts.bootSeconds === undefined ? undefined : Math.floor((facts.epochSeconds - facts.bootSeconds) / 60),
   ),
   user_data: {
@@ -143,27 +143,27 @@ export const systemVariableRows = {
       ]),
   },
 
-  interface: text("The first non-loopback interface.", (host) => firstOutward(host)?.name),
-  interfaces: texts("The interfaces that are up, without `lo`.", (host) => outward(host).map(({ name }) => name)),
+  interface: text("The first non-loopback interface.", (host) => firstExternalInterface(host)?.name),
+  interfaces: texts("The interfaces that are up, without `lo`.", (host) => externalInterfaces(host).map(({ name }) => name)),
   ipv4: {
     ...text(
       "The first non-loopback address; with a key, that interface's address.",
-      (host) => firstOutward(host)?.ipv4[0],
+      (host) => firstExternalInterface(host)?.ipv4[0],
     ),
-    elements: addressStarts(4),
+    elements: addressPrefixes(4),
   },
-  ipv4_1: array("The first octet of each interface's address.", addressStarts(1)),
-  ipv4_2: array("The first two octets of each interface's address.", addressStarts(2)),
-  ipv4_3: array("The first three octets of each interface's address.", addressStarts(3)),
+  ipv4_1: array("The first octet of each interface's address.", addressPrefixes(1)),
+  ipv4_2: array("The first two octets of each interface's address.", addressPrefixes(2)),
+  ipv4_3: array("The first three octets of each interface's address.", addressPrefixes(3)),
   ip2iface: array("The interface of each address.", ({ facts }) =>
     facts.interfaces.filter(isUp).flatMap(({ name, ipv4 }) => ipv4.map((address) => [address, name] as const)),
   ),
   ip_addresses: texts("All addresses of the host.", ({ facts }) =>
     facts.interfaces.filter(isUp).flatMap(({ ipv4, ipv6 }) => [...ipv4, ...ipv6.filter((one) => one !== "::1")]),
   ),
-  hardware_addresses: texts("All MAC addresses.", (host) => outward(host).flatMap(({ mac }) => mac ?? [])),
+  hardware_addresses: texts("All MAC addresses.", (host) => externalInterfaces(host).flatMap(({ mac }) => mac ?? [])),
   hardware_mac: array("The MAC address of each interface.", (host) =>
-    outward(host).flatMap(({ name, mac }) => (mac === undefined ? [] : [[canonify(name), mac] as const])),
+    externalInterfaces(host).flatMap(({ name, mac }) => (mac === undefined ? [] : [[canonify(name), mac] as const])),
   ),
   inet: {
     doc: "Routing data: `default_gateway`.",
@@ -171,24 +171,24 @@ export const systemVariableRows = {
     value: ({ facts: { gatewayIpv4 } }) =>
       gatewayIpv4 === undefined ? undefined : new Map([["default_gateway", gatewayIpv4]]),
   },
-  inet6: restless("IPv6 addresses and routes."),
-  interfaces_data: restless("Traffic counters of each interface."),
-  interface_flags: restless("Each interface's flags: `up broadcast running`."),
+  inet6: volatile("IPv6 addresses and routes."),
+  interfaces_data: volatile("Traffic counters of each interface."),
+  interface_flags: volatile("Each interface's flags: `up broadcast running`."),
 
   workdir: text("Where Berth keeps its state.", ({ facts }) => facts.workDir),
-  statedir: below("The directory `state` in `sys.workdir`.", "/state"),
-  masterdir: below("The directory `masterfiles` in `sys.workdir`.", "/masterfiles"),
-  bindir: below("The directory `bin` in `sys.workdir`.", "/bin"),
-  logdir: below("The same as `sys.workdir`.", ""),
-  piddir: below("The same as `sys.workdir`.", ""),
-  inputdir: text("The policy's directory.", ({ entryFolder }) => entryFolder),
-  libdir: beside("The directory `lib` beside the policy.", "lib"),
+  statedir: inWorkDir("The directory `state` in `sys.workdir`.", "/state"),
+  masterdir: inWorkDir("The directory `masterfiles` in `sys.workdir`.", "/masterfiles"),
+  bindir: inWorkDir("The directory `bin` in `sys.workdir`.", "/bin"),
+  logdir: inWorkDir("The same as `sys.workdir`.", ""),
+  piddir: inWorkDir("The same as `sys.workdir`.", ""),
+  inputdir: text("The policy's directory.", ({ entryDirectory }) => entryDirectory),
+  libdir: inEntryDirectory("The directory `lib` beside the policy.", "lib"),
   local_libdir: fixed("The string `lib`, for `inputs`.", "lib"),
-  default_policy_path: beside("The file `promises.cf` beside the policy.", "promises.cf"),
-  failsafe_policy_path: beside("The file `failsafe.cf` beside the policy.", "failsafe.cf"),
-  update_policy_path: beside("The file `update.cf` beside the policy.", "update.cf"),
+  default_policy_path: inEntryDirectory("The file `promises.cf` beside the policy.", "promises.cf"),
+  failsafe_policy_path: inEntryDirectory("The file `failsafe.cf` beside the policy.", "failsafe.cf"),
+  update_policy_path: inEntryDirectory("The file `update.cf` beside the policy.", "update.cf"),
   policy_entry_filename: text("The path of the policy's entry file.", ({ entryFile }) => entryFile),
-  policy_entry_dirname: text("The entry file's directory.", ({ entryFolder }) => entryFolder),
+  policy_entry_dirname: text("The entry file's directory.", ({ entryDirectory }) => entryDirectory),
   policy_entry_basename: text("The entry file's name.", ({ entryFile }) =>
     entryFile.slice(entryFile.lastIndexOf("/") + 1),
   ),

@@ -3,7 +3,7 @@ import { data, list, type PolicyValue, scalar } from "../evaluate/policy-value.t
 import {
   type AbsentRow,
   type ArrayRow,
-  type HostPlace,
+  type SystemVariableInput,
   systemVariableTable,
   type ValueRow,
 } from "./system-variable-rows.ts";
@@ -18,18 +18,18 @@ export interface SystemVariable {
 }
 
 /** Returns all special variables of a host. `entryFile` is the absolute path of the policy's entry file. */
-export function systemVariables(facts: HostPlace["facts"], entryFile: string): readonly SystemVariable[] {
+export function systemVariables(facts: SystemVariableInput["facts"], entryFile: string): readonly SystemVariable[] {
   const slash = entryFile.lastIndexOf("/");
-  const host = { facts, entryFile, entryFolder: slash < 0 ? "." : entryFile.slice(0, Math.max(1, slash)) };
+  const host = { facts, entryFile, entryDirectory: slash < 0 ? "." : entryFile.slice(0, Math.max(1, slash)) };
   return [...constants, ...[...systemVariableTable].flatMap(([name, row]) => variablesOf(name, row, host))];
 }
 
-function variablesOf(name: string, row: ValueRow | ArrayRow | AbsentRow, host: HostPlace): readonly SystemVariable[] {
+function variablesOf(name: string, row: ValueRow | ArrayRow | AbsentRow, host: SystemVariableInput): readonly SystemVariable[] {
   if ("absent" in row) return [];
   const own = "value" in row ? row.value(host) : undefined;
-  const whole = own === undefined ? [] : [{ scope: "sys", name, value: policyValue(own, row.type) } as const];
+  const unindexed = own === undefined ? [] : [{ scope: "sys", name, value: policyValue(own, row.type) } as const];
   const elements = row.elements?.(host) ?? [];
-  return [...whole, ...elements.map(([index, text]) => ({ scope: "sys", name, index, value: scalar(text) }) as const)];
+  return [...unindexed, ...elements.map(([index, text]) => ({ scope: "sys", name, index, value: scalar(text) }) as const)];
 }
 
 function policyValue(own: string | readonly string[] | JsonObject, type: string): PolicyValue {
@@ -38,9 +38,9 @@ function policyValue(own: string | readonly string[] | JsonObject, type: string)
 }
 
 /** Values of `$(const.*)`: characters that are hard to write in a policy string. */
-export const constantTexts = { dollar: "$", at: "@", dirsep: "/", endl: "\n", n: "\n", r: "\r", t: "\t" };
+export const constantStrings = { dollar: "$", at: "@", dirsep: "/", endl: "\n", n: "\n", r: "\r", t: "\t" };
 
-const constants: readonly SystemVariable[] = Object.entries(constantTexts).map(([name, text]) => ({
+const constants: readonly SystemVariable[] = Object.entries(constantStrings).map(([name, text]) => ({
   scope: "const",
   name,
   value: scalar(text),

@@ -83,7 +83,7 @@ export function listOf({ rule }: AttributeType): AttributeType {
 
 /** An absolute path. CFEngine allows a leading quote, for programs with spaces in their names. */
 export const path = like(/^"?\/.*$/, "an absolute path");
-export const filled = like(/^.+$/, "a non-empty string");
+export const nonEmpty = like(/^.+$/, "a non-empty string");
 /** A class or variable name, which may contain variable references. */
 export const name = like(/^[\w$(){}[\].:]+$/, "a name of letters, digits and _");
 export const codes = listOf(like(/^[-\d_$(){}[\].]+$/, "an exit code"));

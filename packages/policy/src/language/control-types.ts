@@ -5,7 +5,7 @@
 import {
   condition,
   facility,
-  filled,
+  nonEmpty,
   int,
   like,
   listOf,
@@ -176,7 +176,7 @@ export const controlTypeRows = {
       auditing: [yesNo, "Obsolete; has no effect."],
       bindtointerface: [text, "Address to listen on."],
       call_collect_interval: [int(), "Minutes between two calls to the hub."],
-      cfruncommand: [filled, "The command that cf-runagent starts."],
+      cfruncommand: [nonEmpty, "The command that cf-runagent starts."],
       collect_window: [int(), "Seconds that the hub has to collect."],
       denybadclocks: [yesNo, "Whether hosts with a wrong clock are refused."],
       denyconnects: [texts, "Addresses that may not connect."],

@@ -1,6 +1,6 @@
 import {
   between,
-  filled,
+  nonEmpty,
   int,
   like,
   listOf,
@@ -93,7 +93,7 @@ export const fileBodyRows = {
       protocol_version: [oneOf("1", "classic", "2", "tls", "3", "cookie", "latest"), "Network protocol version."],
       purge: [yesNo, "Whether files that are absent from the source are deleted."],
       servers: [listOf(like(/^[\w.:\-[\]$(){}@]+$/, "a host name or an address")), "Servers to try, in order."],
-      source: [filled, "The file or directory that is copied."],
+      source: [nonEmpty, "The file or directory that is copied."],
       stealth: [yesNo, "Whether the source's access times are preserved."],
       timeout: [int(1, 3600), "Seconds to wait for the server."],
       trustkey: [yesNo, "Whether an unknown server key is trusted."],
@@ -181,7 +181,7 @@ export const fileBodyRows = {
       copy_patterns: [texts, "Patterns of files that are copied instead."],
       link_children: [yesNo, "Whether each file of a directory is linked."],
       link_type: [linkKind, "The kind of link."],
-      source: [filled, "What the link points to."],
+      source: [nonEmpty, "What the link points to."],
       when_linking_children: [
         oneOf("override_file", "if_no_such_file"),
         "Whether existing files are replaced by links.",

@@ -7,7 +7,7 @@ import {
   bundle,
   condition,
   container,
-  filled,
+  nonEmpty,
   int,
   integer,
   like,
@@ -265,6 +265,6 @@ export const promiseTypeRows = {
 } as const satisfies Readonly<Record<string, TypeRow>>;
 
 export const promiseBlockRows: AttributeRows = {
-  interpreter: [filled, "Interpreter that runs the module."],
-  path: [filled, "Path of the module that implements this promise type."],
+  interpreter: [nonEmpty, "Interpreter that runs the module."],
+  path: [nonEmpty, "Path of the module that implements this promise type."],
 };

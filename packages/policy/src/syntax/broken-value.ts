@@ -16,10 +16,10 @@ export function takeMissingOpeningQuote(context: ParseContext, start: number): S
   const quote = lexer.start;
   if (lexer.kind !== "string" && lexer.kind !== "unterminated") return undefined;
   if (quote !== lexer.previousEnd || !isValueEnd(lexer.text, quote + 1, source.lineEnd(quote))) return undefined;
-  const mark = lexer.text[quote] ?? "";
+  const quoteCharacter = lexer.text[quote] ?? "";
   const text = lexer.text.slice(start, quote);
-  const message = `this string has no opening quote; add ${mark} before it`;
-  sink.report("POLICY_MISSING_OPENING_QUOTE", start, quote + 1, message, { hint: mark + text + mark });
+  const message = `this string has no opening quote; add ${quoteCharacter} before it`;
+  sink.report("POLICY_MISSING_OPENING_QUOTE", start, quote + 1, message, { hint: quoteCharacter + text + quoteCharacter });
   lexer.moveTo(quote + 1);
   return stringNode(context, start, quote + 1, text);
 }
@@ -44,8 +44,8 @@ export function takeUnquoted(context: ParseContext, start: number): StringLitera
   while (end < text.length && !stops.includes(text[end] ?? "")) end++;
   const written = text.slice(start, end).trimEnd();
   lexer.moveTo(start + written.length);
-  const mended = isVariable ? undefined : takeMissingOpeningQuote(context, start);
-  if (mended !== undefined) return mended;
+  const recovered = isVariable ? undefined : takeMissingOpeningQuote(context, start);
+  if (recovered !== undefined) return recovered;
   const message = isVariable
     ? "invalid variable reference: its closing bracket is missing, or its name contains an invalid character"
     : "only a name or a whole number may be unquoted; quote this value";

@@ -51,4 +51,4 @@ export function isBlankCode(code: number): boolean {
 }
 
 /** Unicode spaces, as pasted from web pages and word processors. CFEngine treats them as letters. */
-export const oddBlanks = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000\ufeff]/;
+export const unicodeSpaces = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000\ufeff]/;

@@ -3,7 +3,7 @@ import type { Diagnostic } from "@berth/model";
 import type { AttributeShape } from "../language/attribute-type.ts";
 import type { AttributeTable } from "../language/language-names.ts";
 import type { Attribute, Value } from "./ast.ts";
-import { oddBlanks } from "./character-class.ts";
+import { unicodeSpaces } from "./character-class.ts";
 import type { CheckFindings } from "./check-findings.ts";
 import { closestWord } from "./closest-word.ts";
 
@@ -35,13 +35,13 @@ function checkAttribute(
 
 function unknownAttribute(attribute: Attribute, table: AttributeTable, where: string): Diagnostic {
   const { text } = attribute.name;
-  const hint = meantName(text, [...table.keys()]);
+  const hint = suggestName(text, [...table.keys()]);
   const known = [...table].filter(([, entry]) => !entry.removed).map(([name]) => name);
   const list = hint === undefined ? `; known here: ${known.sort().join(", ")}` : "";
   return {
     severity: "error",
     code: "POLICY_UNKNOWN_ATTRIBUTE",
-    message: oddBlanks.test(text)
+    message: unicodeSpaces.test(text)
       ? "this word contains a no-break space or similar character: replace it with a plain space"
       : `a ${where} has no attribute ${text}${list}`,
     position: attribute.position,
@@ -54,7 +54,7 @@ function unknownAttribute(attribute: Attribute, table: AttributeTable, where: st
  * Suggests a name: the only one with this suffix, such as `environment_state` for `state`, or else the closest
  * spelling.
  */
-function meantName(text: string, known: readonly string[]): string | undefined {
+function suggestName(text: string, known: readonly string[]): string | undefined {
   const longer = known.filter((name) => name.endsWith(`_${text}`));
   return longer.length === 1 ? longer[0] : closestWord(text, known);
 }

@@ -34,7 +34,7 @@ import { blockWords } from "./parse-context.ts";
 export function checkFiles(files: readonly PolicyFile[], complete = true, part?: PolicyPart): readonly Diagnostic[] {
   const findings = new CheckFindings(complete, part);
   const definitions = definitionsOf(files, findings);
-  findings.isControlled = files.some(({ blocks }) => blocks.some(isCommonControl));
+  findings.hasCommonControl = files.some(({ blocks }) => blocks.some(isCommonControl));
   for (const file of files) {
     for (const block of file.blocks) {
       if (findings.isFull) return inOrder(files, findings.found);
@@ -101,15 +101,15 @@ function checkSection(
     return;
   }
   if (!allowed.has(type.text)) {
-    const message = `a bundle ${bundle.bundleType.text} cannot contain ${type.text} promises; move them into ${homeOf(type.text)}`;
+    const message = `a bundle ${bundle.bundleType.text} cannot contain ${type.text} promises; move them into ${bundleTypeFor(type.text)}`;
     found.add(errorAt("POLICY_MISPLACED_PROMISE_TYPE", type, message));
   }
   for (const promise of section.promises) checkAttributes(promise.attributes, table, `${type.text} promise`, found);
 }
 
-function homeOf(promiseType: string): string {
-  const home = bundleTypes.find((type) => promiseTypesOf(type).has(promiseType));
-  return `a bundle ${home ?? "agent"}`;
+function bundleTypeFor(promiseType: string): string {
+  const bundleType = bundleTypes.find((type) => promiseTypesOf(type).has(promiseType));
+  return `a bundle ${bundleType ?? "agent"}`;
 }
 
 function checkBody(body: Body, found: CheckFindings): void {

@@ -5,7 +5,7 @@ import { promiseTypes } from "../language/language-names.ts";
 export type PolicyPart = "entry" | "library";
 
 /** Promise types that Berth parses but does not execute. */
-const leftToOthers: ReadonlySet<string> = new Set(
+const unhandledPromiseTypes: ReadonlySet<string> = new Set(
   promiseTypes.filter(
     (type) => !/^(?:vars|classes|meta|defaults|methods|reports|services|guest_environments)$/.test(type),
   ),
@@ -38,16 +38,16 @@ export class CheckFindings {
    * Whether the files have a `body common control`. If so, as for cf-promises, they must define every body that they
    * use.
    */
-  isControlled = false;
+  hasCommonControl = false;
 
   /**
    * Returns the severity of an undefined name. It is generally a warning in promises that are left to CFEngine, and an
    * error in those that affect guests, unless a file that was not loaded may define the name.
    */
   severityOfMissing(promiseType: string | undefined, code: string): Severity {
-    if (this.isControlled && code === "POLICY_UNDEFINED_BODY") return "error";
-    if (promiseType !== undefined && leftToOthers.has(promiseType)) return "warning";
-    if (this.isControlled && code === "POLICY_WRONG_ARGUMENT_COUNT") return "error";
+    if (this.hasCommonControl && code === "POLICY_UNDEFINED_BODY") return "error";
+    if (promiseType !== undefined && unhandledPromiseTypes.has(promiseType)) return "warning";
+    if (this.hasCommonControl && code === "POLICY_WRONG_ARGUMENT_COUNT") return "error";
     if (this.part === "entry" && promiseType === "guest_environments") return "error";
     return this.part === undefined ? "error" : "warning";
   }

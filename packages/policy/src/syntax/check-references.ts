@@ -15,27 +15,27 @@ export function checkReferences(block: Bundle | Body, definitions: Definitions, 
   if (block.kind === "body") {
     const table = bodyAttributesOf(block.bodyType.text);
     if (table !== undefined)
-      checkRow(block.attributes, table, { block, promiseType: undefined }, definitions, findings);
+      checkAttributeReferences(block.attributes, table, { block, promiseType: undefined }, definitions, findings);
     return;
   }
   for (const section of block.sections) {
     const promiseType = section.promiseType.text;
     const table = promiseAttributesOf(promiseType);
     if (table === undefined) continue;
-    const place = { block, promiseType };
-    for (const promise of section.promises) checkRow(promise.attributes, table, place, definitions, findings);
+    const owner = { block, promiseType };
+    for (const promise of section.promises) checkAttributeReferences(promise.attributes, table, owner, definitions, findings);
   }
 }
 
-interface Place {
+interface AttributeOwner {
   readonly block: Bundle | Body;
   readonly promiseType: string | undefined;
 }
 
-function checkRow(
+function checkAttributeReferences(
   attributes: readonly Attribute[],
   table: AttributeTable,
-  { block, promiseType }: Place,
+  { block, promiseType }: AttributeOwner,
   definitions: Definitions,
   findings: CheckFindings,
 ): void {

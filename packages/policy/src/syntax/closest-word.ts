@@ -10,16 +10,16 @@ const lengthMax = 64;
 export function closestWord(word: string, candidates: Iterable<string>): string | undefined {
   if (word.length === 0 || word.length > lengthMax) return undefined;
   const folded = fold(word);
-  const slipsMax = word.length <= 3 ? 1 : word.length <= 7 ? 2 : 3;
+  const distanceMax = word.length <= 3 ? 1 : word.length <= 7 ? 2 : 3;
   let best: string | undefined;
-  let bestSlips = slipsMax + 1;
+  let bestDistance = distanceMax + 1;
   for (const candidate of candidates) {
     if (candidate === word || candidate.length > lengthMax) continue;
-    if (Math.abs(candidate.length - word.length) >= bestSlips) continue;
-    const slips = slipsBetween(folded, fold(candidate));
-    if (slips < bestSlips && slips * 2 <= Math.max(word.length, 2)) {
+    if (Math.abs(candidate.length - word.length) >= bestDistance) continue;
+    const distance = editDistance(folded, fold(candidate));
+    if (distance < bestDistance && distance * 2 <= Math.max(word.length, 2)) {
       best = candidate;
-      bestSlips = slips;
+      bestDistance = distance;
     }
   }
   return best;
@@ -30,7 +30,7 @@ function fold(word: string): string {
 }
 
 /** Restricted Damerau-Levenshtein distance, in which no substring is edited twice. */
-function slipsBetween(from: string, to: string): number {
+function editDistance(from: string, to: string): number {
   let beforeLast: number[] = [];
   let last = Array.from({ length: to.length + 1 }, (_, index) => index);
   for (let row = 1; row <= from.length; row++) {

@@ -1,5 +1,5 @@
 import type { Diagnostic, RelatedPosition, Severity, SourcePosition } from "@berth/model";
-import { oddBlanks } from "./character-class.ts";
+import { unicodeSpaces } from "./character-class.ts";
 import type { SourceText } from "./source-text.ts";
 
 export interface FindingDetails {
@@ -41,7 +41,7 @@ export class DiagnosticSink {
     const diagnostic: Diagnostic = {
       severity: details.severity ?? "error",
       code,
-      message: message + this.#oddBlank(start),
+      message: message + this.#unicodeSpaceNote(start),
       position: this.#source.positionAt(start),
       length,
       ...(details.hint === undefined ? {} : { hint: details.hint }),
@@ -54,9 +54,9 @@ export class DiagnosticSink {
    * Returns a message suffix if the line has a Unicode space outside strings. Such a space is invisible but is lexed as
    * part of a word.
    */
-  #oddBlank(offset: number): string {
+  #unicodeSpaceNote(offset: number): string {
     const line = this.#source.text.slice(this.#source.lineStart(offset), this.#source.lineEnd(offset));
-    const at = line.replace(/"[^"]*"|'[^']*'/g, (text) => "x".repeat(text.length)).search(oddBlanks);
+    const at = line.replace(/"[^"]*"|'[^']*'/g, (text) => "x".repeat(text.length)).search(unicodeSpaces);
     return at < 0
       ? ""
       : ` (column ${at + 1} of this line contains a no-break space or similar character: replace it with a plain space)`;

@@ -23,7 +23,7 @@ export function reportDuplicates(
     const key = attribute.guard === undefined ? name : `${attribute.guard.text}::${name}`;
     const first = seen.get(key);
     seen.set(key, attribute);
-    if (first === undefined || isChosen(first, context) || isChosen(attribute, context)) continue;
+    if (first === undefined || isInMacroBranch(first, context) || isInMacroBranch(attribute, context)) continue;
     const related = [{ position: first.position, message: "it first appears here" }];
     const severity = /^(?:guest_)?environment/.test(holder.type) ? "error" : "warning";
     const message = duplicateMessage(attribute, holder);
@@ -34,7 +34,7 @@ export function reportDuplicates(
   }
 }
 
-function isChosen({ position }: Attribute, { source, lexer }: ParseContext): boolean {
+function isInMacroBranch({ position }: Attribute, { source, lexer }: ParseContext): boolean {
   return lexer.isInBranch(source.offsetOf(position));
 }
 

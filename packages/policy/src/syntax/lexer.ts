@@ -104,7 +104,7 @@ export class Lexer {
     else if (wordTable[first] === 1) this.#finish("word", this.#wordEnd(at));
     else if (first === code.doubleQuote || first === code.singleQuote) this.#readString(first);
     else if (first === code.backtick) this.#readBacktick();
-    else this.#readMark(first);
+    else this.#readPunctuation(first);
   }
 
   /**
@@ -187,9 +187,9 @@ export class Lexer {
 
   #readString(quote: number): void {
     const { text } = this;
-    const mark = quote === code.doubleQuote ? '"' : "'";
+    const symbol = quote === code.doubleQuote ? '"' : "'";
     let from = this.start + 1;
-    let close = text.indexOf(mark, from);
+    let close = text.indexOf(symbol, from);
     while (close !== -1) {
       const backslash = this.#backslashFrom(from);
       if (backslash > close) {
@@ -197,7 +197,7 @@ export class Lexer {
         return;
       }
       from = backslash + 2;
-      if (close < from) close = text.indexOf(mark, from);
+      if (close < from) close = text.indexOf(symbol, from);
     }
     this.#finish("unterminated", text.length);
   }
@@ -221,10 +221,10 @@ export class Lexer {
     else this.#finish("string", close + 1);
   }
 
-  #readMark(first: number): void {
+  #readPunctuation(first: number): void {
     const second = this.text.charCodeAt(this.start + 1);
-    const mark = punctuation[first];
-    if (mark !== undefined) this.#finish(mark, this.start + 1);
+    const symbol = punctuation[first];
+    if (symbol !== undefined) this.#finish(symbol, this.start + 1);
     else if (first === code.equals && second === code.greater) this.#finish("=>", this.start + 2);
     else if (first === code.dash && second === code.greater) this.#finish("->", this.start + 2);
     else if (first === code.colon && second === code.colon) this.#finish("::", this.start + 2);

@@ -38,7 +38,7 @@ export class MacroState {
         `${macroName(macro)} must start at column 1: remove what precedes it on the line`,
       );
     }
-    const end = this.#act(macro, at);
+    const end = this.#apply(macro, at);
     this.#ends.set(at, end);
     return end;
   }
@@ -65,7 +65,7 @@ export class MacroState {
     );
   }
 
-  #act(macro: Macro, at: number): number {
+  #apply(macro: Macro, at: number): number {
     const end = at + macro.length;
     switch (macro.kind) {
       case "malformed":

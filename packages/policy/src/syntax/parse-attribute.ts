@@ -22,8 +22,8 @@ export function parseAttribute(context: ParseContext, guard: Guard | undefined):
   const start = lexer.start;
   const value = parseValue(context, "right-side");
   if (value === undefined) return undefined;
-  const mended = value.kind === "string" ? mendString(context, name.text, value, start) : value;
-  return withGuard({ kind: "attribute", position: name.position, name, value: mended }, guard);
+  const recovered = value.kind === "string" ? recoverString(context, name.text, value, start) : value;
+  return withGuard({ kind: "attribute", position: name.position, name, value: recovered }, guard);
 }
 
 /**
@@ -34,17 +34,17 @@ function takeName(context: ParseContext): Identifier {
   const { lexer, sink } = context;
   const { start } = lexer;
   if (lexer.text[lexer.end] !== "-") return context.takeIdentifier();
-  const hyphened = hyphenedPattern.exec(lexer.text.slice(start, start + nameLengthMax))?.[1];
-  if (hyphened === undefined) return context.takeIdentifier();
+  const hyphenated = hyphenatedPattern.exec(lexer.text.slice(start, start + nameLengthMax))?.[1];
+  if (hyphenated === undefined) return context.takeIdentifier();
   const position = context.here();
-  const text = hyphened.replaceAll("-", "_");
-  const end = start + hyphened.length;
+  const text = hyphenated.replaceAll("-", "_");
+  const end = start + hyphenated.length;
   sink.report("POLICY_BAD_ATTRIBUTE_NAME", start, end, "an attribute's name is letters, digits and _", { hint: text });
   lexer.moveTo(end);
   return { kind: "identifier", position, text };
 }
 
-const hyphenedPattern = /^(\w+(?:-\w+)+)[ \t]*=>/;
+const hyphenatedPattern = /^(\w+(?:-\w+)+)[ \t]*=>/;
 
 /** Maximum length to scan for a hyphenated attribute name. */
 const nameLengthMax = 80;
@@ -78,17 +78,17 @@ function takeArrow(context: ParseContext, name: string): boolean {
 }
 
 /** Detects and recovers from quoting mistakes, based on the token that follows a string value. */
-function mendString(context: ParseContext, name: string, value: StringLiteral, start: number): Value {
+function recoverString(context: ParseContext, name: string, value: StringLiteral, start: number): Value {
   const { lexer } = context;
-  const glued = lexer.start === lexer.previousEnd;
+  const isAdjacent = lexer.start === lexer.previousEnd;
   switch (lexer.kind) {
     case "unknown":
-      if (isJoinMark(context)) return takeJoined(context, value);
+      if (isConcatOperator(context)) return takeJoined(context, value);
       if (value.text.trim() === "") return takeTextAfterStray(context, name, value, start);
-      return glued || lexer.text[lexer.start] === "<" ? takeTextBehind(context, value, start) : value;
+      return isAdjacent || lexer.text[lexer.start] === "<" ? takeTextAfterQuote(context, value, start) : value;
     case "word":
     case "variable":
-      return glued ? takeTextBehind(context, value, start) : value;
+      return isAdjacent ? takeTextAfterQuote(context, value, start) : value;
     case "string":
       return isNextPromiser(context) ? value : takeAdjacent(context, name, value, start);
     default:
@@ -97,18 +97,18 @@ function mendString(context: ParseContext, name: string, value: StringLiteral, s
 }
 
 /** Whether the current character is a concatenation operator in other languages: `+`, `.` or `~`. */
-function isJoinMark(context: ParseContext): boolean {
+function isConcatOperator(context: ParseContext): boolean {
   return "+.~".includes(context.lexer.text[context.lexer.start] ?? " ");
 }
 
 /** Reports a concatenation such as `"a" + "b"` once, and skips it. */
 function takeJoined(context: ParseContext, first: StringLiteral): StringLiteral {
   const { lexer } = context;
-  const mark = lexer.tokenText();
-  context.reportHere("POLICY_ADJACENT_STRINGS", `strings are not joined by ${mark}; write one string, or concat(...)`, {
+  const operator = lexer.tokenText();
+  context.reportHere("POLICY_ADJACENT_STRINGS", `strings are not joined by ${operator}; write one string, or concat(...)`, {
     hint: "concat(...)",
   });
-  while (lexer.kind === "unknown" && isJoinMark(context)) {
+  while (lexer.kind === "unknown" && isConcatOperator(context)) {
     lexer.advance();
     if (atValue(context)) parseValue(context, "right-side");
   }
@@ -138,7 +138,7 @@ function takeTextAfterStray(context: ParseContext, name: string, stray: StringLi
 }
 
 /** Recovers from an unescaped quote, as in `"... "inner" ..."`, by resuming after the quote that ends the statement. */
-function takeTextBehind(context: ParseContext, value: StringLiteral, start: number): Value {
+function takeTextAfterQuote(context: ParseContext, value: StringLiteral, start: number): Value {
   const { lexer, sink } = context;
   const quote = value.raw[0] ?? '"';
   const message = `the string ends at this quote, and text follows; write \\${quote} for a quote inside the text, or quote the whole with ${quote === '"' ? "'" : '"'}`;

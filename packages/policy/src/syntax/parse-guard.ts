@@ -58,13 +58,13 @@ function holdsVariable(text: string): boolean {
  * @param trailingTextSeverity severity of text after a valid prefix, which CFEngine detects only at run time in a
  * quoted guard
  */
-function checkExpression(context: ParseContext, text: string, start: number, cutShort: Severity = "error"): void {
+function checkExpression(context: ParseContext, text: string, start: number, trailingTextSeverity: Severity = "error"): void {
   const result = parseClassExpression(text);
   if (result.ok) return;
   const diagnostic = classExpressionDiagnostic(result.error, context.here());
   const at = start + result.error.index;
   context.sink.report(diagnostic.code, at, at + result.error.length, diagnostic.message, {
-    severity: text !== "" && diagnostic.code === "CLASS_EXPRESSION_MISSING_OPERATOR" ? cutShort : "error",
+    severity: text !== "" && diagnostic.code === "CLASS_EXPRESSION_MISSING_OPERATOR" ? trailingTextSeverity : "error",
     ...(diagnostic.hint === undefined ? {} : { hint: diagnostic.hint }),
   });
 }

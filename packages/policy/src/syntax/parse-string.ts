@@ -25,8 +25,8 @@ export function takeString(context: ParseContext): StringLiteral {
 /** Whether the string's closing quote was probably meant to open the next string. */
 function looksRunaway(context: ParseContext, start: number, end: number): boolean {
   const { text } = context.lexer;
-  const behind = text[end] ?? "\n";
-  if (" \t\r\n,;)}=-:#".includes(behind)) return false;
+  const following = text[end] ?? "\n";
+  if (" \t\r\n,;)}=-:#".includes(following)) return false;
   let last = end - 2;
   while (last > start && " \t\r\n".includes(text[last] ?? "")) last--;
   const before = text.slice(last - 1, last + 1);
@@ -80,8 +80,8 @@ const lineLengthMax = 1024;
 function cutLength(line: string, lineLength: number): number {
   const attribute = /[ \t]+[a-z_]+[ \t]*=>/.exec(line);
   if (attribute !== null) return Math.max(1, attribute.index);
-  const mark = line.at(-1);
-  return lineLength > 1 && line.length === lineLength && (mark === "," || mark === ";") ? lineLength - 1 : lineLength;
+  const last = line.at(-1);
+  return lineLength > 1 && line.length === lineLength && (last === "," || last === ";") ? lineLength - 1 : lineLength;
 }
 
 /** Builds a string node. `inner` is the source text between the quotes. */

@@ -83,11 +83,11 @@ function parseWord(context: ParseContext, depth: number): Value {
   }
   const name = context.takeIdentifier();
   if (lexer.kind === "(") return parseCall(context, name, depth);
-  const glued =
+  const isAdjacent =
     lexer.start === lexer.previousEnd && (lexer.kind === "unknown" || lexer.kind === ":" || lexer.kind === "::");
-  if (glued) return takeUnquoted(context, start);
-  const mended = takeMissingOpeningQuote(context, start);
-  if (mended !== undefined) return mended;
+  if (isAdjacent) return takeUnquoted(context, start);
+  const recovered = takeMissingOpeningQuote(context, start);
+  if (recovered !== undefined) return recovered;
   const node: Name = { kind: "name", position: name.position, text };
   return node;
 }
@@ -161,7 +161,7 @@ function parseElements(context: ParseContext, close: Closer, place: ValuePlace, 
       lexer.advance();
       continue;
     }
-    if (!canGoOn(context) || isBracketClose(context)) break;
+    if (!canContinue(context) || isBracketClose(context)) break;
     if (comma === -1) context.reportMissing("POLICY_MISSING_COMMA", "a comma is missing here, between two values");
     const value = parseValue(context, place, depth + 1);
     if (value === undefined) break;
@@ -176,7 +176,7 @@ function parseElements(context: ParseContext, close: Closer, place: ValuePlace, 
 }
 
 /** Whether the current token continues the sequence: a value, but not the name of the next attribute. */
-function canGoOn(context: ParseContext): boolean {
+function canContinue(context: ParseContext): boolean {
   const { kind } = context.lexer;
   if (kind === "word") return !context.nextIs("=>") && !context.atBlock();
   return kind === "unknown" || atValue(context);

@@ -9,7 +9,7 @@ export interface Verdict {
 }
 
 /** cf-promises takes a few tens of milliseconds, so two concurrent runs keep a two-core machine busy. */
-const runsAtOnce = 2;
+const concurrency = 2;
 
 /**
  * Checks each policy with cf-promises.
@@ -17,19 +17,19 @@ const runsAtOnce = 2;
  * @param directory an empty directory for the policy files
  * @returns verdicts in the order of the policies
  */
-export async function askCfPromises(directory: string, policies: readonly string[]): Promise<readonly Verdict[]> {
+export async function runCfPromises(directory: string, policies: readonly string[]): Promise<readonly Verdict[]> {
   const verdicts: Verdict[] = [];
   let next = 0;
   const worker = async (): Promise<void> => {
     for (let index = next++; index < policies.length; index = next++) {
-      verdicts[index] = await askOne(join(directory, `p${index}.cf`), policies[index] ?? "");
+      verdicts[index] = await checkOne(join(directory, `p${index}.cf`), policies[index] ?? "");
     }
   };
-  await Promise.all(Array.from({ length: runsAtOnce }, worker));
+  await Promise.all(Array.from({ length: concurrency }, worker));
   return verdicts;
 }
 
-async function askOne(path: string, policy: string): Promise<Verdict> {
+async function checkOne(path: string, policy: string): Promise<Verdict> {
   await writeFile(path, policy, { mode: 0o600 });
   return await new Promise((resolve, reject) => {
     execFile("/usr/bin/cf-promises", ["-f", path], { timeout: 20_000 }, (error, stdout, stderr) => {

@@ -22,7 +22,7 @@ const variables = `  "s" string => "Some text: a-b_c 12";
   "e" data => '{}';`;
 
 /** Sample arguments by parameter type. Those in `samplesByName` take precedence. */
-const words: Readonly<Record<string, readonly string[]>> = {
+const samplesByType: Readonly<Record<string, readonly string[]>> = {
   string: [
     '"one"',
     '""',
@@ -76,7 +76,7 @@ const words: Readonly<Record<string, readonly string[]>> = {
   ],
   lazy: ['"<$(this)>"', '"$(this.k)=$(this.v)"', '"x"', '"$(this)$(this)"'],
 };
-const named: Readonly<Record<string, readonly string[]>> = {
+const samplesByName: Readonly<Record<string, readonly string[]>> = {
   options: ['""', '"g"', '"i"', '"gi"'],
   format: [
     '"%s"',
@@ -208,7 +208,7 @@ function argumentFor(random: Random, parameter: Parameter | undefined): string {
   if (options !== undefined) return `"${random.pick(options.filter((word) => word !== "json_pipe"))}"`;
   if (range !== undefined && range[0] < 0) return `"${random.below(6) - 2}"`;
   if (range !== undefined) return `"${range[0] + random.below(Math.min(4, range[1] - range[0] + 1))}"`;
-  return random.pick(named[name] ?? words[type] ?? ['"x"']);
+  return random.pick(samplesByName[name] ?? samplesByType[type] ?? ['"x"']);
 }
 
 export function policyOfCalls(calls: readonly FunctionCall[]): string {

@@ -11,17 +11,17 @@ export function randomPolicy(random: Random): string {
 /** Damages a policy by deleting, duplicating, swapping or inserting a few tokens. */
 export function mutate(random: Random, policy: string): string {
   let text = policy;
-  const marks = [...text.matchAll(/[;,{}()"'`]|=>|->|::?|\b[a-z_]+\b/g)];
+  const tokens = [...text.matchAll(/[;,{}()"'`]|=>|->|::?|\b[a-z_]+\b/g)];
   for (let edits = 1 + random.below(2); edits > 0; edits--) {
-    const mark = random.pick(marks);
-    const start = Math.min(mark.index, text.length);
-    const end = start + mark[0].length;
+    const token = random.pick(tokens);
+    const start = Math.min(token.index, text.length);
+    const end = start + token[0].length;
     text = random.pick([
       () => text.slice(0, start) + text.slice(end),
-      () => text.slice(0, end) + mark[0] + text.slice(end),
+      () => text.slice(0, end) + token[0] + text.slice(end),
       () => text.slice(0, start) + random.pick(strays) + text.slice(end),
       () => text.slice(0, start) + random.pick(strays) + text.slice(start),
-      () => text.slice(0, start) + text.slice(end, end + 1) + mark[0] + text.slice(end + 1),
+      () => text.slice(0, start) + text.slice(end, end + 1) + token[0] + text.slice(end + 1),
     ])();
   }
   return text;

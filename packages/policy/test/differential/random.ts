@@ -32,7 +32,7 @@ export class Random {
   }
 
   /** Returns between `min` and `max` results of `make`. */
-  several<T>(least: number, most: number, make: () => T): T[] {
-    return Array.from({ length: least + this.below(most - least + 1) }, make);
+  several<T>(min: number, max: number, make: () => T): T[] {
+    return Array.from({ length: min + this.below(max - min + 1) }, make);
   }
 }

@@ -124,16 +124,16 @@ describe("a file that may be part of a policy", () => {
   });
 
   test("must define every body that it uses if it has a body common control", () => {
-    const whole = `body common control { bundlesequence => { "gone" }; } ${library}`;
-    expect(errorCodes(evaluate(whole, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNDEFINED_BODY"]);
+    const withControl = `body common control { bundlesequence => { "gone" }; } ${library}`;
+    expect(errorCodes(evaluate(withControl, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNDEFINED_BODY"]);
   });
 
   test("is rejected for an undefined body of a guest in main, or for a misspelled promise type", () => {
     const guest =
       'bundle agent main { guest_environments: "g" environment_host => "any", environment_resources => smal; }';
     expect(errorCodes(evaluate(guest, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNDEFINED_BODY"]);
-    const slip = 'bundle agent main { guest_enviroments: "g" environment_host => "any"; }';
-    expect(errorCodes(evaluate(slip, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNKNOWN_PROMISE_TYPE"]);
+    const typo = 'bundle agent main { guest_enviroments: "g" environment_host => "any"; }';
+    expect(errorCodes(evaluate(typo, {}, { options: { mayBePart: true } }))).toEqual(["POLICY_UNKNOWN_PROMISE_TYPE"]);
   });
 });
 

@@ -4,20 +4,20 @@
 import { describe, expect, test } from "vitest";
 import { brief, evaluate, reportsOf } from "../evaluation-support.ts";
 
-const told = `body classes told(x) { promise_kept => { "$(x)_kept" }; promise_repaired => { "$(x)_repaired" }; repair_failed => { "$(x)_failed" }; }
+const sharedBlocks = `body classes told(x) { promise_kept => { "$(x)_kept" }; promise_repaired => { "$(x)_repaired" }; repair_failed => { "$(x)_failed" }; }
   body action only_warn { action_policy => "warn"; } bundle agent quiet { vars: "v" string => "v"; } bundle agent loud { reports: "loud"; }`;
 
 describe("methods", () => {
   test("define outcome classes after their bundle has run", () => {
     const text =
       'methods: "m" usebundle => quiet, classes => told("m"); reports: m_kept:: "kept"; m_repaired|m_failed:: "no";';
-    expect(reportsOf(text, told)).toEqual(["kept"]);
+    expect(reportsOf(text, sharedBlocks)).toEqual(["kept"]);
   });
 
   test("do not run their bundle with action_policy warn, and count as failed", () => {
     const text =
       'methods: "m" usebundle => loud, action => only_warn, classes => told("m"); reports: m_failed:: "failed";';
-    expect(reportsOf(text, told)).toEqual(["failed"]);
+    expect(reportsOf(text, sharedBlocks)).toEqual(["failed"]);
   });
 
   test("call a bundle whose name is a variable, with arguments", () => {
@@ -51,7 +51,7 @@ describe("services", () => {
 
 describe("files promises", () => {
   const text = (attributes: string) =>
-    `bundle agent main { files: "/srv/a.img" ${attributes}, classes => told("f"); reports: f_kept:: "kept"; f_repaired|f_failed:: "no"; } ${told}`;
+    `bundle agent main { files: "/srv/a.img" ${attributes}, classes => told("f"); reports: f_kept:: "kept"; f_repaired|f_failed:: "no"; } ${sharedBlocks}`;
 
   test.each(['create => "true"', 'content => "bytes"'])("count as kept if the file already matches: %s", (attributes) => {
     expect(evaluate(text(attributes), { "/srv/a.img": "bytes" }).reports).toEqual(["kept"]);
@@ -71,7 +71,7 @@ files: "/srv/a.img" copy_from => x, classes => told("image");
 guest_environments:
 image_kept::
 "g" environment_host => "any";
-} ${told}`;
+} ${sharedBlocks}`;
     const { promises, diagnostics } = evaluate(policy);
     expect(promises).toEqual([]);
     expect(brief(diagnostics)).toContain("warning POLICY_OUTCOME_UNKNOWN 5:1");

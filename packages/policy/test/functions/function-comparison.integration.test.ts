@@ -39,10 +39,10 @@ test("functions return the same results as in cf-agent for random strings, lists
     for (let from = 0; from < calls.length; from += callsInPolicy) {
       const some = calls.slice(from, from + callsInPolicy);
       const policy = policyOfCalls(some);
-      const told = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
+      const callList = some.map(({ text, report }) => `${/\d+/.exec(report)?.[0]}: ${text}`).join("\n");
       // Berth deliberately omits the partial characters that cf-agent leaves when truncating.
       const theirs = (await agent.reportsOf(policy)).map((report) => report.replaceAll("\uFFFD", ""));
-      expect(ourReports(policy), `BERTH_SEED=${seed}\n${told}`).toEqual(theirs);
+      expect(ourReports(policy), `BERTH_SEED=${seed}\n${callList}`).toEqual(theirs);
     }
   } finally {
     await rm(directory, { recursive: true, force: true });

@@ -48,8 +48,8 @@ function variableSections(): string {
 }
 
 function signature([name, { parameters, optional = 0, variadic }]: [string, PolicyFunction]): string {
-  const least = parameters.length - optional;
-  const shown = parameters.map((parameter, index) => (index < least ? parameter.name : `[${parameter.name}]`));
+  const requiredCount = parameters.length - optional;
+  const shown = parameters.map((parameter, index) => (index < requiredCount ? parameter.name : `[${parameter.name}]`));
   return `\`${name}(${[...shown, ...(variadic === true ? ["..."] : [])].join(", ")})\``;
 }
 

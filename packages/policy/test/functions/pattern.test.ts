@@ -20,7 +20,7 @@ function matchesIn(source: string, text: string): string[] {
 }
 
 /** Generates sequences of characters and classes, with and without overlap and repetition. */
-const rows = fc
+const sequences = fc
   .array(
     fc.tuple(
       fc.constantFrom("a", "b", "\\s", "[ab]", "[^\\n]", "\\w", ":", "\\S", "[^a]"),
@@ -36,10 +36,10 @@ const rows = fc
 test("the fast path finds the same matches as the backtracking engine", () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", " ", "\n", ":", "c", "\u00a0", "ä"), maxLength: 12 });
   fc.assert(
-    fc.property(rows, text, (row, each) => {
+    fc.property(sequences, text, (sequence, each) => {
       // A group disables the fast path.
-      expect(matchesIn(row, each)).toEqual(matchesIn(`(?:${row})`, each));
-      expect(pattern(row).matchesWhole(each)).toBe(pattern(`(?:${row})`).matchesWhole(each));
+      expect(matchesIn(sequence, each)).toEqual(matchesIn(`(?:${sequence})`, each));
+      expect(pattern(sequence).matchesWhole(each)).toBe(pattern(`(?:${sequence})`).matchesWhole(each));
     }),
     { numRuns: 400 },
   );
@@ -47,10 +47,10 @@ test("the fast path finds the same matches as the backtracking engine", () => {
 
 test("the fast path rejects a long non-matching string within a second", () => {
   const long = `${"a".repeat(200_000)}${" ".repeat(200_000)}`;
-  for (const row of ["\\s*#[^\\n]*", "\\s+:\\s*", "a+b", "ca*b", "[^:]*:"]) {
-    const began = performance.now();
-    expect(pattern(row).find(long).kind).toBe("no-match");
-    expect(performance.now() - began).toBeLessThan(1000);
+  for (const sequence of ["\\s*#[^\\n]*", "\\s+:\\s*", "a+b", "ca*b", "[^:]*:"]) {
+    const start = performance.now();
+    expect(pattern(sequence).find(long).kind).toBe("no-match");
+    expect(performance.now() - start).toBeLessThan(1000);
   }
 });
 

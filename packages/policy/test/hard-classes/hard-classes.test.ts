@@ -50,9 +50,9 @@ describe("the hard classes of a host named KVM-01.dc1.Example.com", () => {
   });
 
   test("contain no empty name if host facts are missing", () => {
-    const poor = hardClasses({ ...facts, hostName: "vm", fqdn: "", aliases: [""], interfaces: [], hypervisors: [] });
-    expect(poor.has("")).toBe(false);
-    expect(poor.has("vm")).toBe(true);
+    const minimal = hardClasses({ ...facts, hostName: "vm", fqdn: "", aliases: [""], interfaces: [], hypervisors: [] });
+    expect(minimal.has("")).toBe(false);
+    expect(minimal.has("vm")).toBe(true);
   });
 });
 

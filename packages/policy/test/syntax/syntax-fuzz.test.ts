@@ -231,9 +231,9 @@ describe("hostile input", () => {
     // Eight times the input may take up to 32 times as long, to allow for memory effects, or any time too short to
     // measure reliably. A quadratic parser takes 64 times as long on every attempt, whereas a run slowed by other load
     // passes on a retry.
-    const isInProportion = (): boolean => large < Math.max(32 * small, 250);
-    for (let round = 0; round < 5 && !isInProportion(); round += 1) large = Math.min(large, elapsed(40_000));
-    expect(isInProportion(), `${large} ms for eight times what takes ${small} ms`).toBe(true);
+    const isLinear = (): boolean => large < Math.max(32 * small, 250);
+    for (let round = 0; round < 5 && !isLinear(); round += 1) large = Math.min(large, elapsed(40_000));
+    expect(isLinear(), `${large} ms for eight times what takes ${small} ms`).toBe(true);
   });
 });
 

@@ -36,7 +36,7 @@ const checkMs = 100;
  * attempts.
  */
 const attempts = 5;
-const togetherMs = 4;
+const readGapMaxMs = 4;
 
 /**
  * Verifies the clocks, which takes 100 ms, and returns them.
@@ -67,7 +67,7 @@ function readTogether(readings: ClockReadings): Now {
   for (let attempt = 1; ; attempt += 1) {
     const beforeMs = readings.monoMs();
     const now = { bootMs: readings.bootMs(), monoMs: readings.monoMs() };
-    if (now.monoMs - beforeMs < togetherMs || attempt === attempts) return now;
+    if (now.monoMs - beforeMs < readGapMaxMs || attempt === attempts) return now;
   }
 }
 
@@ -85,8 +85,8 @@ class CheckedClock implements HostClock {
   readonly #read: () => Now;
   #last: Now = { bootMs: 0, monoMs: 0 };
 
-  constructor(components: { readonly read: () => Now }) {
-    this.#read = components.read;
+  constructor(deps: { readonly read: () => Now }) {
+    this.#read = deps.read;
   }
 
   now(): Now {

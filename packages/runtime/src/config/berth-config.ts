@@ -110,9 +110,9 @@ export function uriOf(type: GuestType, config: BerthConfig): string | undefined 
  * Returns the types whose hypervisors are queried: those that policy or the configuration names, or KVM if neither
  * names any.
  */
-export function typesToAsk({ uris }: BerthConfig, promised: ReadonlySet<GuestType> = new Set()): readonly GuestType[] {
-  const asked = guestTypes.filter((type) => promised.has(type) || uris[type] !== undefined);
+export function typesToQuery({ uris }: BerthConfig, promised: ReadonlySet<GuestType> = new Set()): readonly GuestType[] {
+  const queried = guestTypes.filter((type) => promised.has(type) || uris[type] !== undefined);
   // A configured cloud endpoint says nothing about this host's own hypervisor, so KVM is still queried.
-  const isNamed = asked.some((type) => promised.has(type) || !isCloudType(type));
-  return isNamed ? asked : ["kvm", ...asked];
+  const isNamed = queried.some((type) => promised.has(type) || !isCloudType(type));
+  return isNamed ? queried : ["kvm", ...queried];
 }

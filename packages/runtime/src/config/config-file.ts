@@ -51,8 +51,8 @@ export function parseConfigFile(file: string, text: string): ConfigFileResult {
     ok: false,
     findings: checked.error.issues.flatMap((issue) =>
       issue.code === "unrecognized_keys"
-        ? issue.keys.map((key) => `${yaml.placeOf([...issue.path, key])}: unknown key "${key}"`)
-        : [`${yaml.placeOf(issue.path)}: ${issue.path.join(".") || "the file"}: ${issue.message}`],
+        ? issue.keys.map((key) => `${yaml.positionOf([...issue.path, key])}: unknown key "${key}"`)
+        : [`${yaml.positionOf(issue.path)}: ${issue.path.join(".") || "the file"}: ${issue.message}`],
     ),
   };
 }

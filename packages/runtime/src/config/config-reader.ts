@@ -75,7 +75,7 @@ export async function readConfigLayers(init: ConfigInit) {
 /**
  * Matches any file that may set the path keys. A backslash matches too, because an escape sequence could spell a key.
  */
-const namesPlace = /\b(run_dir|state_dir|socket)\b|\\/;
+const pathKeyPattern = /\b(run_dir|state_dir|socket)\b|\\/;
 
 /**
  * Returns the agent's socket and state directory. The files are parsed only if they may set these, because parsing
@@ -87,8 +87,8 @@ export async function readAgentPaths(
   init: ConfigInit,
 ): Promise<{ readonly socketPath: string; readonly stateDir: string }> {
   const texts = readTexts(init.file ?? init.env.BERTH_CONFIG);
-  const isSaid = texts.some(({ text }) => namesPlace.test(text.replace(/^\s*#.*/gm, "")));
-  const files = isSaid ? await parseFiles(texts) : [];
+  const maySetPaths = texts.some(({ text }) => pathKeyPattern.test(text.replace(/^\s*#.*/gm, "")));
+  const files = maySetPaths ? await parseFiles(texts) : [];
   const agent = resolveAgentConfig([...files.map((file) => file.agent), environmentAgentConfig(init.env)]);
   return { socketPath: agent.socketPath, stateDir: resolved(files, init).stateDir };
 }

@@ -3,7 +3,7 @@ import { withPlainLineEnds } from "../process/decoded-text.ts";
 
 /** Parsed YAML with a function that returns a key's position, or the errors as `file:line:column: text`. */
 export type YamlRead =
-  | { readonly ok: true; readonly content: unknown; placeOf(path: readonly PropertyKey[]): string }
+  | { readonly ok: true; readonly content: unknown; positionOf(path: readonly PropertyKey[]): string }
   | { readonly ok: false; readonly findings: readonly string[] };
 
 /** Limit on alias expansions, with nested aliases multiplied. It lets each of 10,000 guests use a few anchors. */
@@ -17,17 +17,17 @@ export function readYaml(file: string, text: string): YamlRead {
     const { line, col } = lines.linePos(offset);
     return `${file}:${line}:${col}`;
   };
-  const mistakes = document.errors.map((error) => `${at(error.pos[0])}: ${firstLine(error.message)}`);
-  mistakes.push(
+  const errors = document.errors.map((error) => `${at(error.pos[0])}: ${firstLine(error.message)}`);
+  errors.push(
     ...unknownAliases(document).map(
       ({ offset, name }) => `${at(offset)}: alias *${name} has no preceding anchor &${name}`,
     ),
   );
-  if (mistakes.length > 0) return { ok: false, findings: mistakes };
+  if (errors.length > 0) return { ok: false, findings: errors };
   keepKeysAsWritten(document);
   try {
     const content: unknown = document.toJS({ maxAliasCount: aliasUsesMax }) ?? {};
-    return { ok: true, content, placeOf: (path) => at(offsetOf(document, path)) };
+    return { ok: true, content, positionOf: (path) => at(offsetOf(document, path)) };
   } catch {
     return { ok: false, findings: [`${at(0)}: anchors are used within each other more than ${aliasUsesMax} times`] };
   }

@@ -12,7 +12,7 @@ export type DecodedText =
 export const markedUtf8 = "UTF-8 with a byte order mark";
 
 /** Longest first: UTF-32's byte order mark begins like UTF-16's. */
-const marks: readonly { readonly bytes: readonly number[]; readonly encoding: string }[] = [
+const byteOrderMarks: readonly { readonly bytes: readonly number[]; readonly encoding: string }[] = [
   { bytes: [0xff, 0xfe, 0, 0], encoding: "UTF-32" },
   { bytes: [0, 0, 0xfe, 0xff], encoding: "UTF-32" },
   { bytes: [0xef, 0xbb, 0xbf], encoding: markedUtf8 },
@@ -22,7 +22,7 @@ const marks: readonly { readonly bytes: readonly number[]; readonly encoding: st
 
 /** Decodes a file's bytes, stripping the byte order mark and keeping the line endings. */
 export function decodeText(bytes: Uint8Array): DecodedText {
-  const mark = marks.find((each) => each.bytes.every((byte, index) => bytes[index] === byte));
+  const mark = byteOrderMarks.find((each) => each.bytes.every((byte, index) => bytes[index] === byte));
   if (mark === undefined) return withoutMark(bytes);
   const rest = bytes.subarray(mark.bytes.length);
   return mark.encoding === markedUtf8
@@ -91,7 +91,7 @@ function decodedAs(bytes: Uint8Array, encoding: string): DecodedText {
 }
 
 /** The characters for bytes 0x80 to 0x9f in Windows-1252. All other bytes match Latin-1. */
-const windowsSigns = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ";
+const windows1252Symbols = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ";
 
 /**
  * Matches symbols where only a letter is plausible, which indicates another code page (DOS, classic Mac OS or
@@ -102,7 +102,7 @@ const misplaced =
 
 function decodedAsWindows(bytes: Uint8Array): DecodedText {
   const plain = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
-  const text = plain.replace(/[\x80-\x9f]/g, (sign) => windowsSigns[sign.charCodeAt(0) - 0x80] ?? sign);
+  const text = plain.replace(/[\x80-\x9f]/g, (symbol) => windows1252Symbols[symbol.charCodeAt(0) - 0x80] ?? symbol);
   const at = hasForeignRuns(plain) ? plain.search(/[\x80-\xff]/) : text.search(misplaced);
   if (at < 0) return { ok: true, text, encoding: "Windows-1252" };
   const line = plain.slice(0, at).split("\n").length;

@@ -14,9 +14,9 @@ export class LoopBackpressure {
   readonly #sleep: (ms: number) => Promise<unknown>;
   readonly #nowMs: () => number;
 
-  constructor(components: { readonly sleep?: (ms: number) => Promise<unknown>; readonly nowMs?: () => number } = {}) {
-    this.#sleep = components.sleep ?? ((ms) => delay(ms));
-    this.#nowMs = components.nowMs ?? (() => performance.now());
+  constructor(deps: { readonly sleep?: (ms: number) => Promise<unknown>; readonly nowMs?: () => number } = {}) {
+    this.#sleep = deps.sleep ?? ((ms) => delay(ms));
+    this.#nowMs = deps.nowMs ?? (() => performance.now());
   }
 
   /** Resolves once a timer fires on time, or after `limitMs`, but at most 3 s. */

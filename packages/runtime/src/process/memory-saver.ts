@@ -10,22 +10,22 @@ const busyFrom = 0.2;
 const idleSamples = 15;
 
 export class MemorySaver {
-  readonly #turn: (isOn: boolean) => void;
+  readonly #setMode: (isOn: boolean) => void;
   readonly #release: () => void;
   #before = performance.eventLoopUtilization();
-  #calm = idleSamples;
+  #idleCount = idleSamples;
   #shares: number[] = [];
 
-  constructor(turn: (isOn: boolean) => void = turnInV8, release: () => void = releaseGarbage) {
-    this.#turn = turn;
+  constructor(setMode: (isOn: boolean) => void = setModeInV8, release: () => void = releaseGarbage) {
+    this.#setMode = setMode;
     this.#release = release;
   }
 
   /** Records one utilization sample. Call this about once a second. */
   sample(busyShare: number = this.#busyShare()): void {
-    const wasOn = this.#calm >= idleSamples;
-    this.#calm = busyShare < busyFrom ? this.#calm + 1 : 0;
-    if (this.#calm >= idleSamples !== wasOn) this.#turn(!wasOn);
+    const wasOn = this.#idleCount >= idleSamples;
+    this.#idleCount = busyShare < busyFrom ? this.#idleCount + 1 : 0;
+    if (this.#idleCount >= idleSamples !== wasOn) this.#setMode(!wasOn);
     // Judge idleness by the mean, because periodic work on many guests causes an occasional busy second.
     this.#shares = [...this.#shares.slice(1 - idleSamples), busyShare];
     const isIdle = this.#shares.reduce((sum, share) => sum + share) < (idleSamples * busyFrom) / 2;
@@ -41,7 +41,7 @@ export class MemorySaver {
   }
 }
 
-function turnInV8(isOn: boolean): void {
+function setModeInV8(isOn: boolean): void {
   if (process.execArgv.includes("--memory-saver-mode")) setFlagsFromString(`--${isOn ? "" : "no-"}memory-saver-mode`);
 }
 

@@ -1,5 +1,5 @@
 /** Length of a time slice: a hundredth of the delay that a lease tolerates. */
-const turnMs = 10;
+const sliceMs = 10;
 
 /** Runs a generator in time slices, yielding to the event loop between them. */
 export async function runInSlices<Result>(work: Generator<unknown, Result>): Promise<Result> {
@@ -7,7 +7,7 @@ export async function runInSlices<Result>(work: Generator<unknown, Result>): Pro
   for (;;) {
     const pause = work.next();
     if (pause.done) return pause.value;
-    if (performance.now() - began < turnMs) continue;
+    if (performance.now() - began < sliceMs) continue;
     await new Promise(setImmediate);
     began = performance.now();
   }

@@ -10,15 +10,15 @@ afterEach(() => {
 
 it("aligns the ticks of timers that started at different times", () => {
   vi.setSystemTime(1_000_037);
-  const came: string[] = [];
-  const first = new WallTicks(100, () => came.push(`first ${Date.now()}`));
+  const fired: string[] = [];
+  const first = new WallTicks(100, () => fired.push(`first ${Date.now()}`));
   vi.advanceTimersByTime(180);
-  const second = new WallTicks(100, () => came.push(`second ${Date.now()}`));
+  const second = new WallTicks(100, () => fired.push(`second ${Date.now()}`));
   vi.advanceTimersByTime(200);
   first.stop();
   second.stop();
   vi.advanceTimersByTime(1_000);
-  expect(came).toEqual([
+  expect(fired).toEqual([
     "first 1000100",
     "first 1000200",
     "first 1000300",
@@ -30,46 +30,46 @@ it("aligns the ticks of timers that started at different times", () => {
 
 it("serves all instances from one system timer", () => {
   vi.setSystemTime(1_000_000);
-  const came: number[] = [];
-  const periods = [100, 100, 500, 1_000].map((periodMs) => new WallTicks(periodMs, () => came.push(Date.now())));
+  const fired: number[] = [];
+  const periods = [100, 100, 500, 1_000].map((periodMs) => new WallTicks(periodMs, () => fired.push(Date.now())));
   expect(vi.getTimerCount()).toBe(1);
   vi.advanceTimersByTime(1_000);
   expect(vi.getTimerCount()).toBe(1);
-  expect(came.filter((atMs) => atMs === 1_001_000)).toHaveLength(4);
+  expect(fired.filter((atMs) => atMs === 1_001_000)).toHaveLength(4);
   for (const ticks of periods) ticks.stop();
   expect(vi.getTimerCount()).toBe(0);
 });
 
 it("skips a tick whose timer was stopped by another callback due at the same time", () => {
   vi.setSystemTime(1_000_000);
-  const came: string[] = [];
+  const fired: string[] = [];
   const first = new WallTicks(100, () => second.stop());
-  const second = new WallTicks(100, () => came.push("second"));
+  const second = new WallTicks(100, () => fired.push("second"));
   vi.advanceTimersByTime(300);
   first.stop();
-  expect(came).toEqual([]);
+  expect(fired).toEqual([]);
 });
 
 it("skips an imminent multiple, so that an early tick is not repeated", () => {
   vi.setSystemTime(1_000_098);
-  const came: number[] = [];
-  const ticks = new WallTicks(100, () => came.push(Date.now()));
+  const fired: number[] = [];
+  const ticks = new WallTicks(100, () => fired.push(Date.now()));
   vi.advanceTimersByTime(300);
   ticks.stop();
-  expect(came).toEqual([1_000_200, 1_000_300]);
+  expect(fired).toEqual([1_000_200, 1_000_300]);
 });
 
 it("lengthens an interval by at most a quarter when the wall clock is set back", () => {
   vi.setSystemTime(1_000_000);
-  const came: number[] = [];
-  const ticks = new WallTicks(100, () => came.push(performance.now()));
+  const fired: number[] = [];
+  const ticks = new WallTicks(100, () => fired.push(performance.now()));
   for (const setBackMs of [10, 55, 99, 40_000, 80, 21]) {
     vi.advanceTimersByTime(100);
     vi.setSystemTime(Date.now() - setBackMs);
   }
   vi.advanceTimersByTime(300);
   ticks.stop();
-  const pauses = came.slice(1).map((atMs, index) => atMs - (came[index] ?? 0));
+  const pauses = fired.slice(1).map((atMs, index) => atMs - (fired[index] ?? 0));
   expect(Math.max(...pauses)).toBeLessThanOrEqual(125);
 });
 

@@ -190,8 +190,8 @@ test.each([
 
 test("readAgentPaths uses the environment, and ignores errors in files that set no path", async () => {
   writeFileSync(file, "classes: 7\n");
-  const places = await readAgentPaths({ file, env: { BERTH_RUN_DIR: "/run/b", BERTH_STATE_DIR: "/srv/b" } });
-  expect(places).toEqual({ socketPath: "/run/b/agent.sock", stateDir: "/srv/b" });
+  const paths = await readAgentPaths({ file, env: { BERTH_RUN_DIR: "/run/b", BERTH_STATE_DIR: "/srv/b" } });
+  expect(paths).toEqual({ socketPath: "/run/b/agent.sock", stateDir: "/srv/b" });
   writeFileSync(file, "run_dir: 7\n");
   await expect(readAgentPaths({ file, env: {} })).rejects.toMatchObject({ code: "CONFIG_INVALID" });
 });

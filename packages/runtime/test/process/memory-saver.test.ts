@@ -2,24 +2,24 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { MemorySaver } from "../../src/process/memory-saver.ts";
 
-function actsOf(shareAt: (second: number) => number) {
-  const acts = { turned: [] as string[], released: [] as number[] };
+function actionsOf(shareAt: (second: number) => number) {
+  const actions = { turned: [] as string[], released: [] as number[] };
   let second = 0;
   const saver = new MemorySaver(
-    (isOn) => acts.turned.push(`${isOn ? "on" : "off"} at ${second}`),
-    () => acts.released.push(second),
+    (isOn) => actions.turned.push(`${isOn ? "on" : "off"} at ${second}`),
+    () => actions.released.push(second),
   );
   for (; second < 60; second += 1) saver.sample(shareAt(second));
-  return acts;
+  return actions;
 }
 
 test("memory saver mode is off from the first busy second until 15 idle seconds have passed", () => {
-  expect(actsOf((second) => (second === 3 || second === 10 ? 0.5 : 0.02)).turned).toEqual(["off at 3", "on at 25"]);
+  expect(actionsOf((second) => (second === 3 || second === 10 ? 0.5 : 0.02)).turned).toEqual(["off at 3", "on at 25"]);
 });
 
 test("garbage is released despite occasional busy seconds, but not during a busy period", () => {
-  expect(actsOf((second) => (second % 10 === 0 ? 0.3 : 0.02)).released).toEqual([14, 29, 44, 59]);
-  expect(actsOf((second) => (second < 40 ? 0.9 : 0.02)).released).toEqual([53]);
+  expect(actionsOf((second) => (second % 10 === 0 ? 0.3 : 0.02)).released).toEqual([14, 29, 44, 59]);
+  expect(actionsOf((second) => (second < 40 ? 0.9 : 0.02)).released).toEqual([53]);
 });
 
 test("the garbage of a busy period is released when the process is idle again", () => {

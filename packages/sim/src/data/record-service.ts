@@ -79,14 +79,14 @@ export class RecordService {
   }
 
   onPeerConnected(peer: string): void {
-    for (const guest of this.#ports.data.keys()) this.#ask(peer, guest);
+    for (const guest of this.#ports.data.keys()) this.#request(peer, guest);
     this.#report(peer);
   }
 
   onNotice(from: string, notice: Exclude<Notice, { kind: "stores" }>): void {
     if (notice.kind === "state-record") {
       const { record } = notice;
-      this.#serially((done) => (this.#isNews(record) ? this.#store(record, false, done) : done()));
+      this.#serially((done) => (this.#isNewer(record) ? this.#store(record, false, done) : done()));
     } else if (notice.kind === "state-want") {
       const record = this.#held.get(notice.guest)?.record;
       if (record !== undefined && !isRecordCurrent(notice.held, record)) this.#send(from, record);
@@ -139,7 +139,7 @@ export class RecordService {
       else if (waitedMs < recordWaitMs) this.#after(100, () => check(waitedMs + 100));
       else next(`its last state was recorded on ${requires?.host}, and that record has not reached this host`);
     };
-    if (!isCurrent()) this.#ask("*", guest);
+    if (!isCurrent()) this.#request("*", guest);
     check(0);
   }
 
@@ -297,7 +297,7 @@ export class RecordService {
     return claim?.owner === this.#machine.identity ? claim.epoch : 0;
   }
 
-  #isNews(record: StateRecord): boolean {
+  #isNewer(record: StateRecord): boolean {
     const held = this.#held.get(record.guest)?.record;
     const order = held === undefined ? 1 : compareStateVersions(record, held);
     return order > 0 || (order === 0 && held?.firmware === undefined && record.firmware !== undefined);
@@ -321,7 +321,7 @@ export class RecordService {
     this.#ports.notify(this.#machine.node, to, { kind: "state-record", record: sent });
   }
 
-  #ask(peer: string, guest: string): void {
+  #request(peer: string, guest: string): void {
     const record = this.#held.get(guest)?.record;
     const held = this.#machine.isHypervisor && record?.firmware === undefined ? undefined : record;
     this.#ports.notify(this.#machine.node, peer, { kind: "state-want", guest, held });
@@ -334,7 +334,7 @@ export class RecordService {
     const any = this.#ports.random.pick(peers);
     for (const guest of this.#ports.data.keys()) {
       const view = this.#agent.core.guest(guest);
-      if (view?.owned !== true) this.#ask(peers.find((peer) => peer === view?.claim?.owner) ?? any, guest);
+      if (view?.owned !== true) this.#request(peers.find((peer) => peer === view?.claim?.owner) ?? any, guest);
     }
   }
 
@@ -357,7 +357,7 @@ export class RecordService {
   }
 
   #peers(): string[] {
-    return this.#ports.heardPeers(this.#machine.node).map(({ host }) => host);
+    return this.#ports.reachablePeers(this.#machine.node).map(({ host }) => host);
   }
 
   #serially(change: (done: () => void) => void): void {

@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
-import { drawDuration, type FaultTimes } from "./plan.ts";
+import { randomDuration, type FaultTimes } from "./plan.ts";
 
 interface DataWindow {
   readonly times: FaultTimes;
@@ -29,15 +29,15 @@ export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
   });
   const chosen = guests.flatMap(({ data }, index) => (data === undefined ? [] : [index]));
   if (chosen.length === 0) return spec;
-  const moments = [window.fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
+  const faultTimesMs = [window.fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
   const changes = Array.from({ length: 2 + random.below(10) }, (): Fault => {
-    const atMs = Math.round(random.pick(moments) - random.pick([30, 500, 6_000]) * random.between(-0.5, 1));
-    return { atMs: Math.max(0, atMs), ...drawChange(random, spec, random.pick(chosen), window.times) };
+    const atMs = Math.round(random.pick(faultTimesMs) - random.pick([30, 500, 6_000]) * random.between(-0.5, 1));
+    return { atMs: Math.max(0, atMs), ...generateChange(random, spec, random.pick(chosen), window.times) };
   });
   const faults = [
-    ...spec.faults.filter((fault) => !isByHand(fault, chosen)),
+    ...spec.faults.filter((fault) => !isManualStart(fault, chosen)),
     ...changes,
-    ...drawEarly(random, spec, window),
+    ...generateEarlyFaults(random, spec, window),
   ];
   return { ...spec, guests, faults: faults.sort((a, b) => a.atMs - b.atMs), tailMs: spec.tailMs + catchUpMs };
 }
@@ -46,7 +46,7 @@ export function withData(spec: FleetSpec, window: DataWindow): FleetSpec {
  * Whether a fault manually starts or resumes one of these guests. Data tests exclude such faults: the simulator lacks
  * the libvirt hook that checks a manual start, and a manual resume is not checked at all.
  */
-export function isByHand(fault: Fault, guests: readonly number[]): boolean {
+export function isManualStart(fault: Fault, guests: readonly number[]): boolean {
   return (fault.kind === "hand-start" || fault.kind === "hand-resume") && guests.includes(fault.guest);
 }
 
@@ -55,13 +55,13 @@ export function isByHand(fault: Fault, guests: readonly number[]): boolean {
  * it the guarantee of starting from the last written state.
  */
 export function hasOneWriter({ guests }: FleetSpec, guest: GuestSpec, index: number): boolean {
-  const hasTwin = guest.twinOf !== undefined || guests.some(({ twinOf }) => twinOf === index);
-  return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasTwin;
+  const hasAlias = guest.twinOf !== undefined || guests.some(({ twinOf }) => twinOf === index);
+  return guest.mode === "quorum" && guest.changesMode !== true && guest.runsAlreadyOn.length < 2 && !hasAlias;
 }
 
-function drawChange(random: Prng, { hosts }: FleetSpec, guest: number, times: FaultTimes): FaultBody {
+function generateChange(random: Prng, { hosts }: FleetSpec, guest: number, times: FaultTimes): FaultBody {
   const host = random.below(hosts);
-  const forMs = random.chance(0.4) ? forEverMs : drawDuration(random, times);
+  const forMs = random.chance(0.4) ? forEverMs : randomDuration(random, times);
   return random.pick<FaultBody>([
     { kind: "snapshot", guest },
     { kind: "snapshot", guest },
@@ -77,11 +77,11 @@ function drawChange(random: Prng, { hosts }: FleetSpec, guest: number, times: Fa
  * Generates faults around the first start. That start uses data that no record describes yet, and no other fault comes
  * so early.
  */
-function drawEarly(random: Prng, { hosts, faults }: FleetSpec, { times }: DataWindow): Fault[] {
+function generateEarlyFaults(random: Prng, { hosts, faults }: FleetSpec, { times }: DataWindow): Fault[] {
   if (!random.chance(0.4) || faults.some(({ kind }) => kind === "deadman-stop")) return [];
   const host = random.below(hosts);
   const atMs = Math.round(times.leaseMs + random.between(0, 2_000));
-  const forMs = drawDuration(random, times);
+  const forMs = randomDuration(random, times);
   return [
     { atMs: atMs - 500, kind: "slow-disk", host, slowMs: random.pick([0, 300]), forMs: 3_000 },
     { atMs, kind: "agent-restart", host },

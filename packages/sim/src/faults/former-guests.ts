@@ -21,11 +21,11 @@ export function withFormerGuests(
       ...{ eligible, memoryMib: 1024, runsAlreadyOn: [] },
     });
     let atMs = window.fromMs;
-    const after = (mostMs: number): number => {
-      atMs += Math.round(random.unit() * mostMs);
+    const after = (maxMs: number): number => {
+      atMs += Math.round(random.unit() * maxMs);
       return atMs;
     };
-    for (let lives = 1 + random.below(2); lives > 0; lives -= 1) {
+    for (let cycles = 1 + random.below(2); cycles > 0; cycles -= 1) {
       faults.push({ atMs: after(window.forMs / 3), kind: "policy", guest, wanted: "down" });
       // Wait for the shutdown: a guest that leaves policy while running keeps running, and keeps its registers.
       atMs += 3_000;

@@ -2,19 +2,19 @@ import type { GuestData } from "../data/guest-data.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
 import type { Operation } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
-import { policyHeardMs } from "../oracle/facts.ts";
-import type { Fleet, Wish } from "../world/fleet.ts";
-import { fairWeather } from "../world/network.ts";
+import { policyDelayMs } from "../oracle/facts.ts";
+import type { Fleet, DesiredGuest } from "../world/fleet.ts";
+import { healthyLink } from "../world/network.ts";
 import type { Operator } from "../world/operator.ts";
 import { type Fault, type FaultKind, type FaultShapes, stopWaitMs } from "./faults.ts";
 import { faultText } from "./text.ts";
 
-interface Reach {
+interface InjectorContext {
   readonly fleet: Fleet;
   readonly operator: Operator;
 }
 
-type Injectors = { readonly [K in FaultKind]: (fault: FaultShapes[K], reach: Reach) => void };
+type Injectors = { readonly [K in FaultKind]: (fault: FaultShapes[K], context: InjectorContext) => void };
 
 const networkFaults = {
   partition: ({ side, forMs }, { fleet }) =>
@@ -53,11 +53,11 @@ const networkFaults = {
     }),
   weather: ({ loss, duplicate, late, lateMs, forMs }, { fleet }) =>
     during(fleet, forMs, "the network is good again", (by) => {
-      fleet.network.weather = by > 0 ? { ...fairWeather, loss, duplicate, late, lateMs } : fairWeather;
+      fleet.network.quality = by > 0 ? { ...healthyLink, loss, duplicate, late, lateMs } : healthyLink;
     }),
   delay: ({ host, outMs, inMs, forMs }, { fleet }) =>
     during(fleet, forMs, "its messages are in time again", (by) =>
-      fleet.network.hold(host, by > 0 ? outMs : 0, by > 0 ? inMs : 0),
+      fleet.network.setDelay(host, by > 0 ? outMs : 0, by > 0 ? inMs : 0),
     ),
 } satisfies Partial<Injectors>;
 
@@ -93,10 +93,10 @@ const processFaults = {
     const process = fleet.machineAt(host).hypervisor.processes.get(guestName(fleet, guest));
     if (process !== undefined) process.unkillable = true;
   },
-  "hand-start": (fault, reach) => byHand("start", fault, reach),
-  "hand-resume": (fault, reach) => byHand("resume", fault, reach),
-  "hand-suspend": (fault, reach) => byHand("suspend", fault, reach),
-  "hand-save": (fault, reach) => byHand("save", fault, reach),
+  "hand-start": (fault, context) => runVirsh("start", fault, context),
+  "hand-resume": (fault, context) => runVirsh("resume", fault, context),
+  "hand-suspend": (fault, context) => runVirsh("suspend", fault, context),
+  "hand-save": (fault, context) => runVirsh("save", fault, context),
 } satisfies Partial<Injectors>;
 
 const machineFaults = {
@@ -151,10 +151,10 @@ const changes = {
   },
   mode: ({ guest, mode }, { fleet }) => {
     // Hosts cannot learn the mode of a guest that is not in policy.
-    if (fleet.wishes[guest]?.promised !== true) return;
+    if (fleet.desiredGuests[guest]?.promised !== true) return;
     change(fleet, guest, { mode, modeChangedAtMs: fleet.queue.nowMs });
     fleet.spreadPolicy();
-    fleet.queue.after(policyHeardMs + 1, (name: string) => fleet.oracle.lookAgain(name), guestName(fleet, guest));
+    fleet.queue.after(policyDelayMs + 1, (name: string) => fleet.oracle.recheck(name), guestName(fleet, guest));
   },
   policy: ({ guest, wanted }, { fleet }) => {
     change(fleet, guest, { wanted });
@@ -186,17 +186,17 @@ const shutdownMs = 6_000;
 
 const maintenance = {
   move: ({ guest, to }, { fleet, operator }) =>
-    operator.tellOwner({ kind: "move", guest: guestName(fleet, guest), to: fleet.machineAt(to).name, boots: false }),
-  stay: ({ guest }, { fleet, operator }) => operator.tellOwner({ kind: "stay", guest: guestName(fleet, guest) }),
+    operator.sendToOwner({ kind: "move", guest: guestName(fleet, guest), to: fleet.machineAt(to).name, boots: false }),
+  stay: ({ guest }, { fleet, operator }) => operator.sendToOwner({ kind: "stay", guest: guestName(fleet, guest) }),
   hold: ({ host, subject, forMs }, { fleet, operator }) =>
-    operator.tell(fleet.machineAt(host), { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) }),
+    operator.send(fleet.machineAt(host), { kind: "hold", subject, forMs, stamp: Math.round(fleet.queue.nowMs) }),
   stop: ({ host, guest, endsMs }, { fleet, operator }) => {
     const order = { guest: guestName(fleet, guest), by: "an operator", stamp: Math.round(fleet.queue.nowMs) };
-    operator.tell(fleet.machineAt(host), { kind: "stop", ...order, ...(endsMs !== undefined && { forMs: endsMs }) });
+    operator.send(fleet.machineAt(host), { kind: "stop", ...order, ...(endsMs !== undefined && { forMs: endsMs }) });
   },
   reboot: ({ host, forMs }, { fleet, operator }) => {
     const machine = fleet.machineAt(host);
-    operator.tell(machine, { kind: "switching-off" });
+    operator.send(machine, { kind: "switching-off" });
     fleet.queue.after(
       shutdownMs,
       () => during(fleet, forMs - shutdownMs, "", (by) => machine.addOffReason(by)),
@@ -207,7 +207,7 @@ const maintenance = {
     const machine = fleet.machineAt(host);
     const { agent } = machine;
     const untilMs = fleet.queue.nowMs + stopWaitMs;
-    operator.tell(machine, { kind: "restarting", forMs: graceMs, stamp: Math.round(fleet.queue.nowMs) });
+    operator.send(machine, { kind: "restarting", forMs: graceMs, stamp: Math.round(fleet.queue.nowMs) });
     const exit = (): void => {
       if (machine.agent === agent && agent?.preparesRestart === true && fleet.queue.nowMs < untilMs)
         fleet.queue.after(20, exit, undefined);
@@ -280,16 +280,16 @@ const injectors: Injectors = {
 export function injectFault(fleet: Fleet, operator: Operator, fault: Fault): void {
   if (fleet.verbose) {
     const where = "host" in fault ? fleet.machineAt(fault.host).name : "fleet";
-    fleet.say(where, faultText(fleet.spec, fault));
+    fleet.log(where, faultText(fleet.spec, fault));
   }
-  (injectors[fault.kind] as (fault: Fault, reach: Reach) => void)(fault, { fleet, operator });
+  (injectors[fault.kind] as (fault: Fault, context: InjectorContext) => void)(fault, { fleet, operator });
 }
 
 /** Calls `change(1)` now and `change(-1)` after `forMs`. `endText` is logged at the end unless it is empty. */
-function during(fleet: Fleet, forMs: number, over: string, change: (by: 1 | -1) => void): void {
+function during(fleet: Fleet, forMs: number, endText: string, change: (by: 1 | -1) => void): void {
   change(1);
   const end = (): void => {
-    if (over !== "") fleet.say("fleet", over);
+    if (endText !== "") fleet.log("fleet", endText);
     change(-1);
   };
   fleet.queue.after(forMs, end, undefined);
@@ -334,13 +334,13 @@ function wipe(fleet: Fleet, operator: Operator, machine: Machine, forMs: number)
   fleet.queue.after(forMs, back, undefined);
 }
 
-function change(fleet: Fleet, guest: number, wanted: Partial<Wish>): void {
-  const wish = fleet.wishes[guest];
-  if (wish !== undefined) Object.assign(wish, wanted);
+function change(fleet: Fleet, guest: number, wanted: Partial<DesiredGuest>): void {
+  const desired = fleet.desiredGuests[guest];
+  if (desired !== undefined) Object.assign(desired, wanted);
 }
 
 /** Performs an operator's virsh command on one host. */
-function byHand(operation: Operation, { host, guest }: { host: number; guest: number }, { fleet }: Reach): void {
+function runVirsh(operation: Operation, { host, guest }: { host: number; guest: number }, { fleet }: InjectorContext): void {
   const { hypervisor, isPolicyBroken } = fleet.machineAt(host);
   // An agent without a policy cannot determine who owns the guest, so libvirt's hook refuses the start.
   if (operation === "start" && isPolicyBroken) return;

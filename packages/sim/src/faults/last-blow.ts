@@ -6,22 +6,22 @@ import { type Fault, type FaultBody, forEverMs } from "./faults.ts";
  * In half of all fleets, one host fails or is partitioned permanently after all other faults are over. Its guests must
  * then fail over promptly.
  */
-export function withLastBlow(spec: FleetSpec): FleetSpec {
+export function withFinalFailure(spec: FleetSpec): FleetSpec {
   const random = Prng.stream(spec.seed, "last blow");
   if (spec.hosts < 2 || !random.chance(0.5)) return spec;
   const host = random.below(spec.hosts);
   const forMs = forEverMs;
-  const cutOff: FaultBody = { kind: "partition", side: [host], forMs };
+  const partitioned: FaultBody = { kind: "partition", side: [host], forMs };
   const noStorage: FaultBody = { kind: "storage-cut", hosts: [host], forMs };
-  const blows: readonly (readonly FaultBody[])[] = [
-    [cutOff],
-    [cutOff, noStorage],
-    [noStorage, cutOff],
+  const failures: readonly (readonly FaultBody[])[] = [
+    [partitioned],
+    [partitioned, noStorage],
+    [noStorage, partitioned],
     [{ kind: "agent-stop", host, forMs }],
     [{ kind: "agent-crash", host, forMs }],
     [{ kind: "power-loss", host, forMs }],
   ];
   const laterMs = Math.round(random.unit() * 1_000);
-  const last = random.pick(blows).map((body, index): Fault => ({ ...body, atMs: index * laterMs }));
+  const last = random.pick(failures).map((body, index): Fault => ({ ...body, atMs: index * laterMs }));
   return { ...spec, last };
 }

@@ -13,10 +13,10 @@ export function withLostStores(spec: FleetSpec, window: { readonly fromMs: numbe
   if (spec.faults.some(({ kind }) => kind === "clone")) return spec;
   const random = Prng.stream(spec.seed, "lost stores");
   // Start the cut ahead of another fault, so that the guests' freeze often coincides with it.
-  const moment = random.pick([window.fromMs, ...spec.faults.map(({ atMs }) => atMs)]);
-  const atMs = Math.round(Math.max(window.fromMs, moment - storeFailoverMs * random.between(1, 2)));
-  const cut = (host: number, fromMs: number, least: number, most: number): Fault => {
-    const forMs = Math.round(storeFailoverMs * random.between(least, most));
+  const faultMs = random.pick([window.fromMs, ...spec.faults.map(({ atMs }) => atMs)]);
+  const atMs = Math.round(Math.max(window.fromMs, faultMs - storeFailoverMs * random.between(1, 2)));
+  const cut = (host: number, fromMs: number, min: number, max: number): Fault => {
+    const forMs = Math.round(storeFailoverMs * random.between(min, max));
     return { atMs: fromMs, kind: "storage-cut", hosts: [host], forMs };
   };
   const host = random.below(spec.hosts);

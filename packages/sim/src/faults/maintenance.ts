@@ -13,8 +13,8 @@ export function withMaintenance(
   { times, fromMs }: { readonly times: FaultTimes; readonly fromMs: number },
 ): FleetSpec {
   const random = Prng.stream(spec.seed, "maintenance");
-  const moments = [fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
-  const at = (): number => Math.round(Math.max(fromMs, random.pick(moments) - random.between(-500, 6_000)));
+  const faultTimesMs = [fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
+  const at = (): number => Math.round(Math.max(fromMs, random.pick(faultTimesMs) - random.between(-500, 6_000)));
   const faults = Array.from({ length: 2 + random.below(10) }, (): Fault => {
     const guest = random.below(spec.guests.length);
     return random.chance(0.1)
@@ -24,9 +24,9 @@ export function withMaintenance(
   // No holds with a quorum reset: the host that resets cannot allow for a hold that it does not know, so an operator
   // must end holds first.
   const holds = spec.faults.some(({ kind }) => kind === "reset-quorum") ? 0 : random.pick([0, 0, 1, 3]);
-  for (let count = 0; count < holds; count++) faults.push(...drawHold(random, spec, at(), times));
+  for (let count = 0; count < holds; count++) faults.push(...generateHold(random, spec, at(), times));
   const restarts = spec.faults.some(({ kind }) => kind === "reset-quorum") ? 0 : random.pick([0, 0, 1, 2]);
-  for (let count = 0; count < restarts; count++) faults.push(...drawRestarts(random, spec, at(), times));
+  for (let count = 0; count < restarts; count++) faults.push(...generateRestarts(random, spec, at(), times));
   const guests = spec.guests.map((guest) => ({ ...guest, promise: { movable: true } }));
   return { ...spec, guests, faults: [...spec.faults, ...faults].sort((a, b) => a.atMs - b.atMs) };
 }
@@ -35,7 +35,7 @@ export function withMaintenance(
  * Generates a planned restart of one agent, or of several at about the same time. Some return after their long lease
  * has expired.
  */
-function drawRestarts(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {
+function generateRestarts(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {
   return Array.from({ length: random.pick([1, 1, 2, spec.hosts]) }, () => ({
     atMs: atMs + random.below(300),
     kind: "planned-restart",
@@ -45,7 +45,7 @@ function drawRestarts(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: 
   }));
 }
 
-function drawHold(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {
+function generateHold(random: Prng, spec: FleetSpec, atMs: number, { fenceMs }: FaultTimes): Fault[] {
   const host = (): number => random.below(spec.hosts);
   const subject = random.pick<HoldSubject>([
     "fleet",

@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import { type Fault, forEverMs } from "./faults.ts";
-import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
  * Operator actions outside `berth`: promises under class guards, guests that are removed from policy, added again or
@@ -23,13 +23,13 @@ export function withManualActions(spec: FleetSpec, window: Window): FleetSpec {
   const at = (): number => Math.round(window.fromMs + random.unit() * window.forMs);
   const guest = random.below(guarded.length);
   const host = random.below(spec.hosts);
-  const drawn: Draw = { spec: { ...spec, guests: guarded }, window, random, at, guest, host };
-  const acts = random.chance(0.5) ? random.pick(deeds)(drawn) : {};
-  const faults = [...spec.faults, ...(acts.faults ?? [])].sort((a, b) => a.atMs - b.atMs);
-  return { ...spec, guests: acts.guests ?? guarded, faults: withoutCollisions(faults) };
+  const context: GeneratorContext = { spec: { ...spec, guests: guarded }, window, random, at, guest, host };
+  const action = random.chance(0.5) ? random.pick(generators)(context) : {};
+  const faults = [...spec.faults, ...(action.faults ?? [])].sort((a, b) => a.atMs - b.atMs);
+  return { ...spec, guests: action.guests ?? guarded, faults: withoutCollisions(faults) };
 }
 
-interface Draw {
+interface GeneratorContext {
   readonly spec: FleetSpec;
   readonly window: Window;
   readonly random: Prng;
@@ -38,53 +38,53 @@ interface Draw {
   readonly host: number;
 }
 
-interface Deed {
+interface ManualAction {
   readonly faults?: readonly Fault[];
   readonly guests?: readonly GuestSpec[];
 }
 
-const deeds: readonly ((draw: Draw) => Deed)[] = [byHand, byHand, dropped, renamed, powerCutAndTrouble];
+const generators: readonly ((context: GeneratorContext) => ManualAction)[] = [virshCommands, virshCommands, dropped, renamed, powerCutWithHostFault];
 
-function byHand({ random, at, guest, spec }: Draw): Deed {
+function virshCommands({ random, at, guest, spec }: GeneratorContext): ManualAction {
   const count = 1 + random.below(3);
   const kinds = ["hand-suspend", "hand-save", "hand-resume", "hand-start"] as const;
-  const act = (): Fault => ({ atMs: at(), kind: random.pick(kinds), host: random.below(spec.hosts), guest });
-  return { faults: Array.from({ length: count }, act) };
+  const action = (): Fault => ({ atMs: at(), kind: random.pick(kinds), host: random.below(spec.hosts), guest });
+  return { faults: Array.from({ length: count }, action) };
 }
 
 /** Removes a guest from policy. In two of three fleets it is added again. */
-function dropped({ random, at, guest, window }: Draw): Deed {
+function dropped({ random, at, guest, window }: GeneratorContext): ManualAction {
   const atMs = at();
   const drop: Fault = { atMs, kind: "promise", guest, promised: false };
   if (random.chance(0.33)) return { faults: [drop] };
-  const laterMs = drawDuration(random, window.times) + 3_000;
+  const laterMs = randomDuration(random, window.times) + 3_000;
   return { faults: [drop, { atMs: atMs + laterMs, kind: "promise", guest, promised: true }] };
 }
 
 /** Renames a guest, or adds a second promise with the same UUID and disk. */
-function renamed({ random, at, guest, spec }: Draw): Deed {
+function renamed({ random, at, guest, spec }: GeneratorContext): ManualAction {
   const old = spec.guests[guest];
   if (old === undefined || old.mode === "gossip" || old.runsAlreadyOn.length > 0) return {};
   const to = spec.guests.length;
-  const twin: GuestSpec = { ...old, name: `web${to + 1}`, twinOf: guest, comesLater: true };
+  const alias: GuestSpec = { ...old, name: `web${to + 1}`, twinOf: guest, comesLater: true };
   const change: Fault = random.chance(0.6)
     ? { atMs: at(), kind: "rename", guest, to }
     : { atMs: at(), kind: "promise", guest: to, promised: true };
-  return { guests: [...spec.guests, twin], faults: [change] };
+  return { guests: [...spec.guests, alias], faults: [change] };
 }
 
 /**
  * Generates a fleet-wide power cut with a broken policy or wiped disk on one host. Policy is not broken in fleets with
  * a gossip-mode guest, because that guest would wait for its former owner.
  */
-function powerCutAndTrouble({ random, at, host, window, spec }: Draw): Deed {
+function powerCutWithHostFault({ random, at, host, window, spec }: GeneratorContext): ManualAction {
   const atMs = at();
-  const forMs = drawDuration(random, window.times) + 2_000;
+  const forMs = randomDuration(random, window.times) + 2_000;
   const cut: Fault = { atMs, kind: "fleet-power-cut", forMs, staggerMs: random.pick([0, 500, 4_000]) };
   const mayBreak = spec.guests.every(({ mode }) => mode === "quorum");
-  const trouble: Fault =
+  const hostFault: Fault =
     mayBreak && random.chance(0.6)
       ? { atMs: atMs - 500, kind: "broken-policy", host, forMs: random.chance(0.7) ? forEverMs : forMs + 20_000 }
       : { atMs: atMs + 500, kind: "wipe-disk", host, forMs };
-  return { faults: [cut, trouble] };
+  return { faults: [cut, hostFault] };
 }

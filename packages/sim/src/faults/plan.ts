@@ -17,7 +17,7 @@ export interface FaultTimes {
   readonly unkillable: boolean;
 }
 
-interface Draw {
+interface GeneratorContext {
   readonly random: Prng;
   readonly spec: Omit<FleetSpec, "faults" | "tailMs">;
   readonly times: FaultTimes;
@@ -61,14 +61,14 @@ const weights: readonly (readonly [FaultKind, number])[] = [
 const weightSum = weights.reduce((sum, [, weight]) => sum + weight, 0);
 
 /** Generates a plan of up to `max` faults within `windowMs`, sorted by time. */
-export function drawFaults(draw: Omit<Draw, "lastHost">, most: number, fromMs: number, windowMs: number): Fault[] {
-  const { random, spec } = draw;
+export function generateFaults(context: Omit<GeneratorContext, "lastHost">, max: number, fromMs: number, windowMs: number): Fault[] {
+  const { random, spec } = context;
   const faults: Fault[] = [];
-  const count = 1 + random.below(most);
+  const count = 1 + random.below(max);
   let lastHost = random.below(spec.hosts);
   for (let i = 0; i < count; i++) {
     if (!random.chance(0.25)) lastHost = random.below(spec.hosts + spec.witnesses);
-    const body = drawBody({ ...draw, lastHost });
+    const body = generateBody({ ...context, lastHost });
     if (body !== undefined) faults.push({ atMs: Math.round(fromMs + random.unit() * windowMs), ...body });
   }
   return withoutCollisions(faults.sort((a, b) => a.atMs - b.atMs));
@@ -78,7 +78,7 @@ export function drawFaults(draw: Omit<Draw, "lastHost">, most: number, fromMs: n
  * Generates a duration: either near one of the protocol's thresholds, or anything from a fraction of T_fence to several
  * times T_fence.
  */
-export function drawDuration(random: Prng, times: FaultTimes): number {
+export function randomDuration(random: Prng, times: FaultTimes): number {
   const { fenceMs, killMs, leaseMs } = times;
   if (random.chance(0.35)) {
     const edge = random.pick([fenceMs, fenceMs + killMs, leaseMs, fenceMs / 4, leaseMs + fenceMs]);
@@ -87,7 +87,7 @@ export function drawDuration(random: Prng, times: FaultTimes): number {
   return Math.round(random.pick([0.1, 0.5, 1, 2, 4]) * fenceMs * random.between(0.5, 1.5));
 }
 
-function drawKind(random: Prng): FaultKind {
+function randomKind(random: Prng): FaultKind {
   let at = random.below(weightSum);
   for (const [kind, weight] of weights) {
     at -= weight;
@@ -96,15 +96,15 @@ function drawKind(random: Prng): FaultKind {
   return "partition";
 }
 
-function drawBody(draw: Draw): FaultBody | undefined {
-  const { random, spec, times, lastHost: host } = draw;
-  const kind = draw.kinds === undefined ? drawKind(random) : random.pick(draw.kinds);
+function generateBody(context: GeneratorContext): FaultBody | undefined {
+  const { random, spec, times, lastHost: host } = context;
+  const kind = context.kinds === undefined ? randomKind(random) : random.pick(context.kinds);
   const members = spec.hosts + spec.witnesses;
-  const forMs = drawDuration(random, times);
+  const forMs = randomDuration(random, times);
   const guest = random.below(spec.guests.length);
   switch (kind) {
     case "partition":
-      return members < 2 ? undefined : { kind, side: drawSide(random, members), forMs };
+      return members < 2 ? undefined : { kind, side: randomSide(random, members), forMs };
     case "one-way": {
       const to = random.below(members);
       return to === host ? undefined : { kind, from: host, to, forMs };
@@ -122,7 +122,7 @@ function drawBody(draw: Draw): FaultBody | undefined {
     case "outage":
       return { kind, forMs };
     case "weather":
-      return { kind, ...drawWeather(random), forMs };
+      return { kind, ...randomLinkQuality(random), forMs };
     case "delay":
       return { kind, host, outMs: random.pick([0, times.fenceMs * 0.9]), inMs: random.pick([0, 500, 4000]), forMs };
     case "agent-restart":
@@ -150,11 +150,11 @@ function drawBody(draw: Draw): FaultBody | undefined {
     case "mode":
       return { kind, guest, mode: random.pick(["quorum", "quorum", "gossip"] as const) };
     case "class":
-      return { kind, guest, hosts: drawSide(random, spec.hosts + 1).filter((node) => node < spec.hosts) };
+      return { kind, guest, hosts: randomSide(random, spec.hosts + 1).filter((node) => node < spec.hosts) };
     case "add-host":
       return spec.spares > 0 ? { kind, host: members } : undefined;
     case "replace-voter":
-      return drawReplacement(draw, members);
+      return generateReplacement(context, members);
     case "drain":
       return host < spec.hosts && spec.hosts > 1 ? { kind, host } : undefined;
     case "release":
@@ -164,7 +164,7 @@ function drawBody(draw: Draw): FaultBody | undefined {
   }
 }
 
-function drawWeather(random: Prng): { loss: number; duplicate: number; late: number; lateMs: number } {
+function randomLinkQuality(random: Prng): { loss: number; duplicate: number; late: number; lateMs: number } {
   return {
     loss: random.pick([0, 0.02, 0.1, 0.3]),
     duplicate: random.pick([0, 0.05, 0.5]),
@@ -173,8 +173,8 @@ function drawWeather(random: Prng): { loss: number; duplicate: number; late: num
   };
 }
 
-function drawReplacement(draw: Draw, members: number): FaultBody | undefined {
-  const { random, spec } = draw;
+function generateReplacement(context: GeneratorContext, members: number): FaultBody | undefined {
+  const { random, spec } = context;
   const others: number[] = [];
   for (let node = 0; node < members + spec.spares; node++) if (!spec.voters.includes(node)) others.push(node);
   if (others.length === 0) return undefined;
@@ -182,7 +182,7 @@ function drawReplacement(draw: Draw, members: number): FaultBody | undefined {
 }
 
 /** Generates one side of a partition, which avoids having no host or all hosts. */
-function drawSide(random: Prng, members: number): number[] {
+function randomSide(random: Prng, members: number): number[] {
   const side: number[] = [];
   for (let node = 0; node < members; node++) if (random.chance(0.5)) side.push(node);
   if (side.length === 0 || side.length === members) return [random.below(members)];
@@ -204,7 +204,7 @@ export function withoutCollisions(faults: readonly Fault[]): Fault[] {
   for (const fault of faults) {
     if (fault.kind === "wipe-disk" && wiped++ > 0) continue;
     if (fault.kind === "replace-voter" && replaced++ > 1) continue;
-    if (fault.kind === "deadman-stop" && faults.some((other) => agentAway(other, fault))) continue;
+    if (fault.kind === "deadman-stop" && faults.some((other) => hindersAgentDuring(other, fault))) continue;
     if (fault.kind === "unkillable" && faults.some((other) => wakes(other, fault))) continue;
     kept.push(fault);
   }
@@ -222,11 +222,11 @@ const hindersAgent: ReadonlySet<FaultKind> = new Set([
   ...(["libvirtd-restart", "slow-hypervisor", "hang", "storage-cut"] as const),
 ]);
 
-function agentAway(other: Fault, deadman: Fault & { host: number; forMs: number }): boolean {
+function hindersAgentDuring(other: Fault, deadman: Fault & { host: number; forMs: number }): boolean {
   if (!hindersAgent.has(other.kind) || !("forMs" in other) || other.forMs === undefined) return false;
-  const isThere =
+  const isSameHost =
     "hosts" in other ? other.hosts.includes(deadman.host) : "host" in other && other.host === deadman.host;
-  if (!isThere) return false;
+  if (!isSameHost) return false;
   const margin = 1000;
   return other.atMs < deadman.atMs + deadman.forMs + margin && deadman.atMs < other.atMs + other.forMs + margin;
 }

@@ -23,13 +23,13 @@ export function withProfileChanges(spec: FleetSpec, fromMs: number): FleetSpec {
   const random = Prng.stream(spec.seed, "profile");
   const isReset = spec.faults.some(({ kind }) => kind === "reset-quorum");
   if (!random.chance(0.25) || isReset || targets[spec.profile].length === 0) return spec;
-  const moments = [fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
+  const faultTimesMs = [fromMs + 5_000, ...spec.faults.map(({ atMs }) => atMs)];
   const faults: Fault[] = [];
   let [atMs, profile, longestMs] = [fromMs, spec.profile, 0];
   for (let count = 1 + random.below(3); count > 0; count -= 1) {
     const before = profile;
     profile = random.pick(targets[spec.profile].filter((name) => name !== before));
-    atMs = Math.round(Math.max(atMs + random.between(50, 3_000), random.pick(moments) + random.between(-2_000, 2_000)));
+    atMs = Math.round(Math.max(atMs + random.between(50, 3_000), random.pick(faultTimesMs) + random.between(-2_000, 2_000)));
     longestMs = Math.max(longestMs, grantMs(profiles[profile]));
     faults.push({ atMs, kind: "change-profile", profile });
   }

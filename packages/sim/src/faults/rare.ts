@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
  * Rare faults: an operator clones a host's disk, confirms a host as dead, or resets the quorum after a majority of the
@@ -29,7 +29,7 @@ export interface RareWindow {
 /** Adds at most one rare fault to a fleet. */
 export function withRareFault(spec: FleetSpec, window: RareWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "rare");
-  const kind = window.always ? random.pick(shares)[0] : drawShare(random);
+  const kind = window.always ? random.pick(shares)[0] : randomKind(random);
   switch (kind) {
     case "clone":
       return withClone(spec, window, random);
@@ -42,7 +42,7 @@ export function withRareFault(spec: FleetSpec, window: RareWindow): FleetSpec {
   }
 }
 
-function drawShare(random: Prng): RareFault | undefined {
+function randomKind(random: Prng): RareFault | undefined {
   let at = random.unit();
   for (const [kind, share] of shares) {
     at -= share;
@@ -51,7 +51,7 @@ function drawShare(random: Prng): RareFault | undefined {
   return undefined;
 }
 
-function drawTime(random: Prng, { fromMs, forMs }: RareWindow): number {
+function randomTime(random: Prng, { fromMs, forMs }: RareWindow): number {
   return Math.round(fromMs + random.unit() * forMs);
 }
 
@@ -62,19 +62,19 @@ function drawTime(random: Prng, { fromMs, forMs }: RareWindow): number {
 function withClone(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   const host = spec.hosts + spec.witnesses + spec.spares;
   const of = random.below(spec.hosts);
-  const atMs = drawTime(random, window);
-  const forMs = drawDuration(random, window.times) + random.pick([0, 5_000, 30_000]);
+  const atMs = randomTime(random, window);
+  const forMs = randomDuration(random, window.times) + random.pick([0, 5_000, 30_000]);
   const faults: Fault[] = [{ atMs, kind: "clone", host, of, forMs, ...(random.chance(0.25) ? { blank: true } : {}) }];
-  const trouble = { atMs: atMs + Math.round(random.unit() * 2_000), forMs: drawDuration(random, window.times) };
+  const originalFault = { atMs: atMs + Math.round(random.unit() * 2_000), forMs: randomDuration(random, window.times) };
   switch (random.below(6)) {
     case 0:
-      faults.push({ ...trouble, kind: "partition", side: [of] });
+      faults.push({ ...originalFault, kind: "partition", side: [of] });
       break;
     case 1:
-      faults.push({ ...trouble, kind: "power-loss", host: of });
+      faults.push({ ...originalFault, kind: "power-loss", host: of });
       break;
     case 2:
-      faults.push({ ...trouble, kind: "agent-crash", host: of });
+      faults.push({ ...originalFault, kind: "agent-crash", host: of });
       break;
   }
   return { ...added(spec, faults), spares: spec.spares + 1 };
@@ -84,14 +84,14 @@ function withClone(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec
 function withConfirmDead(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec {
   if (spec.hosts < 2) return spec;
   const losses = spec.faults.filter((fault) => fault.kind === "power-loss");
-  const drawn: Fault = {
-    ...{ atMs: drawTime(random, window), kind: "power-loss", host: random.below(spec.hosts) },
-    forMs: drawDuration(random, window.times) + 2_000,
+  const generated: Fault = {
+    ...{ atMs: randomTime(random, window), kind: "power-loss", host: random.below(spec.hosts) },
+    forMs: randomDuration(random, window.times) + 2_000,
   };
-  const loss = losses.length > 0 ? random.pick(losses) : drawn;
+  const loss = losses.length > 0 ? random.pick(losses) : generated;
   const atMs = Math.round(loss.atMs + random.between(0.02, 0.98) * loss.forMs);
-  const said: Fault = { atMs, kind: "confirm-dead", host: loss.host };
-  return added(spec, loss === drawn ? [drawn, said] : [said]);
+  const confirmation: Fault = { atMs, kind: "confirm-dead", host: loss.host };
+  return added(spec, loss === generated ? [generated, confirmation] : [confirmation]);
 }
 
 /**
@@ -104,21 +104,21 @@ function withReset(spec: FleetSpec, window: RareWindow, random: Prng): FleetSpec
   if (changes || spec.voters.length < 3) return spec;
   const voters = shuffled(random, spec.voters);
   const dead = voters.slice(0, (spec.voters.length + 1) / 2);
-  const [founder] = voters.slice(dead.length);
-  if (founder === undefined) return spec;
+  const [survivor] = voters.slice(dead.length);
+  if (survivor === undefined) return spec;
   const members = Array.from({ length: spec.hosts + spec.witnesses }, (_, node) => node);
   const others = shuffled(
     random,
-    members.filter((node) => node !== founder && !dead.includes(node)),
+    members.filter((node) => node !== survivor && !dead.includes(node)),
   );
-  const set = random.chance(0.5) && others.length >= 2 ? [founder, ...others.slice(0, 2)] : [founder];
-  const lostMs = drawTime(random, window);
+  const set = random.chance(0.5) && others.length >= 2 ? [survivor, ...others.slice(0, 2)] : [survivor];
+  const lostMs = randomTime(random, window);
   const losses = dead.map((host, index): Fault => {
     const laterMs = index === 0 ? 0 : Math.round(random.unit() * 3_000);
     return { atMs: lostMs + laterMs, kind: "host-lost", host };
   });
   const atMs = lostMs + 3_000 + Math.round(random.unit() * 20_000);
-  return added(spec, [...losses, { atMs, kind: "reset-quorum", host: founder, voters: set, dead }]);
+  return added(spec, [...losses, { atMs, kind: "reset-quorum", host: survivor, voters: set, dead }]);
 }
 
 function added(spec: FleetSpec, faults: readonly Fault[]): FleetSpec {

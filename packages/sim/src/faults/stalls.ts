@@ -1,7 +1,7 @@
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
  * Blocks UDP in a quarter of all fleets, and gives half of all fleets faults that only the lease threads can survive.
@@ -20,7 +20,7 @@ export function withStalls(spec: FleetSpec, window: { times: FaultTimes; fromMs:
       kind: random.chance(0.7) ? "agent-stall" : "streams-lost",
       atMs: Math.round(atMs),
       host: random.below(spec.hosts + spec.witnesses),
-      forMs: drawDuration(random, window.times),
+      forMs: randomDuration(random, window.times),
     };
   });
   return { ...blocked, faults: withoutCollisions([...spec.faults, ...stalls].sort((a, b) => a.atMs - b.atMs)) };

@@ -2,7 +2,7 @@ import { type DiskSpec, plainDisk } from "../storage/guest-disk.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { Fault } from "./faults.ts";
-import { drawDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
+import { randomDuration, type FaultTimes, withoutCollisions } from "./plan.ts";
 
 /**
  * Assigns each guest a kind of storage, and cuts hosts off from it: one host alone, one host together with a partition,
@@ -23,31 +23,31 @@ export interface StorageWindow {
 export function withStorage(spec: FleetSpec, window: StorageWindow): FleetSpec {
   const random = Prng.stream(spec.seed, "storage");
   const hasClone = spec.faults.some(({ kind }) => kind === "clone");
-  const disks = spec.guests.map(() => drawDisk(random));
+  const disks = spec.guests.map(() => randomDisk(random));
   const guests = spec.guests.map((guest, index) => {
     // Two guest names for the same disk share its storage, and both need a fence.
-    const drawn = disks[guest.twinOf ?? index] ?? plainDisk;
+    const generated = disks[guest.twinOf ?? index] ?? plainDisk;
     // A clone claims guests under the original's identity, so there is no previous owner to fence from their disks.
-    const disk: DiskSpec = hasClone ? { ...drawn, client: "process" } : drawn;
+    const disk: DiskSpec = hasClone ? { ...generated, client: "process" } : generated;
     // These guests may run twice, because of their mode or from before the fleet existed. Disk locks would prevent
     // that.
     if (guest.mode === "gossip" || guest.changesMode === true || guest.runsAlreadyOn.length > 1) return guest;
     const fencesDisk = disk.client === "kernel" && disk.kind === "no locks" && !window.hasWatchdog;
     return { ...guest, disk, ...(fencesDisk && { fencesDisk }) };
   });
-  const cuts = random.chance(0.5) ? drawCuts(spec, window, random) : [];
+  const cuts = random.chance(0.5) ? generateCuts(spec, window, random) : [];
   const faults = withoutCollisions([...spec.faults, ...cuts].sort((a, b) => a.atMs - b.atMs));
   return { ...spec, guests, faults };
 }
 
-function drawDisk(random: Prng): DiskSpec {
+function randomDisk(random: Prng): DiskSpec {
   const kind = random.pick(["locks", "locks", "no locks", "no locks", "fences the old client"] as const);
   return { kind, client: random.chance(0.3) ? "kernel" : "process" };
 }
 
-function drawCuts(spec: FleetSpec, { times, fromMs, forMs }: StorageWindow, random: Prng): Fault[] {
+function generateCuts(spec: FleetSpec, { times, fromMs, forMs }: StorageWindow, random: Prng): Fault[] {
   const atMs = Math.round(fromMs + random.unit() * forMs);
-  const duration = (): number => drawDuration(random, times);
+  const duration = (): number => randomDuration(random, times);
   const near = (): number => atMs + Math.round(random.between(-500, 500));
   const all = Array.from({ length: spec.hosts + spec.witnesses }, (_, node) => node);
   const host = random.below(spec.hosts);

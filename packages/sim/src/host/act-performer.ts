@@ -9,7 +9,7 @@ interface Agent {
 }
 
 /** Executes one agent's actions on the simulated hypervisor and storage. */
-export class ActPerformer {
+export class ActionExecutor {
   readonly #agent: Agent;
   readonly #ports: HostPorts;
   readonly #onEnd: (end: HostEvent) => void;
@@ -21,96 +21,96 @@ export class ActPerformer {
     this.#onEnd = onEnd;
   }
 
-  perform(act: Action): void {
+  perform(action: Action): void {
     const { hypervisor } = this.#agent.machine;
     const { flaws } = this.#ports;
-    const answered = (answer: ActionOutcome | "held"): void => {
-      if (act.kind === "destroy" && flaws.leavesWrites !== true) this.#agent.machine.storage.sever(act.guest);
+    const onResult = (result: ActionOutcome | "held"): void => {
+      if (action.kind === "destroy" && flaws.leavesWrites !== true) this.#agent.machine.storage.sever(action.guest);
       const end: HostEvent =
-        answer === "held"
-          ? { kind: "act-done", act, outcome: "failed", ...(flaws.heldIsFailed !== true && { awaits: "disk" }) }
-          : { kind: "act-done", act, outcome: answer };
+        result === "held"
+          ? { kind: "act-done", act: action, outcome: "failed", ...(flaws.heldIsFailed !== true && { awaits: "disk" }) }
+          : { kind: "act-done", act: action, outcome: result };
       this.#onEnd(end);
     };
-    if (this.#ports.verbose && act.kind !== "clear-autostart") {
-      this.#ports.say(this.#agent.machine.name, `${actWords[act.kind]} ${act.guest}: ${act.why}`);
+    if (this.#ports.verbose && action.kind !== "clear-autostart") {
+      this.#ports.log(this.#agent.machine.name, `${actionVerbs[action.kind]} ${action.guest}: ${action.why}`);
     }
-    switch (act.kind) {
+    switch (action.kind) {
       case "start-paused":
-        this.#start(act, answered);
+        this.#start(action, onResult);
         return;
       case "resume":
-        this.#resume(act, answered);
+        this.#resume(action, onResult);
         return;
       case "suspend":
       case "destroy":
-        hypervisor.call(act.kind, act.guest, false, answered);
+        hypervisor.call(action.kind, action.guest, false, onResult);
         return;
       case "shutdown":
-        hypervisor.shutdown(act.guest);
-        this.#ports.queue.after(1, answered, "done" as const);
+        hypervisor.shutdown(action.guest);
+        this.#ports.queue.after(1, onResult, "done" as const);
         return;
       case "fence-disk":
-        this.#fenceDisk(act, answered);
+        this.#fenceDisk(action, onResult);
         return;
       case "move":
         this.#moves.set(
-          act.guest,
-          this.#ports.move(this.#agent.machine.node, act, (end) => this.#onEnd({ kind: "act-done", act, ...end })),
+          action.guest,
+          this.#ports.move(this.#agent.machine.node, action, (end) => this.#onEnd({ kind: "act-done", act: action, ...end })),
         );
         return;
       case "cancel-move":
-        this.#moves.get(act.guest)?.cancel();
-        this.#ports.queue.after(1, answered, "done" as const);
+        this.#moves.get(action.guest)?.cancel();
+        this.#ports.queue.after(1, onResult, "done" as const);
         return;
       case "clear-autostart":
-        this.#agent.machine.autostart.delete(act.guest);
-        this.#ports.queue.after(1, answered, "done" as const);
+        this.#agent.machine.autostart.delete(action.guest);
+        this.#ports.queue.after(1, onResult, "done" as const);
         return;
     }
   }
 
-  #start(act: Extract<Action, { kind: "start-paused" }>, answered: (answer: ActionOutcome | "held") => void): void {
+  #start(action: Extract<Action, { kind: "start-paused" }>, onResult: (result: ActionOutcome | "held") => void): void {
     const { records, machine } = this.#agent;
-    const operation = act.restores === true ? "restore" : "start";
+    const operation = action.restores === true ? "restore" : "start";
     if (records === undefined) {
-      machine.hypervisor.call(operation, act.guest, false, answered);
+      machine.hypervisor.call(operation, action.guest, false, onResult);
       return;
     }
-    const started = (answer: ActionOutcome | "held"): void => {
-      records.replicas.onStartEnded(act.guest, answer === "done");
-      if (answer === "done") this.#agent.whenAwake(() => records.onStarted(act.guest, () => answered(answer)));
-      else answered(answer);
+    const started = (result: ActionOutcome | "held"): void => {
+      records.replicas.onStartEnded(action.guest, result === "done");
+      if (result === "done") this.#agent.whenAwake(() => records.onStarted(action.guest, () => onResult(result)));
+      else onResult(result);
     };
-    records.prepareStart(act, (reason) => {
+    records.prepareStart(action, (reason) => {
       if (reason === undefined) {
-        machine.hypervisor.call(operation, act.guest, false, started);
+        machine.hypervisor.call(operation, action.guest, false, started);
         return;
       }
-      this.#ports.say(machine.name, `does not start ${act.guest}: ${reason}`);
-      this.#ports.queue.after(1, () => this.#onEnd({ kind: "act-done", act, outcome: "failed", reason }), undefined);
+      this.#ports.log(machine.name, `does not start ${action.guest}: ${reason}`);
+      this.#ports.queue.after(1, () => this.#onEnd({ kind: "act-done", act: action, outcome: "failed", reason }), undefined);
     });
   }
 
   /** Simulates the operator's disk fence command, which fails if this host cannot reach the storage. */
-  #fenceDisk(act: Extract<Action, { kind: "fence-disk" }>, answered: (answer: ActionOutcome) => void): void {
+  #fenceDisk(action: Extract<Action, { kind: "fence-disk" }>, onResult: (result: ActionOutcome) => void): void {
     const { queue, random } = this.#ports;
     queue.after(
       random.between(50, 1_000),
       () => {
         const reached = this.#agent.machine.storage.lostMs === undefined;
-        if (reached) this.#ports.fenceDisk(act.host, act.guest);
-        answered(reached ? "done" : "failed");
+        if (reached) this.#ports.fenceDisk(action.host, action.guest);
+        onResult(reached ? "done" : "failed");
       },
       undefined,
     );
   }
 
-  #resume(act: Extract<Action, { kind: "resume" }>, answered: (answer: ActionOutcome | "held") => void): void {
+  #resume(action: Extract<Action, { kind: "resume" }>, onResult: (result: ActionOutcome | "held") => void): void {
     const denied = this.#ports.flaws.deniesResume === true;
-    const isBegun = !this.#tooLate(act.notAfter);
-    if (isBegun) this.#agent.machine.hypervisor.call("resume", act.guest, false, denied ? () => {} : answered);
-    if (!isBegun || denied) this.#ports.queue.after(0, answered, "too-late" as const);
+    const isBegun = !this.#tooLate(action.notAfter);
+    if (isBegun) this.#agent.machine.hypervisor.call("resume", action.guest, false, denied ? () => {} : onResult);
+    if (!isBegun || denied) this.#ports.queue.after(0, onResult, "too-late" as const);
   }
 
   #tooLate(notAfter: Deadline): boolean {
@@ -118,7 +118,7 @@ export class ActPerformer {
   }
 }
 
-const actWords: Readonly<Record<Action["kind"], string>> = {
+const actionVerbs: Readonly<Record<Action["kind"], string>> = {
   "start-paused": "starts (paused)",
   resume: "resumes",
   move: "moves",

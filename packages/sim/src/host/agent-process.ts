@@ -3,7 +3,7 @@ import {
   type DeadManFeed,
   type DurableRecord,
   GossipBatcher,
-  type HoldTimer,
+  type BatchTimer,
   type Host,
   type HostEvent,
   HostLoop,
@@ -17,10 +17,10 @@ import { RecordService } from "../data/record-service.ts";
 import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
 import { startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
-import { ActPerformer } from "./act-performer.ts";
+import { ActionExecutor } from "./act-performer.ts";
 import { createOldHost } from "./builds.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
-import { KeeperThread } from "./keeper-thread.ts";
+import { LeaseThread } from "./keeper-thread.ts";
 
 /**
  * Simulates one agent run: the protocol's state machine and the loop that drives it, as in the real agent.
@@ -43,7 +43,7 @@ export class AgentProcess {
   readonly stuck = new Set<string>();
   /** Set only in fleets whose guests have data. */
   readonly records: RecordService | undefined;
-  readonly keeper: KeeperThread;
+  readonly leaseThread: LeaseThread;
   /** Whether the agent's run number is durable, so that it may send messages. */
   hasStarted = false;
   readonly #ports: HostPorts;
@@ -55,11 +55,11 @@ export class AgentProcess {
   #backlog: HostEvent[] = [];
   #held: (() => void)[] = [];
   #wake: Scheduled | undefined;
-  readonly #looks = new ObservationOrder();
-  readonly #performer: ActPerformer;
+  readonly #observations = new ObservationOrder();
+  readonly #executor: ActionExecutor;
   readonly #gossip: GossipBatcher;
   #sinceObserved = 0;
-  #sinceHeard = 0;
+  #sincePeerReport = 0;
   #hypervisorUp: boolean | undefined;
   #heartbeatSeen = -1;
   #onWake = (): void => {
@@ -69,7 +69,7 @@ export class AgentProcess {
   #onHousekeeping = (): void => this.#housekeeping();
   #onObserved = (event: ReturnType<ProcessHost["observation"]>): void => {
     const end = (): void => {
-      if (this.#looks.end(() => this.handle(event))) this.observe();
+      if (this.#observations.end(() => this.handle(event))) this.observe();
     };
     if (this.records === undefined) end();
     else this.whenAwake(() => this.records?.onPolled(event.guests, end));
@@ -88,8 +88,8 @@ export class AgentProcess {
       hypervisor: machine.isHypervisor,
     });
     this.#gossip = new GossipBatcher((push) => ports.send(machine.node, "*", push), this.#timer());
-    this.#performer = new ActPerformer(this, ports, (end) => this.#actEnded(end));
-    this.keeper = new KeeperThread(this, ports);
+    this.#executor = new ActionExecutor(this, ports, (end) => this.#onActionEnded(end));
+    this.leaseThread = new LeaseThread(this, ports);
     this.#loop = new HostLoop({ machine: this.#core, ports: this.#loopPorts() });
     this.records = ports.data.size === 0 ? undefined : new RecordService(this, ports);
   }
@@ -99,7 +99,7 @@ export class AgentProcess {
   }
 
   get preparesRestart(): boolean {
-    return this.#core.standing(this.machine.now()).preparesRestart === true;
+    return this.#core.summary(this.machine.now()).preparesRestart === true;
   }
 
   get alive(): boolean {
@@ -121,7 +121,7 @@ export class AgentProcess {
     const stored = [...machine.disk.records.values()] as (DurableRecord | StoredRecord)[];
     const durable = stored.filter((record) => record.kind !== "state-record");
     const feed = withExtension(machine.feed, machine.extendedLease);
-    const nonce = machine.drawNonce();
+    const nonce = machine.generateNonce();
     const base = { kind: "start" as const, durable, bootId: machine.bootId, config: machine.configFile, nonce };
     this.handle(feed === undefined ? base : { ...base, feed });
     this.handle({ kind: "members", hosts: this.#ports.members() });
@@ -129,7 +129,7 @@ export class AgentProcess {
     if (machine.isHypervisor && this.#ports.settings.storeFailoverMs !== undefined) startProbing(this, this.#ports);
     if (!machine.isPolicyBroken) this.handle({ kind: "policy", guests: machine.policy });
     this.#housekeeping();
-    this.#common();
+    this.#scheduleAlignedWake();
     this.#ports.agentStarted(machine.node);
   }
 
@@ -159,7 +159,7 @@ export class AgentProcess {
 
   /** After SIGCONT or a thaw, handles the queued work in its order of arrival. */
   unhalt(): void {
-    if (this.#alive) this.keeper.resume();
+    if (this.#alive) this.leaseThread.resume();
     if (!this.#alive || this.halted) return;
     const held = this.#held;
     this.#held = [];
@@ -177,7 +177,7 @@ export class AgentProcess {
       if (event.kind !== "wake" && this.#backlog.length < backlogMax) this.#backlog.push(event);
       return;
     }
-    if (event.kind === "policy") this.machine.policyHeardMs = this.#ports.queue.nowMs;
+    if (event.kind === "policy") this.machine.policyReceivedMs = this.#ports.queue.nowMs;
     this.#ports.delivered(this.machine.node, event);
     this.#loop.handle(event);
     if (event.kind === "peer-connected") this.records?.onPeerConnected(event.host);
@@ -191,11 +191,11 @@ export class AgentProcess {
   /** Polls the hypervisor for all guests, after a change or periodically. */
   observe(): void {
     if (!this.#alive || !this.machine.isHypervisor) return;
-    if (!this.#looks.request()) return;
+    if (!this.#observations.request()) return;
     this.#sinceObserved = 0;
-    this.#tellCapacity();
+    this.#reportCapacity();
     if (!this.machine.hypervisor.libvirtdUp) return;
-    this.#looks.begin();
+    this.#observations.begin();
     // The result reflects a time between request and response, so events in between make it stale.
     const { random, adversarial, steady, queue } = this.#ports;
     const delay = steady ? 2 : adversarial && random.chance(0.1) ? random.between(20, 200) : random.between(1, 5);
@@ -225,13 +225,13 @@ export class AgentProcess {
         else this.#writeFeed(feed);
       },
       send: ({ to, message }) => {
-        if (to === "*" && message.kind === "gossip-push") this.#gossip.take(message);
+        if (to === "*" && message.kind === "gossip-push") this.#gossip.add(message);
         else this.#ports.send(machine.node, to, message);
       },
-      act: (act) => this.#performer.perform(act),
-      note: (note) => this.#note(note),
-      order: (order) => this.keeper.order(order),
-      takeReports: () => this.keeper.takeReports(),
+      beginAction: (action) => this.#executor.perform(action),
+      log: (note) => this.#log(note),
+      commandExtender: (order) => this.leaseThread.order(order),
+      takeReports: () => this.leaseThread.takeReports(),
       failed: (error) => this.#ports.coreThrew(machine.name, error),
     };
   }
@@ -240,7 +240,7 @@ export class AgentProcess {
    * Returns a timer in virtual time. Its work is dropped if the process has crashed, and deferred while the process is
    * stopped.
    */
-  #timer(): HoldTimer {
+  #timer(): BatchTimer {
     const { queue } = this.#ports;
     return {
       nowMs: () => queue.nowMs,
@@ -260,17 +260,17 @@ export class AgentProcess {
     else work();
   }
 
-  #note({ code, guest, level, text }: LogEvent): void {
+  #log({ code, guest, level, text }: LogEvent): void {
     if (code === "GUEST_STUCK" && guest !== undefined) this.stuck.add(guest);
-    if (this.#ports.verbose) this.#ports.say(this.machine.name, `${level === "alarm" ? "ALARM " : ""}${text}`);
+    if (this.#ports.verbose) this.#ports.log(this.machine.name, `${level === "alarm" ? "ALARM " : ""}${text}`);
   }
 
   #writeFeed(feed: DeadManFeed): void {
     if (this.#alive && !this.halted) this.machine.feed = feed;
   }
 
-  #actEnded(end: HostEvent): void {
-    this.#looks.actEnded(() => this.handle(end));
+  #onActionEnded(end: HostEvent): void {
+    this.#observations.actionEnded(() => this.handle(end));
     this.observe();
   }
 
@@ -285,7 +285,7 @@ export class AgentProcess {
   }
 
   /** Schedules the fleet-wide aligned wakeup, at which renewals that may be sent early go out together. */
-  #common(): void {
+  #scheduleAlignedWake(): void {
     if (!this.#alive) return;
     const { renewMs } = this.machine.configFile.profile;
     const { queue } = this.#ports;
@@ -294,9 +294,9 @@ export class AgentProcess {
       () => {
         if (this.#alive && !this.halted) {
           this.handle(commonWake(renewMs));
-          this.#gossip.flushIfCalm();
+          this.#gossip.flushUnlessOverloaded();
         }
-        this.#common();
+        this.#scheduleAlignedWake();
       },
       undefined,
     );
@@ -315,10 +315,10 @@ export class AgentProcess {
     this.#reportRemains();
     this.#sinceObserved += 1;
     if (this.#sinceObserved >= 2) this.observe();
-    this.#sinceHeard += 1;
-    if (this.#sinceHeard < 4) return;
-    this.#sinceHeard = 0;
-    this.handle({ kind: "peers-heard", peers: this.#ports.heardPeers(machine.node) });
+    this.#sincePeerReport += 1;
+    if (this.#sincePeerReport < 4) return;
+    this.#sincePeerReport = 0;
+    this.handle({ kind: "peers-heard", peers: this.#ports.reachablePeers(machine.node) });
   }
 
   /**
@@ -332,7 +332,7 @@ export class AgentProcess {
     this.handle({ kind: "remains", guests: [...hypervisor.processes.keys(), ...hypervisor.saved.keys(), ...recorded] });
   }
 
-  #tellCapacity(): void {
+  #reportCapacity(): void {
     const up = this.machine.hypervisor.libvirtdUp;
     if (this.#hypervisorUp === up) return;
     this.#hypervisorUp = up;

@@ -1,5 +1,5 @@
 import { createDeadMan, createHost, type DeadMan, type Host, type HostInit } from "@berth/claims";
-import { type KeeperPorts, LeaseExtender } from "@berth/claims/lease-keeper";
+import { type ExtenderPorts, LeaseExtender } from "@berth/claims/lease-keeper";
 import { createHostWith, productionRules, type Rules } from "@berth/claims/testing";
 
 /** The part of the dead-man that the simulator uses, so that a mutant can supply a different implementation. */
@@ -9,7 +9,7 @@ export type DeadManCore = Pick<DeadMan, "step" | "takeReady" | "frozen">;
 export interface Builds {
   readonly host: (init: HostInit) => Host;
   readonly deadMan: () => DeadManCore;
-  readonly keeper: (ports: KeeperPorts) => LeaseExtender;
+  readonly extender: (ports: ExtenderPorts) => LeaseExtender;
   /** @default the production rules */
   readonly replicas?: Rules["replicas"];
 }
@@ -50,7 +50,7 @@ export interface LoopFlaws {
 export const productionBuilds: Builds = {
   host: createHost,
   deadMan: createDeadMan,
-  keeper: (ports) => new LeaseExtender(ports),
+  extender: (ports) => new LeaseExtender(ports),
 };
 
 /** Creates a host that behaves like releases up to 0.2.0, which have no state version. */

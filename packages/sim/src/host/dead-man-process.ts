@@ -1,6 +1,6 @@
 import {
   type CallOutcome,
-  type DeadManAct,
+  type DeadManAction,
   DeadManLoop,
   type DeadManObservation,
   type DeadManPorts,
@@ -88,14 +88,14 @@ export class DeadManProcess {
       now: () => machine.now(),
       wakeAt: (bootMs) => this.#schedule(bootMs),
       readFeed: () => withExtension(machine.feed, machine.extendedLease),
-      look: (done) => {
+      observe: (done) => {
         const slow = Math.min(hypervisor.slowness * 2, stateDeadlineMs);
         this.#ports.queue.after(slow, () => this.#hold(() => done(this.#observation())), undefined);
       },
       suspend: (guest, done) => this.#call("suspend", guest, done),
-      letGo: (guest, done) => this.#call("let-go", guest, done),
+      releaseDisks: (guest, done) => this.#call("let-go", guest, done),
       sever: (guest) => machine.storage.sever(guest),
-      kill: (act) => this.#kill(act),
+      kill: (action) => this.#kill(action),
       freezer: this.#freezer(),
       watchdog: (feeds, now) => {
         const { feed } = machine;
@@ -105,8 +105,8 @@ export class DeadManProcess {
         machine.surrenderedGuests = this.#core.frozen.flatMap(({ guest, surrendered }) => (surrendered ? guest : []));
         if (feeds) machine.feedWatchdog();
       },
-      note: ({ text }) => {
-        if (this.#ports.verbose) this.#ports.say(machine.name, `dead-man: ${text}`);
+      log: ({ text }) => {
+        if (this.#ports.verbose) this.#ports.log(machine.name, `dead-man: ${text}`);
       },
     };
   }
@@ -129,7 +129,7 @@ export class DeadManProcess {
         if (process === undefined) return { kind: "gone" };
         if (process.isFrozen !== true || process.unkillable || process.isDying) return { kind: "executing" };
         const holdsLocks = storage.holdsLock(process);
-        const waits = (holdsLocks || storage.isKernels(guest)) && storage.lostMs !== undefined;
+        const waits = (holdsLocks || storage.usesKernelClient(guest)) && storage.lostMs !== undefined;
         return { kind: "frozen", storage: waits ? "waits" : "responds", holdsLocks };
       },
       thaw: (guest, { pid }) => {
@@ -140,8 +140,8 @@ export class DeadManProcess {
   }
 
   #call(operation: Operation, guest: string, done: (outcome: CallOutcome) => void): void {
-    this.#machine.hypervisor.call(operation, guest, false, (answer) =>
-      this.#hold(() => done(answer === "done" ? "done" : "failed")),
+    this.#machine.hypervisor.call(operation, guest, false, (result) =>
+      this.#hold(() => done(result === "done" ? "done" : "failed")),
     );
   }
 
@@ -172,20 +172,20 @@ export class DeadManProcess {
     this.#timer = queue.at(idle < quietUntil ? Math.max(next, idle) : next, this.#onPoll, undefined);
   }
 
-  #kill({ guest, process: known }: Extract<DeadManAct, { kind: "kill" }>): void {
+  #kill({ guest, process: known }: Extract<DeadManAction, { kind: "kill" }>): void {
     const { hypervisor } = this.#machine;
     const process = hypervisor.processes.get(guest);
     if (process === undefined) return;
     if (known !== undefined && (known.pid !== process.pid || known.startTicks !== process.startTicks)) return;
-    if (this.#ports.verbose) this.#ports.say(this.#machine.name, `dead-man: kills ${guest}`);
+    if (this.#ports.verbose) this.#ports.log(this.#machine.name, `dead-man: kills ${guest}`);
     hypervisor.kill(process);
   }
 
   #observation(): DeadManObservation[] {
     const { hypervisor, storage } = this.#machine;
     const blind = !hypervisor.libvirtdUp || hypervisor.slowness * 2 > stateDeadlineMs;
-    const isThere = ({ isDying }: GuestProcess) => !isDying || this.#ports.flaws.zombieIsGone !== true;
-    return [...hypervisor.processes.values()].filter(isThere).map((process) => ({
+    const isPresent = ({ isDying }: GuestProcess) => !isDying || this.#ports.flaws.zombieIsGone !== true;
+    return [...hypervisor.processes.values()].filter(isPresent).map((process) => ({
       guest: process.guest,
       state:
         blind || process.unkillable || process.isDying || (process.isMoving && process.paused)
@@ -194,7 +194,7 @@ export class DeadManProcess {
             ? "paused"
             : "running",
       process: { pid: process.pid, startTicks: process.startTicks },
-      kernelStorage: storage.isKernels(process.guest),
+      kernelStorage: storage.usesKernelClient(process.guest),
     }));
   }
 }

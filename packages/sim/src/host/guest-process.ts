@@ -20,18 +20,18 @@ export interface GuestProcess {
    * Whether an operator started or resumed the process with virsh. Cleared when the agent next starts, resumes or
    * suspends it.
    */
-  byHand: boolean;
+  isManual: boolean;
   /** Whether the last resume was requested before the host was suspended, and took effect when the host woke. */
   resumedAtWake: boolean;
   /** Whether an operator started this process with virsh. Never cleared. */
-  readonly handMade: boolean;
+  readonly startedManually: boolean;
   /**
    * Whether the process was killed while a thread is blocked on storage in the kernel. It no longer executes, but still
    * exists.
    */
   isDying: boolean;
   /** Whether an operator suspended the running process with virsh, and it has not been resumed since. */
-  pausedByHand: boolean;
+  pausedManually: boolean;
   /** The process whose saved or migrated memory this process continues from. */
   readonly restoredFrom: GuestProcess | undefined;
   /** Whether the process is the source or destination of a live migration in progress. */

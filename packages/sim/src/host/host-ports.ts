@@ -53,18 +53,18 @@ export interface ProcessHost {
   /** Whether the host's copy of the policy is unreadable, so that a newly started agent knows of no guest. */
   readonly isPolicyBroken: boolean;
   /** True time at which an agent on this host received the current policy, or infinity if none has. */
-  policyHeardMs: number;
+  policyReceivedMs: number;
   /** Guests that libvirt itself starts at boot. */
   readonly autostart: Set<string>;
   now(): Now;
   trueMsAtBoot(bootMs: number): number;
-  drawNonce(): string;
+  generateNonce(): string;
   observation(): { readonly kind: "observed"; readonly guests: readonly GuestObservation[] };
   feedWatchdog(): void;
 }
 
 /** The outcome of a live migration. */
-export type MoveEnd = Pick<Extract<HostEvent, { kind: "act-done" }>, "outcome" | "reason" | "ticket">;
+export type MigrationOutcome = Pick<Extract<HostEvent, { kind: "act-done" }>, "outcome" | "reason" | "ticket">;
 
 /** The interface through which a machine and its processes use the simulated world and report to it. */
 export interface HostPorts {
@@ -87,13 +87,13 @@ export interface HostPorts {
   /** Reports that an owner has created a state record, before the record is durable. */
   recorded(record: StateRecord): void;
   /** Writes a line to the simulation log, if there is one. */
-  say(where: string, text: string): void;
+  log(where: string, text: string): void;
   /** Whether {@link log} has any effect. If not, callers skip formatting the text. */
   readonly verbose: boolean;
   /** Returns the member list, which is the same on every host. */
   members(): readonly FleetHost[];
   /** Returns the peers whose agents are responsive and reachable in both directions. */
-  heardPeers(node: number): readonly ReachablePeer[];
+  reachablePeers(node: number): readonly ReachablePeer[];
   /** Reports that a machine has joined the fleet. */
   joined(node: number): void;
   /** Reports that an agent is receiving this event. */
@@ -105,7 +105,7 @@ export interface HostPorts {
   /** Fences a host off from a guest's disk at the storage. */
   fenceDisk(host: string, guest: string): void;
   /** Starts a live migration from this machine. */
-  move(from: number, act: Extract<Action, { kind: "move" }>, ended: (end: MoveEnd) => void): { cancel(): void };
+  move(from: number, action: Extract<Action, { kind: "move" }>, ended: (end: MigrationOutcome) => void): { cancel(): void };
   /** Settings that all hosts share. */
   readonly settings: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
   /** Reports an exception thrown by a protocol state machine. */

@@ -3,17 +3,17 @@ import type { HostStorage } from "../storage/host-storage.ts";
 import type { EventQueue } from "../time/event-queue.ts";
 import type { Prng } from "../time/prng.ts";
 import type { EndedBy, GuestProcess } from "./guest-process.ts";
-import { type Answer, type Call, LibvirtCalls, type Operation } from "./libvirt-calls.ts";
+import { type CallResult, type Call, LibvirtCalls, type Operation } from "./libvirt-calls.ts";
 
-export type { Answer, Operation } from "./libvirt-calls.ts";
+export type { CallResult, Operation } from "./libvirt-calls.ts";
 
 /** A request from Berth to the hypervisor: a libvirt call, a shutdown or a signal. */
-export type Order = Operation | "shutdown" | "kill";
+export type HypervisorRequest = Operation | "shutdown" | "kill";
 
 /** Observes a hypervisor, for the oracle and the log. */
 export interface HypervisorListener {
   /** Called when Berth makes a request, which may take effect much later or never. */
-  ordered?(order: Order, guest: string): void;
+  requested?(request: HypervisorRequest, guest: string): void;
   /** Called when a process starts or stops executing. */
   executionChanged(process: GuestProcess, executing: boolean): void;
   /** Called when a process has ended, with the cause. */
@@ -97,13 +97,13 @@ export class Hypervisor {
   }
 
   /** Makes a libvirt call. The result may never arrive, because the host may lose power or the call may hang. */
-  call(operation: Operation, guest: string, byHand: boolean, answered: (answer: Answer) => void): void {
+  call(operation: Operation, guest: string, isManual: boolean, onResult: (answer: CallResult) => void): void {
     if (!this.libvirtdUp) {
-      this.#queue.after(1, answered, "failed" as const);
+      this.#queue.after(1, onResult, "failed" as const);
       return;
     }
-    if (!byHand) this.#listener.ordered?.(operation, guest);
-    this.#calls.add(operation, guest, byHand, answered);
+    if (!isManual) this.#listener.requested?.(operation, guest);
+    this.#calls.add(operation, guest, isManual, onResult);
   }
 
   isBusyWith(guest: string): boolean {
@@ -114,14 +114,14 @@ export class Hypervisor {
   shutdown(guest: string): void {
     const process = this.processes.get(guest);
     if (process === undefined || process.paused) return;
-    this.#listener.ordered?.("shutdown", guest);
-    const deaf = !this.steady && this.#random.chance(0.1);
-    if (!deaf) this.#queue.after(this.steady ? 1000 : this.#random.between(200, 4000), this.#shutDown, process);
+    this.#listener.requested?.("shutdown", guest);
+    const isIgnored = !this.steady && this.#random.chance(0.1);
+    if (!isIgnored) this.#queue.after(this.steady ? 1000 : this.#random.between(200, 4000), this.#shutDown, process);
   }
 
   /** Sends SIGKILL, bypassing libvirtd. */
   kill(process: GuestProcess): void {
-    this.#listener.ordered?.("kill", process.guest);
+    this.#listener.requested?.("kill", process.guest);
     this.#queue.after(
       this.#random.between(5, 20),
       (target: GuestProcess) => {
@@ -133,7 +133,7 @@ export class Hypervisor {
 
   /** Sends SIGSTOP, bypassing libvirtd. */
   freeze(process: GuestProcess): void {
-    this.#listener.ordered?.("suspend", process.guest);
+    this.#listener.requested?.("suspend", process.guest);
     process.missedFreeze = process.unkillable || (!this.steady && this.#random.chance(missedStopChance));
     if (!process.missedFreeze) this.#change(process, () => Object.assign(process, { isFrozen: true }));
   }
@@ -192,7 +192,7 @@ export class Hypervisor {
   }
 
   /** Creates a process that was already running before the fleet started, for adoption and duplicate tests. */
-  plant(guest: string, startedAtMs: number): GuestProcess {
+  addRunning(guest: string, startedAtMs: number): GuestProcess {
     const process = this.#create(guest, startedAtMs, false);
     if (process === undefined) throw new TypeError(`${guest} runs elsewhere, on a disk that only one can open`);
     this.setPaused(process, false);
@@ -210,15 +210,15 @@ export class Hypervisor {
     return this.#random.longTail(typical, typical * worstFactor) * this.slowness;
   }
 
-  #effect(call: Call): Answer {
+  #effect(call: Call): CallResult {
     const process = this.processes.get(call.guest);
     if (call.operation === "start" || call.operation === "restore") {
       if (process !== undefined) return "failed";
       // A plain start discards the managed save image.
       if (call.operation === "start") this.saved.delete(call.guest);
-      const made = this.#create(call.guest, this.#queue.nowMs, call.byHand);
-      if (made === undefined) return this.#storage.lostMs === undefined ? "held" : "failed";
-      if (call.byHand) this.setPaused(made, false);
+      const created = this.#create(call.guest, this.#queue.nowMs, call.isManual);
+      if (created === undefined) return this.#storage.lostMs === undefined ? "held" : "failed";
+      if (call.isManual) this.setPaused(created, false);
       return "done";
     }
     if (process === undefined) return "failed";
@@ -235,9 +235,9 @@ export class Hypervisor {
       return "failed";
     }
     if (call.operation === "resume") process.refusedSinceMs = undefined;
-    process.byHand = call.byHand;
-    if (call.operation === "resume") process.pausedByHand = false;
-    else process.pausedByHand ||= call.byHand && !process.paused;
+    process.isManual = call.isManual;
+    if (call.operation === "resume") process.pausedManually = false;
+    else process.pausedManually ||= call.isManual && !process.paused;
     process.resumedAtWake = call.overslept;
     this.setPaused(process, call.operation === "suspend");
     return "done";
@@ -246,7 +246,7 @@ export class Hypervisor {
   /**
    * Managed save: QEMU writes its memory to a file and exits. Fails without storage, because pending I/O cannot drain.
    */
-  #save(process: GuestProcess): Answer {
+  #save(process: GuestProcess): CallResult {
     if (this.#storage.lostMs !== undefined) return "failed";
     this.saved.set(process.guest, process);
     this.end(process, "save");
@@ -254,29 +254,29 @@ export class Hypervisor {
   }
 
   /** Creates a process. Returns undefined if the disk, which QEMU opens first, is unavailable. */
-  #create(guest: string, startedAtMs: number, byHand: boolean, source?: GuestProcess): GuestProcess | undefined {
+  #create(guest: string, startedAtMs: number, isManual: boolean, source?: GuestProcess): GuestProcess | undefined {
     const pid = this.#nextPid++;
     const startTicks = Math.floor((this.#queue.nowMs - this.#bootedAtMs) / 10);
-    const made: GuestProcess = {
+    const created: GuestProcess = {
       guest,
       pid,
       startTicks,
       startedAtMs,
       paused: true,
       unkillable: false,
-      byHand,
+      isManual,
       resumedAtWake: false,
-      handMade: byHand,
+      startedManually: isManual,
       isDying: false,
-      pausedByHand: this.saved.get(guest)?.pausedByHand === true,
+      pausedManually: this.saved.get(guest)?.pausedManually === true,
       restoredFrom: source ?? this.saved.get(guest),
       isMoving: source !== undefined,
       executions: 0,
     };
-    if (!this.#storage.open(made)) return undefined;
+    if (!this.#storage.open(created)) return undefined;
     this.saved.delete(guest);
-    this.processes.set(guest, made);
-    return made;
+    this.processes.set(guest, created);
+    return created;
   }
 
   setPaused(process: GuestProcess, paused: boolean): void {
@@ -301,9 +301,9 @@ export class Hypervisor {
     if (this.processes.get(process.guest) !== process) return;
     const executing = this.isExecuting(process);
     if (executing) this.#storage.halted(process);
-    const clings = by !== "power" && this.#storage.clings(process);
-    if (clings && process.isDying) return;
-    if (clings) {
+    const isBlocked = by !== "power" && this.#storage.isBlockedInKernel(process);
+    if (isBlocked && process.isDying) return;
+    if (isBlocked) {
       process.isDying = true;
       this.#storage.killed(process);
       this.#storage.whenDrained(process, () => this.end(process, by));
@@ -312,6 +312,6 @@ export class Hypervisor {
       this.#storage.ended(process);
     }
     if (executing) this.#listener.executionChanged(process, false);
-    if (!clings) this.#listener.ended(process, by);
+    if (!isBlocked) this.#listener.ended(process, by);
   }
 }

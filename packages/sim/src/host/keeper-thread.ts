@@ -17,16 +17,16 @@ const handOverMs = 0.3;
 const datagramsMax = 250;
 
 /** An agent's lease thread, which keeps running while the main thread is stalled. */
-export class KeeperThread {
+export class LeaseThread {
   readonly #agent: Agent;
   readonly #ports: HostPorts;
-  readonly #keeper: LeaseExtender;
-  #orders: ExtenderCommand[] = [];
+  readonly #extender: LeaseExtender;
+  #commands: ExtenderCommand[] = [];
   #reports: ExtenderReport[] = [];
   #datagrams: (readonly [string, Extension])[] = [];
   #timer: Scheduled | undefined;
   #onWake = (): void => {
-    if (this.#agent.alive && !this.#agent.stopped) this.#keeper.wake();
+    if (this.#agent.alive && !this.#agent.stopped) this.#extender.wake();
   };
 
   constructor(agent: Agent, ports: HostPorts) {
@@ -34,10 +34,10 @@ export class KeeperThread {
     const { queue } = ports;
     this.#agent = agent;
     this.#ports = ports;
-    this.#keeper = ports.builds.keeper({
+    this.#extender = ports.builds.extender({
       now: () => machine.now(),
       wakeAt: (bootMs) => this.#wakeAt(Math.max(machine.trueMsAtBoot(bootMs), queue.nowMs + 1)),
-      takeOrders: () => this.#orders.splice(0),
+      takeCommands: () => this.#commands.splice(0),
       report: (report) => {
         if (report.kind === "grant" && ports.flaws.dropsGrantReports === true) return;
         if (this.#reports.push(report) === 1) queue.after(handOverMs, () => agent.handle({ kind: "wake" }), undefined);
@@ -49,11 +49,11 @@ export class KeeperThread {
     });
   }
 
-  order(order: ExtenderCommand): void {
-    if (order.kind === "revoke" && this.#ports.flaws.keepsGrants === true) return;
-    this.#orders.push(order);
+  order(command: ExtenderCommand): void {
+    if (command.kind === "revoke" && this.#ports.flaws.keepsGrants === true) return;
+    this.#commands.push(command);
     // No wakeup is needed if a timer is pending. Both the timer and the next request pick up the command.
-    if (order.kind === "own" && this.#timer?.live !== true) this.#wakeAt(this.#ports.queue.nowMs + handOverMs);
+    if (command.kind === "own" && this.#timer?.live !== true) this.#wakeAt(this.#ports.queue.nowMs + handOverMs);
   }
 
   takeReports(): readonly ExtenderReport[] {
@@ -65,7 +65,7 @@ export class KeeperThread {
       if (this.#datagrams.length < datagramsMax) this.#datagrams.push([from, message]);
       return;
     }
-    const reply = this.#keeper.receive(from, message);
+    const reply = this.#extender.receive(from, message);
     if (reply !== undefined) this.#ports.sendDatagram(this.#agent.machine.node, from, reply);
   }
 

@@ -16,13 +16,13 @@ export type Operation = "start" | "suspend" | "resume" | "destroy" | "let-go" | 
  * The result of a libvirt call. `failed`: the domain is missing or already exists, or libvirtd stopped. `held`: another
  * host has locked the disk.
  */
-export type Answer = "done" | "failed" | "held";
+export type CallResult = "done" | "failed" | "held";
 
 export interface Call {
   readonly operation: Operation;
   readonly guest: string;
-  readonly byHand: boolean;
-  readonly answered: (answer: Answer) => void;
+  readonly isManual: boolean;
+  readonly onResult: (result: CallResult) => void;
   timer: Scheduled | undefined;
   dropped: boolean;
   /** Whether the call was due while the host was suspended, and takes effect when the host wakes. */
@@ -36,7 +36,7 @@ interface CallHost {
   readonly processes: ReadonlyMap<string, GuestProcess>;
   isAsleep(): boolean;
   durationMs(operation: Operation): number;
-  effect(call: Call): Answer;
+  effect(call: Call): CallResult;
 }
 
 /** Interval at which a call to a frozen process is retried. */
@@ -61,12 +61,12 @@ export class LibvirtCalls {
     this.#host = host;
   }
 
-  add(operation: Operation, guest: string, byHand: boolean, answered: (answer: Answer) => void): void {
+  add(operation: Operation, guest: string, isManual: boolean, onResult: (result: CallResult) => void): void {
     const call: Call = {
       operation,
       guest,
-      byHand,
-      answered,
+      isManual,
+      onResult,
       timer: undefined,
       dropped: false,
       overslept: false,
@@ -90,7 +90,7 @@ export class LibvirtCalls {
         this.#queue.cancel(call.timer);
         call.dropped = true;
         if (index === 0 && !this.#waitsForThaw(call) && this.#random.chance(0.5)) this.#host.effect(call);
-        this.#queue.after(1, call.answered, "failed" as const);
+        this.#queue.after(1, call.onResult, "failed" as const);
       }
     }
     this.#calls.clear();
@@ -145,22 +145,22 @@ export class LibvirtCalls {
       call.timer = this.#queue.after(frozenPollMs, this.#finish, call);
       return;
     }
-    const answer = this.#host.effect(call);
+    const result = this.#host.effect(call);
     const process = this.#host.processes.get(call.guest);
-    if (call.operation === "let-go" && answer === "done" && process !== undefined) {
+    if (call.operation === "let-go" && result === "done" && process !== undefined) {
       call.drains = true;
       this.#storage.whenUnlocked(process, () =>
-        this.#answer(call, this.#host.processes.get(call.guest) === process ? "done" : "failed"),
+        this.#respond(call, this.#host.processes.get(call.guest) === process ? "done" : "failed"),
       );
       return;
     }
-    if (call.operation !== "suspend" || answer !== "done" || process === undefined) {
-      this.#answer(call, answer);
+    if (call.operation !== "suspend" || result !== "done" || process === undefined) {
+      this.#respond(call, result);
       return;
     }
     call.drains = true;
     this.#storage.whenDrained(process, () =>
-      this.#answer(call, this.#host.processes.get(call.guest) === process ? "done" : "failed"),
+      this.#respond(call, this.#host.processes.get(call.guest) === process ? "done" : "failed"),
     );
   }
 
@@ -169,17 +169,17 @@ export class LibvirtCalls {
     return operation !== "destroy" && process?.isFrozen === true && !process.isDying;
   }
 
-  #answer(call: Call, answer: Answer): void {
+  #respond(call: Call, result: CallResult): void {
     if (call.dropped) return;
     if (this.#waitsForThaw(call)) {
       this.#queue.after(
         frozenPollMs,
-        () => this.#answer(call, this.#host.processes.has(call.guest) ? answer : "failed"),
+        () => this.#respond(call, this.#host.processes.has(call.guest) ? result : "failed"),
         undefined,
       );
       return;
     }
-    this.#queue.after(this.#random.between(0, 1), call.answered, answer);
+    this.#queue.after(this.#random.between(0, 1), call.onResult, result);
     const calls = this.#calls.get(call.guest);
     calls?.shift();
     const next = calls?.[0];

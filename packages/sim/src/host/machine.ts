@@ -48,7 +48,7 @@ export class Machine implements ProcessHost {
   readonly autostart = new Set<string>();
   readonly onPowerOff: (() => void)[] = [];
   policy: readonly PromisedGuest[] = [];
-  policyHeardMs = Number.POSITIVE_INFINITY;
+  policyReceivedMs = Number.POSITIVE_INFINITY;
   configFile: Configuration;
   feed: DeadManFeed | undefined;
   extendedLease: ExtendedLease | undefined;
@@ -114,7 +114,7 @@ export class Machine implements ProcessHost {
   }
 
   /** Whether an agent is running here and handling events. */
-  get answering(): boolean {
+  get isResponsive(): boolean {
     return this.agent?.alive === true && !this.agent.halted;
   }
 
@@ -131,7 +131,7 @@ export class Machine implements ProcessHost {
     return this.clock.trueMsAtBoot(visible) + 0.001;
   }
 
-  drawNonce(): string {
+  generateNonce(): string {
     const part = (): string => this.#random.bits().toString(16).padStart(8, "0");
     return part() + part() + part() + part();
   }
@@ -164,7 +164,7 @@ export class Machine implements ProcessHost {
 
   setPolicy(policy: readonly PromisedGuest[]): void {
     this.policy = policy;
-    this.policyHeardMs = Number.POSITIVE_INFINITY;
+    this.policyReceivedMs = Number.POSITIVE_INFINITY;
     if (!this.isPolicyBroken) this.agent?.handle({ kind: "policy", guests: policy });
   }
 
@@ -272,7 +272,7 @@ export class Machine implements ProcessHost {
     this.clock.reboot(this.#ports.queue.nowMs, bootedMs);
     this.#lastFedMs = this.#ports.queue.nowMs;
     this.hypervisor.powerOn();
-    this.#ports.say(this.name, "is up again");
+    this.#ports.log(this.name, "is up again");
     if (!this.member) return;
     this.#startDeadMan();
     for (const guest of this.autostart) this.hypervisor.call("start", guest, true, () => {});
@@ -288,7 +288,7 @@ export class Machine implements ProcessHost {
       this.#watchdogTimer = queue.at(Math.max(due, queue.nowMs + 10), this.#onWatchdog, undefined);
       return;
     }
-    this.#ports.say(this.name, "the watchdog device was not fed and resets the host");
+    this.#ports.log(this.name, "the watchdog device was not fed and resets the host");
     this.#ports.resetHost(this.node);
   }
 }

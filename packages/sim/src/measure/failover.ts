@@ -3,7 +3,7 @@ import { Prng } from "../time/prng.ts";
 import type { ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import { measuredFleet, measuredHosts, sixGuests } from "./measured-fleet.ts";
-import { inSeconds, type Summary, summarise, table } from "./statistics.ts";
+import { inSeconds, type Summary, summarize, table } from "./statistics.ts";
 
 /**
  * Targets for the time from a power cut until a guest executes elsewhere, with five hosts, three voters, six guests and
@@ -22,7 +22,7 @@ export const failoverTargets: Readonly<
 export function measureFailover(profile: ProfileName, seeds: number): Summary {
   const times: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) times.push(...failoverTimes(profile, seed));
-  return summarise(times);
+  return summarize(times);
 }
 
 function failoverTimes(profile: ProfileName, seed: number): number[] {
@@ -49,7 +49,7 @@ function failoverTimes(profile: ProfileName, seed: number): number[] {
 }
 
 /** Prints the failover times of all profiles. Returns false if a target is missed. */
-export function reportFailover(say: (line: string) => void, seeds = 60): boolean {
+export function reportFailover(print: (line: string) => void, seeds = 60): boolean {
   let met = true;
   const rows = (Object.keys(profiles) as ProfileName[]).map((profile) => {
     const { count, p50, p95, max } = measureFailover(profile, seeds);
@@ -60,9 +60,9 @@ export function reportFailover(say: (line: string) => void, seeds = 60): boolean
       target === undefined ? "-" : `${target.p50Ms / 1000} / ${target.p95Ms / 1000} s${good ? "" : " MISSED"}`;
     return [profile, String(count), inSeconds(p50), inSeconds(p95), inSeconds(max), wanted];
   });
-  say(
+  print(
     `Failover, from power cut to executing elsewhere (5 hosts, 3 voters, 6 guests, starts of 0.4 s, seeds 1 to ${seeds})`,
   );
-  say(table(["profile", "guests moved", "p50", "p95", "max", "target p50 / p95"], rows));
+  print(table(["profile", "guests moved", "p50", "p95", "max", "target p50 / p95"], rows));
   return met;
 }

@@ -12,7 +12,7 @@ export interface Settling {
   /** Time until all guests ran, or infinity if that took more than two minutes. */
   readonly ms: number;
   /** Average number of prepare requests per guest and voter. */
-  readonly asked: number;
+  readonly prepares: number;
   /** Promised memory of the fullest host, divided by the mean. */
   readonly fullest: number;
   /** Number of times a guest stopped executing on a healthy host. */
@@ -58,10 +58,10 @@ export function grow(hosts: number, count: number, options: WorldOptions = {}) {
     counts.asked = 0;
     for (let ms = 0; counts.running < count && ms < limitMs; ms += 100) world.runUntil(fromMs + ms);
     const ms = counts.running < count ? Number.POSITIVE_INFINITY : world.queue.nowMs - fromMs;
-    return { guests, ms, asked: counts.asked / guests, fullest: fullest(world), paused: counts.paused };
+    return { guests, ms, prepares: counts.asked / guests, fullest: fullest(world), paused: counts.paused };
   };
   world.runUntil(promisedAtMs);
-  for (const wish of world.wishes) wish.promised = true;
+  for (const desired of world.desiredGuests) desired.promised = true;
   world.spreadPolicy();
   const promised = settle();
   for (const machine of world.machines.slice(-Math.ceil(hosts / 10))) machine.addOffReason(1);
@@ -78,9 +78,9 @@ function fullest({ spec, oracle, machines }: World): number {
 }
 
 /** Prints the results for one fleet size. Returns false if a guest started too late, was paused or ran twice. */
-export function reportGrowth(say: (line: string) => void, hosts: number, count: number): boolean {
+export function reportGrowth(print: (line: string) => void, hosts: number, count: number): boolean {
   const { promised, rackLost, violations } = grow(hosts, count);
-  const row = (what: string, { guests, ms, asked, fullest, paused }: Settling) => [
+  const row = (what: string, { guests, ms, prepares: asked, fullest, paused }: Settling) => [
     what,
     `${guests}`,
     inSeconds(ms),
@@ -88,11 +88,11 @@ export function reportGrowth(say: (line: string) => void, hosts: number, count: 
     fullest.toFixed(2),
     `${paused}`,
   ];
-  say(
+  print(
     `${hosts} hosts, 70 % of their memory promised to ${count} guests of 1 to 16 GiB (5 voters, profile lan, starts of 0.4 s)`,
   );
   const head = ["what", "guests", "all run after", "asked for each", "fullest / mean", "paused"];
-  say(table(head, [row("promised in one step", promised), row("a tenth of the hosts lost", rackLost)]));
-  for (const { text } of violations) say(text);
+  print(table(head, [row("promised in one step", promised), row("a tenth of the hosts lost", rackLost)]));
+  for (const { text } of violations) print(text);
   return violations.length === 0 && [promised, rackLost].every(({ ms, paused }) => ms <= limitMs && paused === 0);
 }

@@ -106,7 +106,7 @@ function counted(core: Host, count: IdleCount): Host {
       return ready;
     },
     view: (now) => core.view(now),
-    standing: (now) => core.standing(now),
+    summary: (now) => core.summary(now),
     placementSnapshot: (now) => core.placementSnapshot(now),
     refusesArrival: (guest, from, now) => core.refusesArrival(guest, from, now),
     guest: (guest) => core.guest(guest),
@@ -132,7 +132,7 @@ function idleFleet(profile: ProfileName): FleetSpec {
 }
 
 /** Prints one table per profile. Always returns true, because there is no target. */
-export function reportIdle(say: (line: string) => void): boolean {
+export function reportIdle(print: (line: string) => void): boolean {
   for (const profile of ["lan", "fast"] as const) {
     const rates = measureIdle(profile);
     const rows = rates.names.map((name) => [
@@ -140,9 +140,9 @@ export function reportIdle(say: (line: string) => void): boolean {
       rates.rate(name, true).toFixed(2),
       rates.rate(name, false).toFixed(2),
     ]);
-    say(`One idle host of ${hosts} with ${guests} guests in all, per second (profile ${profile}, ${voters} voters)`);
-    say(table(["what", "a voter", "no voter"], rows));
-    say("");
+    print(`One idle host of ${hosts} with ${guests} guests in all, per second (profile ${profile}, ${voters} voters)`);
+    print(table(["what", "a voter", "no voter"], rows));
+    print("");
   }
   return true;
 }

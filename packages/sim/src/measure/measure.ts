@@ -7,22 +7,22 @@ import { reportOutside } from "./outside.ts";
 import { reportSpeed } from "./speed.ts";
 import { reportStart } from "./start.ts";
 
-const measurements: Readonly<Record<string, (say: (line: string) => void) => boolean>> = {
-  failover: (say) => reportFailover(say),
-  start: (say) => reportStart(say),
-  growth: (say) => reportGrowth(say, 31, 1_000),
-  outages: (say) => reportOutages(say),
-  idle: (say) => reportIdle(say),
-  messages: (say) => reportMessages(say),
-  outside: (say) => reportOutside(say),
-  speed: (say) => reportSpeed(say),
+const measurements: Readonly<Record<string, (print: (line: string) => void) => boolean>> = {
+  failover: (print) => reportFailover(print),
+  start: (print) => reportStart(print),
+  growth: (print) => reportGrowth(print, 31, 1_000),
+  outages: (print) => reportOutages(print),
+  idle: (print) => reportIdle(print),
+  messages: (print) => reportMessages(print),
+  outside: (print) => reportOutside(print),
+  speed: (print) => reportSpeed(print),
 };
 
 /**
  * Measurements excluded from `all`. Every host tracks every guest, which takes gigabytes
  * (`NODE_OPTIONS=--max-old-space-size=16000`).
  */
-const large: typeof measurements = { "growth-300": (say) => reportGrowth(say, 300, 10_000) };
+const large: typeof measurements = { "growth-300": (print) => reportGrowth(print, 300, 10_000) };
 
 export const measurementNames = Object.keys({ ...measurements, ...large });
 
@@ -31,17 +31,17 @@ export const measurementNames = Object.keys({ ...measurements, ...large });
  *
  * @returns the exit code: 1 when a target is missed, 64 for an unknown name
  */
-export function measure(name: string, say: (line: string) => void): number {
+export function measure(name: string, print: (line: string) => void): number {
   const chosen = name === "all" ? Object.keys(measurements) : [name];
   let code = 0;
   for (const each of chosen) {
     const report = measurements[each] ?? large[each];
     if (report === undefined) {
-      say(`there is no measurement "${each}"; there are ${measurementNames.join(", ")}`);
+      print(`there is no measurement "${each}"; there are ${measurementNames.join(", ")}`);
       return 64;
     }
-    if (!report(say)) code = 1;
-    say("");
+    if (!report(print)) code = 1;
+    print("");
   }
   return code;
 }

@@ -63,7 +63,7 @@ export function measureMessages(hosts: number, guests: number): MessageRate {
 }
 
 /** Prints the rates for each fleet size. Always returns true, because there is no target. */
-export function reportMessages(say: (line: string) => void): boolean {
+export function reportMessages(print: (line: string) => void): boolean {
   const rows: string[][] = [];
   for (const [hosts, guests] of [
     [10, guestsInAll],
@@ -74,9 +74,9 @@ export function reportMessages(say: (line: string) => void): boolean {
     const { voters, renewals, others } = measureMessages(hosts, guests);
     rows.push([String(hosts), String(guests), String(voters), renewals.toFixed(1), others.toFixed(2)]);
   }
-  say(
+  print(
     `Requests per second that one voter gets (profile lan, R = ${profiles.lan.renewMs} ms, ${measuredMs / 1000} s measured)`,
   );
-  say(table(["hosts", "guests", "voters", "renewals/s", "claims and re-accepts/s"], rows));
+  print(table(["hosts", "guests", "voters", "renewals/s", "claims and re-accepts/s"], rows));
   return true;
 }

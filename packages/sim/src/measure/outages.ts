@@ -4,7 +4,7 @@ import { Prng } from "../time/prng.ts";
 import type { ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
 import { measuredFleet, sixGuests } from "./measured-fleet.ts";
-import { inSeconds, summarise, table } from "./statistics.ts";
+import { inSeconds, summarize, table } from "./statistics.ts";
 
 /**
  * Measures the cost of a network outage: how long guests are down, and how many fail over although their host was
@@ -58,19 +58,19 @@ function outageCost(profile: ProfileName, fault: FaultBody, seed: number): Outag
 }
 
 /** Prints the cost of each outage. Always returns true, because there is no target. */
-export function reportOutages(say: (line: string) => void, seeds = 20): boolean {
-  say(`Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`);
+export function reportOutages(print: (line: string) => void, seeds = 20): boolean {
+  print(`Outages (5 hosts, 3 voters, 6 guests, seeds 1 to ${seeds}): time in which a guest executed nowhere, and moves`);
   const rows: string[][] = [];
   for (const profile of ["fast", "lan", "standard"] as const) {
     for (const { name, fault } of shapes) {
       for (const forMs of outagesMs) {
         const { pausedMs, takeovers } = measureOutage(profile, fault(forMs), seeds);
-        const { p50, p95, max } = summarise(pausedMs);
+        const { p50, p95, max } = summarize(pausedMs);
         const moves = `${takeovers} of ${pausedMs.length}`;
         rows.push([profile, name, inSeconds(forMs), inSeconds(p50), inSeconds(p95), inSeconds(max), moves]);
       }
     }
   }
-  say(table(["profile", "outage", "lasts", "paused p50", "p95", "max", "guests that moved"], rows));
+  print(table(["profile", "outage", "lasts", "paused p50", "p95", "max", "guests that moved"], rows));
   return true;
 }

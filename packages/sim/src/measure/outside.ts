@@ -4,13 +4,13 @@ import { endOfRun, generateFleet } from "../seeds/generate-fleet.ts";
 import { Prng } from "../time/prng.ts";
 import type { FleetSpec, ProfileName } from "../world/fleet-spec.ts";
 import { World } from "../world/world.ts";
-import { inSeconds, summarise, table } from "./statistics.ts";
+import { inSeconds, summarize, table } from "./statistics.ts";
 
 /**
  * A fault that violates one of the protocol's assumptions. It is injected into otherwise ordinary fleets, to measure in
  * how many of them two copies of a guest execute, and for how long. `name` also seeds the random stream.
  */
-interface Outside {
+interface AssumptionViolation {
   readonly name: string;
   readonly assumption: string;
   /** @default lan */
@@ -20,7 +20,7 @@ interface Outside {
 
 const cutAfterMs = 2000;
 
-const outsideFaults: readonly Outside[] = [
+const outsideFaults: readonly AssumptionViolation[] = [
   {
     name: "lost fsync",
     assumption: "what a disk calls synced survives a power loss",
@@ -97,23 +97,23 @@ interface OutsideCost {
   readonly overlapMs: readonly number[];
 }
 
-function measureOutside(outside: Outside, seeds: number): OutsideCost {
+function measureOutside(outside: AssumptionViolation, seeds: number): OutsideCost {
   let doubled = 0;
   let broken = 0;
   const overlapMs: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) {
     const profile = outside.profile ?? "lan";
-    const drawn = generateFleet(seed, { hosts: 3, profile, timing: "ordinary" });
-    const guests = drawn.guests.map((guest) => {
+    const generated = generateFleet(seed, { hosts: 3, profile, timing: "ordinary" });
+    const guests = generated.guests.map((guest) => {
       const onIsolated = guest.onIsolated.kind === "run" ? ({ kind: "pause" } as const) : guest.onIsolated;
       return { ...guest, mode: "quorum" as const, onIsolated, runsAlreadyOn: [] };
     });
     const random = Prng.stream(seed, outside.name);
     const fromMs = 20_000 + random.between(0, 5000);
     const faults: Fault[] = outside
-      .faults(drawn, random)
+      .faults(generated, random)
       .map((body, index) => ({ ...body, atMs: fromMs + index * cutAfterMs }));
-    const spec = { ...drawn, guests, faults, rho: profiles[profile].rho };
+    const spec = { ...generated, guests, faults, rho: profiles[profile].rho };
     const world = new World(spec);
     while (world.queue.runNext(endOfRun(spec))) {
       // Run to the end despite violations, in order to measure the length of the overlap.
@@ -130,10 +130,10 @@ function measureOutside(outside: Outside, seeds: number): OutsideCost {
 }
 
 /** Prints the cost of each violated assumption. Always returns true, because there is no target. */
-export function reportOutside(say: (line: string) => void, seeds = 100): boolean {
+export function reportOutside(print: (line: string) => void, seeds = 100): boolean {
   const rows = outsideFaults.map((outside) => {
     const { fleets, doubled, broken, overlapMs } = measureOutside(outside, seeds);
-    const { p50, max } = summarise(overlapMs);
+    const { p50, max } = summarize(overlapMs);
     return [
       outside.name,
       outside.assumption,
@@ -143,7 +143,7 @@ export function reportOutside(say: (line: string) => void, seeds = 100): boolean
       inSeconds(max),
     ];
   });
-  say(`Outside the assumptions (3 hosts, profile lan, seeds 1 to ${seeds})`);
-  say(table(["fault", "assumption that it breaks", "any invariant broken", "two copies", "overlap p50", "max"], rows));
+  print(`Outside the assumptions (3 hosts, profile lan, seeds 1 to ${seeds})`);
+  print(table(["fault", "assumption that it breaks", "any invariant broken", "two copies", "overlap p50", "max"], rows));
   return true;
 }

@@ -2,7 +2,7 @@ import { World } from "../world/world.ts";
 import { measuredFleet, sixGuests } from "./measured-fleet.ts";
 
 /** Target speed for an idle fleet of five hosts and six guests, in virtual seconds per real second on one core. */
-const wantedSpeed = 300;
+const targetSpeed = 300;
 
 /** Runs an idle fleet for `virtualMs`, and measures the speed against CPU time. */
 export function measureSpeed(virtualMs: number): { readonly speed: number; readonly events: number } {
@@ -14,11 +14,11 @@ export function measureSpeed(virtualMs: number): { readonly speed: number; reado
 }
 
 /** Prints the speed. Returns false if it is below the target. */
-export function reportSpeed(say: (line: string) => void): boolean {
+export function reportSpeed(print: (line: string) => void): boolean {
   measureSpeed(60_000);
   const { speed, events } = measureSpeed(600_000);
-  say(
-    `Speed: ${Math.round(speed)} virtual seconds per real second on one core (5 hosts, 6 guests, ${events} events in 600 s; wanted ${wantedSpeed})`,
+  print(
+    `Speed: ${Math.round(speed)} virtual seconds per real second on one core (5 hosts, 6 guests, ${events} events in 600 s; wanted ${targetSpeed})`,
   );
-  return speed >= wantedSpeed;
+  return speed >= targetSpeed;
 }

@@ -1,13 +1,13 @@
 import { Prng } from "../time/prng.ts";
 import { World } from "../world/world.ts";
 import { measuredFleet, measuredHosts } from "./measured-fleet.ts";
-import { inSeconds, summarise, table } from "./statistics.ts";
+import { inSeconds, summarize, table } from "./statistics.ts";
 
 /** How a fleet starts: for the first time, or after a fleet-wide power cut. */
 export type StartKind = "first start" | "power back";
 
 /** The placement and timing that resulted from one fleet start. */
-export interface Spread {
+export interface StartResult {
   /** Guests per host, in the order of the hosts. */
   readonly guests: readonly number[];
   /** For each guest, the time from the first host's start until the guest executed. */
@@ -22,10 +22,10 @@ export const spreadTargets = { least: 10, most: 30 } as const;
 const guestCount = 100;
 const watchedMs = 40_000;
 const cutAtMs = 40_000;
-const darkMs = 20_000;
+const powerOffMs = 20_000;
 
 /** Starts five identical hosts with a hundred guests. The hosts start at random times within `withinMs`. */
-export function startFleet(kind: StartKind, seed: number, withinMs: number): Spread {
+export function startFleet(kind: StartKind, seed: number, withinMs: number): StartResult {
   const random = Prng.stream(seed, "start");
   const startsMs = Array.from({ length: measuredHosts }, () => random.between(0, withinMs));
   const first = Math.min(...startsMs);
@@ -36,10 +36,10 @@ export function startFleet(kind: StartKind, seed: number, withinMs: number): Spr
   if (kind === "power back") {
     world.runUntil(cutAtMs);
     before = owners(world);
-    fromMs = cutAtMs + darkMs + first;
+    fromMs = cutAtMs + powerOffMs + first;
     for (const machine of world.machines) machine.addOffReason(1);
     for (const [node, startMs] of startsMs.entries())
-      world.queue.at(cutAtMs + darkMs + startMs, () => world.machineAt(node).addOffReason(-1), undefined);
+      world.queue.at(cutAtMs + powerOffMs + startMs, () => world.machineAt(node).addOffReason(-1), undefined);
   }
   const startedMs = new Map<string, number>();
   world.oracle.onExecution = (guest, _node, executing) => {
@@ -60,24 +60,24 @@ function owners(world: World): Map<string, number> {
 }
 
 /** Prints the results of fleet starts. Returns false if a host's number of guests is outside the target range. */
-export function reportStart(say: (line: string) => void, seeds = 20): boolean {
+export function reportStart(print: (line: string) => void, seeds = 20): boolean {
   let met = true;
   const rows: string[][] = [];
   for (const kind of ["first start", "power back"] as const)
     for (const withinMs of [0, 1_000, 3_000]) {
       const runs = Array.from({ length: seeds }, (_, index) => startFleet(kind, index + 1, withinMs));
-      const least = Math.min(...runs.flatMap(({ guests }) => guests));
+      const fewest = Math.min(...runs.flatMap(({ guests }) => guests));
       const most = Math.max(...runs.flatMap(({ guests }) => guests));
-      const { count, p50, p95, max } = summarise(runs.flatMap(({ startedMs }) => startedMs));
-      met &&= least >= spreadTargets.least && most <= spreadTargets.most && count === seeds * guestCount;
+      const { count, p50, p95, max } = summarize(runs.flatMap(({ startedMs }) => startedMs));
+      met &&= fewest >= spreadTargets.least && most <= spreadTargets.most && count === seeds * guestCount;
       const moved = runs.reduce((sum, run) => sum + run.moved, 0);
       const times = [inSeconds(p50), inSeconds(p95), inSeconds(max)];
-      rows.push([kind, inSeconds(withinMs), `${least} to ${most}`, ...times, `${moved} of ${seeds * guestCount}`]);
+      rows.push([kind, inSeconds(withinMs), `${fewest} to ${most}`, ...times, `${moved} of ${seeds * guestCount}`]);
     }
-  say(
+  print(
     `A whole fleet starts (5 hosts, 3 voters, ${guestCount} guests, profile lan, starts of 0.4 s, seeds 1 to ${seeds}); wanted: ${spreadTargets.least} to ${spreadTargets.most} guests on each host`,
   );
   const head = ["start", "hosts within", "guests on a host", "executing p50", "p95", "max", "guests that moved"];
-  say(table(head, rows));
+  print(table(head, rows));
   return met;
 }

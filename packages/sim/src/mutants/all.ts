@@ -2,22 +2,22 @@ import { scenarioDirectory } from "../scenario/folders.ts";
 import { runScenario } from "../scenario/scenario.ts";
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import { runFleet } from "../seeds/run-fleet.ts";
-import { changeOfMindMutants } from "./change-of-mind.ts";
+import { policyChangeMutants } from "./change-of-mind.ts";
 import { clockMutants } from "./clock.ts";
 import { collectionMutants } from "./collection.ts";
 import { dataMutants } from "./data.ts";
 import { guestMutants } from "./guest.ts";
-import { leaseKeeperMutants } from "./lease-keeper.ts";
+import { leaseExtenderMutants } from "./lease-keeper.ts";
 import { lostStoreMutants } from "./lost-store.ts";
 import { maintenanceMutants } from "./maintenance.ts";
 import type { Mutant } from "./mutant.ts";
 import { outageMutants } from "./outages.ts";
-import { peopleMutants } from "./people.ts";
+import { manualActionMutants } from "./people.ts";
 import { profileMutants } from "./profile.ts";
 import { quorumMutants } from "./quorum.ts";
 import { replicaMutants } from "./replicas.ts";
 import { storageMutants } from "./storage.ts";
-import { storyMutants } from "./story.ts";
+import { directedMutants } from "./story.ts";
 import { voterSetMutants } from "./voter-set.ts";
 
 /**
@@ -29,16 +29,16 @@ import { voterSetMutants } from "./voter-set.ts";
  */
 export const mutants: readonly Mutant[] = [
   ...clockMutants,
-  ...leaseKeeperMutants,
+  ...leaseExtenderMutants,
   ...quorumMutants,
   ...guestMutants,
   ...storageMutants,
   ...lostStoreMutants,
   ...dataMutants,
   ...replicaMutants,
-  ...peopleMutants,
-  ...changeOfMindMutants,
-  ...storyMutants,
+  ...manualActionMutants,
+  ...policyChangeMutants,
+  ...directedMutants,
   ...voterSetMutants,
   ...profileMutants,
   ...maintenanceMutants,
@@ -74,7 +74,7 @@ export function runMutant(mutant: Mutant): MutantOutcome {
     if (violation !== undefined) return { caught: true, text: `directed schedule ${index + 1}: ${violation.code}` };
   }
   for (let seed = 1; seed <= mutant.seeds; seed++) {
-    const { violation } = runFleet(generateFleet(seed, mutant.draw), mutant.world);
+    const { violation } = runFleet(generateFleet(seed, mutant.generatorOptions), mutant.world);
     if (violation !== undefined) return { caught: true, text: `seed ${seed} of ${mutant.seeds}: ${violation.code}` };
   }
   const directed = mutant.directed.length === 0 ? "" : ` and ${mutant.directed.length} directed schedules`;

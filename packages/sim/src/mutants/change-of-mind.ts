@@ -5,7 +5,7 @@ import { type Mutant, mutant, withRules } from "./mutant.ts";
  * Mutants that are exposed when policy or an operator changes the desired state during a fault. Each has directed
  * schedules.
  */
-export const changeOfMindMutants: readonly Mutant[] = [
+export const policyChangeMutants: readonly Mutant[] = [
   withRules(
     {
       name: "mode-change-unprotects",

@@ -23,7 +23,7 @@ const recordIsMissed = withData("shared", [
 ]);
 
 /** h1 first starts the guest on a local disk, and everything that h1 sends from then on is lost. */
-function firstStartUnheard(more: readonly Fault[]): FleetSpec {
+function firstStartWhileMute(more: readonly Fault[]): FleetSpec {
   return withData("local", [
     { atMs: 0, kind: "hang", host: 0, operation: "start", forMs: 20_000 },
     anyHost,
@@ -79,7 +79,7 @@ export const dataMutants: readonly Mutant[] = [
       seeds: 0,
       // The protocol also has to hold when the agent restarts during the start, or between the record and its confirmation.
       directed: [[], [20_100], [20_700]].map((restarts) =>
-        firstStartUnheard(restarts.map((atMs) => ({ atMs, kind: "agent-restart", host: 0 }))),
+        firstStartWhileMute(restarts.map((atMs) => ({ atMs, kind: "agent-restart", host: 0 }))),
       ),
     },
     { awaitsRecord: () => false },

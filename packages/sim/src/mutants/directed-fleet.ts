@@ -37,6 +37,6 @@ export function fencedDisk(spec: FleetSpec): FleetSpec {
 /**
  * Returns the same fleet under four seeds, so that a schedule does not depend on particular message and disk latencies.
  */
-export function inTimings(spec: FleetSpec): readonly FleetSpec[] {
+export function withVariedTimings(spec: FleetSpec): readonly FleetSpec[] {
   return [1, 2, 3, 4].map((seed) => ({ ...spec, seed }));
 }

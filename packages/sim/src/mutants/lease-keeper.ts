@@ -5,7 +5,7 @@ import { type Mutant, mutant } from "./mutant.ts";
 const ownerStalls: Fault = { atMs: 20_000, kind: "agent-stall", host: 0, forMs: 45_000 };
 
 /** Mutants that weaken protocol step 17, so that a voter and its lease extender disagree about a lease. */
-export const leaseKeeperMutants: readonly Mutant[] = [
+export const leaseExtenderMutants: readonly Mutant[] = [
   mutant(
     {
       name: "extension-unreported",

@@ -4,7 +4,7 @@ import type { FleetSpec } from "../world/fleet-spec.ts";
 import { anyHost, directedFleet, fencedDisk, kernelsDisk } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
-export function probedStory(...faults: readonly Fault[]): FleetSpec {
+export function fleetWithStoreProbes(...faults: readonly Fault[]): FleetSpec {
   return { ...directedFleet([anyHost, ...faults]), settings: { storeFailoverMs } };
 }
 
@@ -26,7 +26,7 @@ export const lostStoreMutants: readonly Mutant[] = [
     directed(
       "leaves-at-first-answer",
       "a guest fails over as soon as another host is back from an outage of the storage",
-      probedStory(storageCut([0], 44_000), storageCut(others, 40_000)),
+      fleetWithStoreProbes(storageCut([0], 44_000), storageCut(others, 40_000)),
     ),
     { leavesLostStore: (overlapMs) => overlapMs !== undefined },
   ),
@@ -34,7 +34,7 @@ export const lostStoreMutants: readonly Mutant[] = [
     directed(
       "leaves-for-no-host",
       "a guest is given up although no host reaches its storage",
-      probedStory(ownerCut, storageCut(others, 60_000)),
+      fleetWithStoreProbes(ownerCut, storageCut(others, 60_000)),
     ),
     { leavesLostStore: () => true },
   ),
@@ -42,7 +42,7 @@ export const lostStoreMutants: readonly Mutant[] = [
     directed(
       "leaves-writes-behind",
       "a guest fails over with writes in flight that nothing fences",
-      kernelsDisk(probedStory(ownerCut)),
+      kernelsDisk(fleetWithStoreProbes(ownerCut)),
     ),
     { outrunsLateWrites: () => true },
   ),
@@ -50,7 +50,7 @@ export const lostStoreMutants: readonly Mutant[] = [
     directed(
       "lost-store-is-orderly",
       "the next owner does not fence a host that has lost its storage",
-      fencedDisk(probedStory(ownerCut)),
+      fencedDisk(fleetWithStoreProbes(ownerCut)),
     ),
     { releasesUnfenced: () => false },
   ),
@@ -58,7 +58,7 @@ export const lostStoreMutants: readonly Mutant[] = [
     directed(
       "released-before-frozen",
       "a guest is given up for its storage before the dead-man has confirmed the freeze",
-      probedStory(
+      fleetWithStoreProbes(
         ownerCut,
         { atMs: 30_000, kind: "deadman-stop", host: 0, forMs: 40_000 },
         { atMs: 30_000, kind: "hang", operation: "suspend", host: 0, forMs: 40_000 },

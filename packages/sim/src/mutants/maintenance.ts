@@ -4,14 +4,14 @@ import { type Mutant, withRules } from "./mutant.ts";
 
 const { placement } = productionRules;
 
-function inStories(name: string, weakens: string, rules: Partial<Rules>, ...scenarios: string[]): Mutant {
+function scenarioMutant(name: string, weakens: string, rules: Partial<Rules>, ...scenarios: string[]): Mutant {
   return { ...withRules({ name, weakens, seeds: 0 }, rules), scenarios };
 }
 
 function planWithout(rule: string, scenario: string): Mutant {
   const conditions = placement.conditions.filter(({ name }) => name !== rule);
   const preferences = placement.preferences.filter(({ name }) => name !== rule);
-  return inStories(
+  return scenarioMutant(
     `plan-without-${rule}`,
     `the plan lacks its rule "${rule}"`,
     { placement: { ...placement, conditions, preferences } },
@@ -19,30 +19,30 @@ function planWithout(rule: string, scenario: string): Mutant {
   );
 }
 
-const inEachPhase = (story: string) =>
-  ["prepare", "copy", "last-round", "answer"].map((phase) => `${story}-in-${phase}`);
+const inEachPhase = (scenario: string) =>
+  ["prepare", "copy", "last-round", "answer"].map((phase) => `${scenario}-in-${phase}`);
 
 /** Mutants that weaken live migration, holds, placement and start order, each with the scenarios that it must fail. */
 export const maintenanceMutants: readonly Mutant[] = [
-  inStories(
+  scenarioMutant(
     "drain-exceeds-its-terms",
     "a drain shuts down guests that have lost their destination",
     { drainLimit: () => "down" },
     "drain-loses-its-destination",
   ),
-  inStories(
+  scenarioMutant(
     "claims-before-listening",
     "a restarted agent claims a guest in gossip mode before it has heard the other hosts",
     { listensAtStartMs: () => 0 },
     "gossip-mode-agent-restarts",
   ),
-  inStories(
+  scenarioMutant(
     "claims-without-a-lease",
     "during an outage a host claims a guest in gossip mode, and its owner then destroys the paused copy",
     { sparesPausedCopy: () => false },
     "gossip-mode-outage",
   ),
-  inStories(
+  scenarioMutant(
     "failed-move-is-vouched-for",
     "the owner gives its word however the move ended",
     { vouchesForCopy: () => true },
@@ -50,14 +50,14 @@ export const maintenanceMutants: readonly Mutant[] = [
     ...inEachPhase("move-destination-dies"),
     "move-called-off",
   ),
-  inStories(
+  scenarioMutant(
     "arrived-copy-needs-no-word",
     "a copy that has arrived is resumed under any claim",
     { resumesArrived: () => true },
     "move-answer-lost-then-owner-dies",
     "move-owner-dies-in-answer",
   ),
-  inStories(
+  scenarioMutant(
     "word-is-not-heard",
     "no copy that has arrived is resumed",
     { resumesArrived: () => false },
@@ -65,108 +65,108 @@ export const maintenanceMutants: readonly Mutant[] = [
     "move-owner-dies-after-its-word",
     "drain-live",
   ),
-  inStories(
+  scenarioMutant(
     "unvouched-copy-stays",
     "a copy waits for its owner's word for ever",
     { dropsUnvouched: () => false },
     "move-link-cut-in-answer",
     "move-owner-agent-restarts",
   ),
-  inStories(
+  scenarioMutant(
     "move-outlasts-lease",
     "a move goes on while the lease runs out",
     { goesOnMoving: () => true },
     "move-lease-lost",
   ),
-  inStories(
+  scenarioMutant(
     "hold-from-one-voter",
     "one voter's answer makes a long lease",
     { isHoldGranted: () => true },
     "hold-without-majority",
   ),
-  inStories(
+  scenarioMutant(
     "hold-is-a-word",
     "a hold makes no lease longer",
     { isHoldGranted: () => false },
     "hold-outage",
     "hold-host-was-away",
   ),
-  inStories(
+  scenarioMutant(
     "hold-is-forgotten",
     "voters do not write long leases down",
     { isDurable: ({ kind }) => kind !== "voter-holds" },
     "hold-voters-restart",
   ),
-  inStories(
+  scenarioMutant(
     "hold-is-not-counted",
     "voters grant a long lease and wait for an ordinary one",
     { longGrantMs: grantMs },
     "hold-host-crashes",
     "hold-voters-restart",
   ),
-  inStories(
+  scenarioMutant(
     "hold-without-drift",
     "a long lease has no more room for drift than a short one",
     { longGrantMs: (profile, leaseMs) => leaseMs + grantMs(profile) - profile.fenceMs },
     "hold-slow-clock",
   ),
-  inStories(
+  scenarioMutant(
     "hold-is-not-cut",
     "a host gives its long lease back and keeps its deadline",
     { cutsBeforeAsking: () => false },
     "hold-ended-early",
   ),
-  inStories(
+  scenarioMutant(
     "late-end-cuts-hold",
     "voters take requests for long leases in any order",
     { isLaterHold: () => true },
     "hold-request-overtaken",
   ),
-  inStories(
+  scenarioMutant(
     "sealed-in-a-hold",
     "the voters are changed while a long lease runs",
     { maySeal: () => true },
     "hold-voters-changed",
   ),
-  inStories(
+  scenarioMutant(
     "drain-takes-nothing-back",
     "a drained host leaves a guest down whose destination died just after the handover",
     { takesBack: () => false },
     "drain-takes-a-guest-back",
   ),
-  inStories(
+  scenarioMutant(
     "grace-returned-at-once",
     "a restarted agent returns its long lease before the voters answer",
     { returnsGrace: () => true },
     "restart-finds-no-voters",
   ),
-  inStories(
+  scenarioMutant(
     "restart-takes-the-quorum",
     "the last voter of a quorum restarts without regard for the other hosts",
     { coversLostQuorum: () => false },
     "restart-of-all-voters",
   ),
-  inStories(
+  scenarioMutant(
     "held-host-is-fenced",
     "a held host that gave its lease back is fenced",
     { mayFence: (lease) => productionRules.mayFence({ ...lease, onHold: false }) },
     "hold-host-reboots",
   ),
-  inStories(
+  scenarioMutant(
     "held-host-is-robbed",
     "the guests of a held host are taken when it has begun anew",
     { awaitsHeldHost: () => false },
     "hold-host-reboots",
   ),
-  inStories(
+  scenarioMutant(
     "held-guest-is-started",
     "a held guest is started when it is off",
     { leavesHeldAlone: () => false },
     "hold-guest",
   ),
-  inStories("held-guest-is-taken", "any host may claim a held guest", { mayClaimHeld: () => true }, "hold-guest"),
-  inStories("stop-is-ignored", "policy outranks a stop", { obeysStop: () => false }, "stop-and-start"),
-  inStories(
+  scenarioMutant("held-guest-is-taken", "any host may claim a held guest", { mayClaimHeld: () => true }, "hold-guest"),
+  scenarioMutant("stop-is-ignored", "policy outranks a stop", { obeysStop: () => false }, "stop-and-start"),
+  scenarioMutant(
     "stop-is-forgotten",
     "stops are not persisted",
     { isDurable: ({ kind }) => kind !== "stops" },
@@ -181,77 +181,77 @@ export const maintenanceMutants: readonly Mutant[] = [
   planWithout("prefer", "plan-prefer"),
   planWithout("emptiest", "plan-emptiest"),
   planWithout("share", "plan-spreads"),
-  inStories(
+  scenarioMutant(
     "plan-without-priority",
     "guests are placed by size alone",
     { placement: { ...placement, guestOrder: (a, b) => b.memoryKib - a.memoryKib } },
     "plan-priority",
   ),
-  inStories(
+  scenarioMutant(
     "no-guest-gives-way",
     "guests of priority 0 keep their memory",
     { placement: { ...placement, givesWay: () => false } },
     "plan-gives-way",
   ),
-  inStories(
+  scenarioMutant(
     "any-guest-gives-way",
     "whichever guest is less important is stopped",
     { placement: { ...placement, givesWay: (running, to) => priorityOf(running) < priorityOf(to) } },
     "plan-priority",
   ),
-  inStories(
+  scenarioMutant(
     "late-host-is-planned",
     "a host that has missed renewals is given guests",
     { shunsLateHost: () => false },
     "plan-rack-lost",
   ),
-  inStories(
+  scenarioMutant(
     "plan-stands-for-ever",
     "a guest waits for the host that lets it pass",
     { plansAgain: () => false },
     "plan-let-pass",
   ),
-  inStories(
+  scenarioMutant(
     "own-books-are-not-asked",
     "a host takes what it is given",
     { fitsOwnBooks: () => true },
     "plan-own-books",
     "move-refused",
   ),
-  inStories(
+  scenarioMutant(
     "first-policy-wins",
     "new guests are planned before their policy has spread",
     { awaitsPolicy: () => false },
     "plan-policy-spreads",
   ),
-  inStories("slow-host-is-robbed", "no host is waited for after a power cut", { powerUpMs: () => 0 }, "plan-power-up"),
-  inStories("starts-do-not-wait", "guests start in any order", { startWaits: () => false }, "start-order"),
-  inStories(
+  scenarioMutant("slow-host-is-robbed", "no host is waited for after a power cut", { powerUpMs: () => 0 }, "plan-power-up"),
+  scenarioMutant("starts-do-not-wait", "guests start in any order", { startWaits: () => false }, "start-order"),
+  scenarioMutant(
     "starts-wait-for-ever",
     "a guest waits for one that never comes",
     { startWaits: () => true },
     "start-order-gives-up",
   ),
-  inStories("running-is-up", "a guest is up as soon as it runs", { isUp: () => true }, "start-order"),
-  inStories(
+  scenarioMutant("running-is-up", "a guest is up as soon as it runs", { isUp: () => true }, "start-order"),
+  scenarioMutant(
     "crashes-without-pause",
     "a guest that crashes is started again at once",
     { crashPauseMs: () => 0 },
     "crashing",
   ),
-  inStories(
+  scenarioMutant(
     "crashing-guest-stays",
     "a guest that crashes tries no other host",
     { triesAnotherHost: () => false },
     "crashing",
   ),
-  inStories(
+  scenarioMutant(
     "crashing-guest-wanders",
     "a guest that crashes goes from host to host",
     { triesAnotherHost: (short) => short >= 3 },
     "crashing",
   ),
-  inStories(
+  scenarioMutant(
     "balance-at-any-time",
     "guests move by themselves while a host is drained",
     { mayBalance: () => true },

@@ -19,7 +19,7 @@ export interface Mutant {
    * The oracle must report a violation within seeds 1 to this number. 0 means that only the directed fleets are run.
    */
   readonly seeds: number;
-  readonly draw: GeneratorOptions;
+  readonly generatorOptions: GeneratorOptions;
   /** Fleets with schedules designed for this mutant. They are run before the seeds. */
   readonly directed: readonly FleetSpec[];
   readonly world: WorldOptions;
@@ -31,7 +31,7 @@ interface MutantInit {
   readonly name: string;
   readonly weakens: string;
   readonly seeds: number;
-  readonly draw?: GeneratorOptions;
+  readonly generatorOptions?: GeneratorOptions;
   readonly directed?: readonly FleetSpec[];
 }
 
@@ -42,8 +42,8 @@ export function withRules(init: MutantInit, rules: Partial<Rules>): Mutant {
 
 /** Creates a mutant from world options, such as a flawed driver or a substituted state machine. */
 export function mutant(init: MutantInit, world: WorldOptions): Mutant {
-  const { name, weakens, seeds, draw = {}, directed = [] } = init;
-  return { name, weakens, seeds, draw, directed, world };
+  const { name, weakens, seeds, generatorOptions: draw = {}, directed = [] } = init;
+  return { name, weakens, seeds, generatorOptions: draw, directed, world };
 }
 
 /** Returns factories for the state machines, with some rules replaced. */
@@ -52,7 +52,7 @@ export function buildsWith(changed: Partial<Rules>): Builds {
   return {
     host: (init) => createHostWith(init, rules),
     deadMan: () => createDeadManWith(rules),
-    keeper: (ports) => new LeaseExtender(ports, rules),
+    extender: (ports) => new LeaseExtender(ports, rules),
     replicas: rules.replicas,
   };
 }

@@ -36,7 +36,7 @@ export const outageMutants: readonly Mutant[] = [
       seeds: 0,
       directed: [directedFleet([outage(6_000)])],
     },
-    { builds: { ...productionBuilds, host: (init) => buildsWith({ mayResume: hesitant(40) }).host(init) } },
+    { builds: { ...productionBuilds, host: (init) => buildsWith({ mayResume: resumesEveryNth(40) }).host(init) } },
   ),
   mutant(
     {
@@ -45,7 +45,7 @@ export const outageMutants: readonly Mutant[] = [
       seeds: 0,
       directed: [directedFleet([outage(15_000)], "lan-watchdog")],
     },
-    { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starving() }).deadMan() } },
+    { builds: { ...productionBuilds, deadMan: () => buildsWith({ feedsWatchdog: starvesWatchdog() }).deadMan() } },
   ),
   withRules(
     {
@@ -96,13 +96,13 @@ export const outageMutants: readonly Mutant[] = [
 ];
 
 /** Allows only every `count`th resume. */
-function hesitant(count: number): typeof productionRules.mayResume {
-  let asked = 0;
-  return (view) => productionRules.mayResume(view) && asked++ % count === 0;
+function resumesEveryNth(count: number): typeof productionRules.mayResume {
+  let calls = 0;
+  return (view) => productionRules.mayResume(view) && calls++ % count === 0;
 }
 
 /** Stops feeding the watchdog for 100 polls whenever a guest had to be stopped. */
-function starving(): typeof productionRules.feedsWatchdog {
+function starvesWatchdog(): typeof productionRules.feedsWatchdog {
   let polls = 0;
   return (unstopped) => {
     polls = unstopped > 0 ? 100 : polls - 1;

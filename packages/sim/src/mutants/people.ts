@@ -2,13 +2,13 @@ import { generateFleet } from "../seeds/generate-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
 /** Mutants that only operator actions expose, such as renamed guests and manual pauses. */
-export const peopleMutants: readonly Mutant[] = [
+export const manualActionMutants: readonly Mutant[] = [
   mutant(
     {
       name: "guarded-is-unknown",
       weakens: "a host where a promise's class guard does not hold has never heard of the guest",
       seeds: 400,
-      draw: { people: true },
+      generatorOptions: { people: true },
     },
     { guardedIsUnknown: true },
   ),
@@ -17,7 +17,7 @@ export const peopleMutants: readonly Mutant[] = [
       name: "old-incarnation-is-awaited",
       weakens: "a claim of an incarnation that its host has given up is left to that host",
       seeds: 400,
-      draw: { people: true },
+      generatorOptions: { people: true },
     },
     { isOutlived: () => false },
   ),
@@ -26,7 +26,7 @@ export const peopleMutants: readonly Mutant[] = [
       name: "identity-is-not-claimed",
       weakens: "a claim takes neither the guest's UUID nor its disks",
       seeds: 400,
-      draw: { people: true },
+      generatorOptions: { people: true },
     },
     { takesMark: () => false },
   ),
@@ -35,7 +35,7 @@ export const peopleMutants: readonly Mutant[] = [
       name: "own-pause-is-a-persons",
       weakens: "every pause is taken for an operator's",
       seeds: 400,
-      draw: { people: true },
+      generatorOptions: { people: true },
     },
     { isPausedByHand: () => true },
   ),

@@ -1,7 +1,7 @@
 import { grantMs } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
-import { anyHost, directedFleet, inTimings } from "./directed-fleet.ts";
+import { anyHost, directedFleet, withVariedTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
 /** The owner is partitioned with a lease of 30 s, just before the fleet changes to leases of 1.6 s. */
@@ -11,7 +11,7 @@ function shortenedWithoutOwner(then: readonly Fault[]): readonly FleetSpec[] {
     { atMs: 60_000, kind: "partition", side: [0], forMs: 70_000 },
     { atMs: 60_500, kind: "change-profile", profile: "fast" },
   ];
-  return inTimings({ ...directedFleet([...faults, ...then], "wan"), tailMs: 150_000 });
+  return withVariedTimings({ ...directedFleet([...faults, ...then], "wan"), tailMs: 150_000 });
 }
 
 export const profileMutants: readonly Mutant[] = [

@@ -63,7 +63,7 @@ export const quorumMutants: readonly Mutant[] = [
       name: "copies-count-in-step",
       weakens: "two machines with copies of one disk count their lives side by side and take each other's answers",
       seeds: 200,
-      draw: { rare: true },
+      generatorOptions: { rare: true },
     },
     { nextLife: (previous) => previous + 1 },
   ),

@@ -25,7 +25,7 @@ const lost = (atMs: number, host = 0): Fault => ({ atMs, kind: "power-loss", hos
 const policy = (atMs: number, wanted: "running" | "down"): Fault => ({ atMs, kind: "policy", guest: 0, wanted });
 const allowed = (atMs: number, ...hosts: number[]): Fault => ({ atMs, kind: "class", guest: 0, hosts });
 /** Drops everything that h1 sends to h2, including its state records. */
-const unheardByPeer = (atMs: number): Fault => ({ atMs, kind: "one-way", from: 0, to: 1, forMs: forEverMs });
+const droppedToPeer = (atMs: number): Fault => ({ atMs, kind: "one-way", from: 0, to: 1, forMs: forEverMs });
 const moveToPeer: Fault = { atMs: 20_000, kind: "move", guest: 0, to: 1 };
 const peerIsSlow: Partial<MirrorSpec> = { noticeMs: [100, 60_000] };
 
@@ -132,7 +132,7 @@ export const replicaMutants: readonly Mutant[] = [
     "what a record says about replicas still counts after reset-quorum",
     [
       mirrored([
-        ...[unheardByPeer(19_900), cut(20_000)],
+        ...[droppedToPeer(19_900), cut(20_000)],
         ...[0, 2, 3].map((host): Fault => ({ atMs: 24_000, kind: "host-lost", host })),
         { atMs: 28_000, kind: "reset-quorum", host: 1, voters: [1], dead: [0, 2, 3] },
       ]),
@@ -144,7 +144,7 @@ export const replicaMutants: readonly Mutant[] = [
     "what a record says about replicas counts although an earlier release has dropped its version",
     // h3 claims the guest and cannot start it. h2 requests the records that it has missed only every 30 s.
     [
-      mirrored([allowed(31_000, 0, 2), unheardByPeer(34_900), cut(35_000), lost(37_000), allowed(46_000, 1)], {
+      mirrored([allowed(31_000, 0, 2), droppedToPeer(34_900), cut(35_000), lost(37_000), allowed(46_000, 1)], {
         oldReleaseOn: 2,
       }),
     ],

@@ -1,10 +1,10 @@
 import { forEverMs } from "../faults/faults.ts";
 import type { DiskSpec } from "../storage/guest-disk.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
-import { anyHost, directedFleet, inTimings } from "./directed-fleet.ts";
+import { anyHost, directedFleet, withVariedTimings } from "./directed-fleet.ts";
 import { type Mutant, mutant, withRules } from "./mutant.ts";
 
-const cutOff = { kinds: ["partition", "storage-cut", "agent-stop"] as const, storage: true };
+const isolationFaults = { kinds: ["partition", "storage-cut", "agent-stop"] as const, storage: true };
 
 const onDisk = (spec: FleetSpec, disk: DiskSpec): FleetSpec => ({
   ...spec,
@@ -15,7 +15,7 @@ const onDisk = (spec: FleetSpec, disk: DiskSpec): FleetSpec => ({
 function isolated(disk: DiskSpec, storageMs: number, peersMs: number): readonly FleetSpec[] {
   const storage = { atMs: 20_000, kind: "storage-cut", hosts: [0], forMs: storageMs } as const;
   const peers = { atMs: 20_000, kind: "partition", side: [0], forMs: peersMs } as const;
-  return inTimings(onDisk(directedFleet([anyHost, storage, peers]), disk));
+  return withVariedTimings(onDisk(directedFleet([anyHost, storage, peers]), disk));
 }
 
 function switchOutage(disk: DiskSpec): FleetSpec {
@@ -35,7 +35,7 @@ const freezeMutants: readonly Mutant[] = [
       name: "thaws-without-lease",
       weakens: "a frozen guest is thawed while its host has no lease",
       seeds: 0,
-      directed: inTimings(suspendHangs(30_000)),
+      directed: withVariedTimings(suspendHangs(30_000)),
     },
     { mayThaw: (_leased, owned) => owned },
   ),
@@ -88,7 +88,7 @@ export const storageMutants: readonly Mutant[] = [
       name: "keeps-its-locks",
       weakens: "a suspended copy keeps the lock of its disk",
       seeds: 200,
-      draw: cutOff,
+      generatorOptions: isolationFaults,
     },
     { letsGoOfDisks: () => false },
   ),
@@ -97,7 +97,7 @@ export const storageMutants: readonly Mutant[] = [
       name: "paused-is-drained",
       weakens: "a guest that is told to be paused counts as stopped, with writes under way",
       seeds: 400,
-      draw: cutOff,
+      generatorOptions: isolationFaults,
     },
     { isDrained: (_returned, state) => state === "paused", letsGoOfDisks: () => false },
   ),
@@ -106,7 +106,7 @@ export const storageMutants: readonly Mutant[] = [
       name: "connections-live-on",
       weakens: "connections to the storage are not destroyed, neither before a kill nor after it",
       seeds: 400,
-      draw: cutOff,
+      generatorOptions: isolationFaults,
     },
     { seversConnections: () => false },
   ),
@@ -115,7 +115,7 @@ export const storageMutants: readonly Mutant[] = [
       name: "starts-unfenced",
       weakens: "a guest is started before its old host is kept from its disk",
       seeds: 400,
-      draw: { ...cutOff, profile: "lan" },
+      generatorOptions: { ...isolationFaults, profile: "lan" },
     },
     { startsUnfenced: () => true },
   ),
@@ -138,7 +138,7 @@ export const storageMutants: readonly Mutant[] = [
       name: "destroyed-and-writing",
       weakens: "an agent tells that a guest is destroyed while the kernel has still to write for it",
       seeds: 400,
-      draw: { kinds: ["storage-cut", "release", "policy", "class", "drain"], storage: true },
+      generatorOptions: { kinds: ["storage-cut", "release", "policy", "class", "drain"], storage: true },
     },
     { loop: { leavesWrites: true } },
   ),

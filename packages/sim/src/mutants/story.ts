@@ -1,5 +1,5 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
-import { anyHost, directedFleet, fencedDisk, inTimings } from "./directed-fleet.ts";
+import { anyHost, directedFleet, fencedDisk, withVariedTimings } from "./directed-fleet.ts";
 import { buildsWith, type Mutant, mutant, withRules } from "./mutant.ts";
 
 /** A resume hangs while the guest is being reassigned, and the agent is stopped before it can see the outcome. */
@@ -16,7 +16,7 @@ const resumeHangs = directedFleet([
 const listIsProof = { isDrained: () => true, letsGoOfDisks: () => false };
 
 /** Mutants that random fleets almost never expose. Each has a schedule designed for it. */
-export const storyMutants: readonly Mutant[] = [
+export const directedMutants: readonly Mutant[] = [
   withRules(
     {
       name: "fence-is-forgotten",
@@ -105,7 +105,7 @@ export const storyMutants: readonly Mutant[] = [
       seeds: 0,
       // A clone is partitioned from one voter after another, so that one voter has admitted incarnation 3 and never saw
       // 2.
-      directed: inTimings(generateFleet(561, { rare: true })),
+      directed: withVariedTimings(generateFleet(561, { rare: true })),
     },
     { refusesRenewal: (known, inc) => inc <= known.fenced },
   ),

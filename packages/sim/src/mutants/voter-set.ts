@@ -1,6 +1,6 @@
 import { generateFleet } from "../seeds/generate-fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
-import { directedFleet, inTimings } from "./directed-fleet.ts";
+import { directedFleet, withVariedTimings } from "./directed-fleet.ts";
 import { type Mutant, withRules } from "./mutant.ts";
 
 /**
@@ -92,7 +92,7 @@ const claimedDuringCopy: FleetSpec = {
  * The only old voter runs the guest. It is partitioned after sending its last page, and never learns that the change is
  * complete.
  */
-const cutOffWhenSealed: FleetSpec = {
+const partitionedWhenSealed: FleetSpec = {
   ...directedFleet([
     { atMs: 10_000, kind: "class", guest: 0, hosts: [1, 2] },
     { atMs: 14_000, kind: "delay", host: 1, outMs: 400, inMs: 0, forMs: 4_000 },
@@ -136,7 +136,7 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "sealed-answers",
       weakens: "a sealed voter goes on granting and accepting",
       seeds: 0,
-      directed: inTimings(cutOffWhenSealed),
+      directed: withVariedTimings(partitionedWhenSealed),
     },
     { answersWhenSealed: () => true },
   ),
@@ -145,16 +145,16 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "copy-from-one",
       weakens: "the copy for a new voter set is taken from one sealed voter, not from a majority",
       seeds: 0,
-      directed: inTimings(changedByLaggard),
+      directed: withVariedTimings(changedByLaggard),
     },
-    { copiesFrom: (_voters, whole) => whole.length > 0 },
+    { copiesFrom: (_voters, complete) => complete.length > 0 },
   ),
   withRules(
     {
       name: "copy-misses-changes",
       weakens: "registers that change between the baseline and the seal are not copied to the new voters",
       seeds: 0,
-      directed: inTimings(claimedDuringCopy),
+      directed: withVariedTimings(claimedDuringCopy),
     },
     { changedSinceBaseline: () => false },
   ),
@@ -181,7 +181,7 @@ export const voterSetMutants: readonly Mutant[] = [
       name: "reset-keeps-ballots",
       weakens: "what a voter accepted under the lost majority outranks what the majority of a new set chooses",
       seeds: 0,
-      directed: inTimings(resetByLaggard),
+      directed: withVariedTimings(resetByLaggard),
     },
     { ballotFloor: () => 0 },
   ),

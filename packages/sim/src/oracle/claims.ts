@@ -52,7 +52,7 @@ export class ClaimOracle {
   #accepted = new Map<GuestId, Map<string, Accepted>>();
   #latest = new Map<GuestId, ChosenClaim>();
   #written: FenceLedger;
-  #standing: FenceLedger;
+  #effective: FenceLedger;
   #active = new Map<VoterId, number>();
   #era = 0;
   #listener: ClaimListener;
@@ -63,17 +63,17 @@ export class ClaimOracle {
     this.#report = report;
     const isMajority = (voters: ReadonlySet<VoterId>): boolean => this.majorityConfig(voters) !== undefined;
     this.#written = new FenceLedger(isMajority, () => {});
-    this.#standing = new FenceLedger(isMajority, (host, inc) => listener.fencedByMajority(host, inc));
+    this.#effective = new FenceLedger(isMajority, (host, inc) => listener.fencedByMajority(host, inc));
   }
 
   addConfig(config: Configuration): void {
     if (this.#configs.has(config.number)) return;
     this.#configs.set(config.number, config);
     if (config.reset !== undefined) this.#era += 1;
-    this.#written.judgeAll();
-    this.#standing.judgeAll();
+    this.#written.evaluateAll();
+    this.#effective.evaluateAll();
     for (const [guest, ballots] of this.#accepted) {
-      for (const entry of ballots.values()) if (!entry.chosen) this.#judgeAccepted(guest, entry);
+      for (const entry of ballots.values()) if (!entry.chosen) this.#checkChosen(guest, entry);
     }
   }
 
@@ -118,7 +118,7 @@ export class ClaimOracle {
    * that incarnation.
    */
   fencedInc(host: HostId): number {
-    return this.#standing.fencedInc(host);
+    return this.#effective.fencedInc(host);
   }
 
   /**
@@ -138,8 +138,8 @@ export class ClaimOracle {
    * Records that a voter's fence is in effect: immediately for its own fence, and after the quarantine for a copied
    * one.
    */
-  fenceStands(voter: VoterId, host: HostId, inc: number): void {
-    this.#standing.note(voter, host, inc);
+  fenceTakesEffect(voter: VoterId, host: HostId, inc: number): void {
+    this.#effective.note(voter, host, inc);
   }
 
   /**
@@ -167,7 +167,7 @@ export class ClaimOracle {
       }
       case "voter-host":
         this.#written.note(voter, record.host, fencedBy(record.value));
-        if (!copied) this.fenceStands(voter, record.host, fencedBy(record.value));
+        if (!copied) this.fenceTakesEffect(voter, record.host, fencedBy(record.value));
         return;
       default:
         return;
@@ -203,10 +203,10 @@ export class ClaimOracle {
     }
     if (entry.chosen || entry.voters.has(voter)) return;
     entry.voters.add(voter);
-    this.#judgeAccepted(guest, entry);
+    this.#checkChosen(guest, entry);
   }
 
-  #judgeAccepted(guest: GuestId, entry: Accepted): void {
+  #checkChosen(guest: GuestId, entry: Accepted): void {
     if (this.majorityConfig(entry.voters) === undefined) return;
     entry.chosen = true;
     this.#choose(guest, entry);

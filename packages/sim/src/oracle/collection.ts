@@ -66,12 +66,12 @@ export class CollectionOracle {
     if (holder !== undefined) return claim?.runId.split("\t", 1)[0] === run ? `${holder} holds it` : undefined;
     if (owner !== null && inc > claims.fencedInc(owner)) return `${owner} owns it`;
     if (hasData(name) && runId.includes("\t#")) return "its data exists";
-    const keeper = machines.find((machine) => {
+    const holderOfMemory = machines.find((machine) => {
       const { saved, processes } = machine.hypervisor;
       // Skip cloned hosts, because the protocol consults only one of two machines with the same identity.
       const isCloned = machines.some((other) => other !== machine && other.identity === machine.identity);
-      return !isCloned && (saved.has(name) || processes.get(name)?.handMade === false);
+      return !isCloned && (saved.has(name) || processes.get(name)?.startedManually === false);
     });
-    return keeper && `${keeper.name} has its memory`;
+    return holderOfMemory && `${holderOfMemory.name} has its memory`;
   }
 }

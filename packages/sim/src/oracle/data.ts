@@ -70,7 +70,7 @@ export class DataOracle {
   }
 
   /** Called when the owner's copy, or a copy from before the fleet existed, begins to execute. */
-  began(machine: Machine, process: GuestProcess, isPlanted: boolean): void {
+  began(machine: Machine, process: GuestProcess, isPreexisting: boolean): void {
     const last = this.#last;
     const image = this.data.imageOf(machine.node, process);
     const firmware = this.data.on(machine.node).firmware.generation;
@@ -83,7 +83,7 @@ export class DataOracle {
       const wrote = `${this.#generation} on ${last.image.path} and ${last.firmware}`;
       this.#deps.report("STALE_DATA", `${process.guest} executes on ${machine.name} with ${found}; it wrote ${wrote}`);
     }
-    if (isPlanted) this.#changedMs.push(undefined);
+    if (isPreexisting) this.#changedMs.push(undefined);
     else if (process.copiedAfter !== undefined && image !== last?.image) this.#changedMs.push(this.#deps.queue.nowMs);
     this.wrote(machine, process);
     this.#closeWindow(this.#deps.claims.owner(process.guest));

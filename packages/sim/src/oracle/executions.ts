@@ -15,12 +15,12 @@ import type { ViolationCode } from "./violation.ts";
  * - `gossip`: the copy started in gossip mode, and policy has changed since. It counts once its host has claimed it,
  *   and must stop when the lease expires regardless.
  */
-export type Excuse = "hand" | "before-the-fleet" | "wake-up" | "gossip";
+export type Exemption = "hand" | "before-the-fleet" | "wake-up" | "gossip";
 
 /** A period in which two copies executed. The cause `protocol` is a violation; any other cause is an exemption. */
 export interface Overlap {
   readonly guest: string;
-  readonly cause: Excuse | "protocol";
+  readonly cause: Exemption | "protocol";
   readonly forMs: number;
 }
 
@@ -30,7 +30,7 @@ export interface Copy {
   readonly process: GuestProcess;
   readonly sinceMs: number;
   /** Why the copy is not attributed to the protocol, or undefined if it is. */
-  excuse: Excuse | undefined;
+  exemption: Exemption | undefined;
 }
 
 interface Running {
@@ -67,12 +67,12 @@ export class ExecutionOracle {
     return this.#guests.get(guest)?.copies ?? [];
   }
 
-  began(node: number, process: GuestProcess, excuse: Excuse | undefined): Copy {
+  began(node: number, process: GuestProcess, exemption: Exemption | undefined): Copy {
     const running = this.#running(process.guest);
-    const copy: Copy = { node, process, sinceMs: this.#queue.nowMs, excuse };
+    const copy: Copy = { node, process, sinceMs: this.#queue.nowMs, exemption };
     running.copies.push(copy);
     if (running.copies.length === 2) running.overlapSinceMs = this.#queue.nowMs;
-    this.#judge(process.guest);
+    this.#check(process.guest);
     return copy;
   }
 
@@ -85,10 +85,10 @@ export class ExecutionOracle {
   }
 
   /** Ends a copy's exemption, so that it is attributed to the protocol from now on. */
-  endExcuse(copy: Copy): void {
-    if (copy.excuse === undefined) return;
-    copy.excuse = undefined;
-    this.#judge(copy.process.guest);
+  endExemption(copy: Copy): void {
+    if (copy.exemption === undefined) return;
+    copy.exemption = undefined;
+    this.#check(copy.process.guest);
   }
 
   /** Ends the run, and records each ongoing overlap with its duration so far. */
@@ -100,10 +100,10 @@ export class ExecutionOracle {
     return entryOf(this.#guests, guest, () => ({ copies: [], isGossip: () => true, overlapSinceMs: 0 }));
   }
 
-  #judge(guest: string): void {
+  #check(guest: string): void {
     const running = this.#running(guest);
     if (running.isGossip() || running.copies.length < 2) return;
-    const counted = running.copies.filter((copy) => copy.excuse === undefined);
+    const counted = running.copies.filter((copy) => copy.exemption === undefined);
     if (counted.length < 2) return;
     const where = counted.map((copy) => this.#nodeName(copy.node)).join(" and ");
     this.#report("TWO_COPIES", `${guest} executes on ${where} at the same time`);
@@ -111,7 +111,7 @@ export class ExecutionOracle {
 
   #noteOverlap(guest: string, running: Running): void {
     const forMs = this.#queue.nowMs - running.overlapSinceMs;
-    const excused = running.copies.find((copy) => copy.excuse !== undefined);
-    this.overlaps.push({ guest, cause: running.isGossip() ? "gossip" : (excused?.excuse ?? "protocol"), forMs });
+    const exempt = running.copies.find((copy) => copy.exemption !== undefined);
+    this.overlaps.push({ guest, cause: running.isGossip() ? "gossip" : (exempt?.exemption ?? "protocol"), forMs });
   }
 }

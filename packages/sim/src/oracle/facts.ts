@@ -1,5 +1,5 @@
 import { grantMs, type Profile, profiles } from "@berth/claims";
-import type { Wish } from "../world/fleet.ts";
+import type { DesiredGuest } from "../world/fleet.ts";
 import type { FleetSpec, GuestSpec } from "../world/fleet-spec.ts";
 import type { GuestFacts, OracleTimes } from "./oracle.ts";
 
@@ -7,7 +7,7 @@ import type { GuestFacts, OracleTimes } from "./oracle.ts";
  * How long a host may still act on the previous policy. It receives a change within 3 s, and a destroy takes further
  * time.
  */
-export const policyHeardMs = 10_000;
+export const policyDelayMs = 10_000;
 
 /**
  * Returns the oracle's time limits in true time, for the slowest profile of the run and the worst allowed clock drift.
@@ -26,21 +26,21 @@ export function oracleTimes({ rho, faults }: FleetSpec, first: Profile): OracleT
 }
 
 /** Gives the oracle the current time and each guest's desired state. */
-export interface WishesNow {
+export interface DesiredStateSource {
   nowMs(): number;
-  wish(index: number): Wish | undefined;
+  desired(index: number): DesiredGuest | undefined;
 }
 
 /** Returns the oracle's expectations for each guest. */
-export function guestFacts(guests: readonly GuestSpec[], world: WishesNow): Map<string, GuestFacts> {
+export function guestFacts(guests: readonly GuestSpec[], world: DesiredStateSource): Map<string, GuestFacts> {
   const facts = new Map<string, GuestFacts>();
   for (const [index, { name, mode, twinOf }] of guests.entries()) {
     const disk = guests[twinOf ?? index]?.name ?? name;
     facts.set(name, {
       get gossip() {
-        const wish = world.wish(index);
-        const isNew = world.nowMs() - (wish?.modeChangedAtMs ?? Number.NEGATIVE_INFINITY) < policyHeardMs;
-        return isNew || (wish?.mode ?? mode) === "gossip";
+        const desired = world.desired(index);
+        const isNew = world.nowMs() - (desired?.modeChangedAtMs ?? Number.NEGATIVE_INFINITY) < policyDelayMs;
+        return isNew || (desired?.mode ?? mode) === "gossip";
       },
       disk,
     });

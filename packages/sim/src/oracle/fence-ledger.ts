@@ -36,15 +36,15 @@ export class FenceLedger {
     const voters = entryOf(this.#fences, host, () => new Map<VoterId, number>());
     if ((voters.get(voter) ?? 0) >= inc) return;
     voters.set(voter, inc);
-    this.#judge(host, voters);
+    this.#evaluate(host, voters);
   }
 
   /** Reevaluates all fences after a new configuration becomes known, in which other sets of voters form a majority. */
-  judgeAll(): void {
-    for (const [host, voters] of this.#fences) this.#judge(host, voters);
+  evaluateAll(): void {
+    for (const [host, voters] of this.#fences) this.#evaluate(host, voters);
   }
 
-  #judge(host: HostId, voters: ReadonlyMap<VoterId, number>): void {
+  #evaluate(host: HostId, voters: ReadonlyMap<VoterId, number>): void {
     const highest = this.fencedInc(host);
     for (const inc of new Set(voters.values())) {
       if (inc <= highest) continue;

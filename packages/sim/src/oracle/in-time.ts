@@ -2,7 +2,7 @@ import { grantMs } from "@berth/claims";
 import type { Machine } from "../host/machine.ts";
 import type { Fleet } from "../world/fleet.ts";
 import type { GuestSpec } from "../world/fleet-spec.ts";
-import { isPausedByHand, twinOf, votersThere } from "./liveness.ts";
+import { isPausedManually, aliasOf, responsiveVoters } from "./liveness.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
 /**
@@ -12,24 +12,24 @@ import { incarnationOf } from "./stored-identity.ts";
  * eligible host reaches a majority of the voters and the storage, the guest must by then execute on such a host and
  * nowhere else.
  */
-export function whatIsLate(fleet: Fleet): string[] {
+export function lateFailovers(fleet: Fleet): string[] {
   const config = fleet.oracle.claims.latestConfig();
   if (config === undefined) return [];
-  const voters = votersThere(fleet);
+  const voters = responsiveVoters(fleet);
   const onGoodSide = (machine: Machine): boolean => {
-    const heard = voters.filter((voter) => canTalk(fleet, machine, voter));
-    return heard.length > config.voters.length / 2 && machine.storage.lostMs === undefined;
+    const reachable = voters.filter((voter) => canTalk(fleet, machine, voter));
+    return reachable.length > config.voters.length / 2 && machine.storage.lostMs === undefined;
   };
   const good = fleet.machines.filter(
     (machine) =>
       machine.member &&
       machine.isHypervisor &&
-      machine.answering &&
+      machine.isResponsive &&
       !machine.isPolicyBroken &&
       machine.hypervisor.libvirtdUp &&
       onGoodSide(machine),
   );
-  return fleet.spec.guests.flatMap((guest, index) => lookAt(fleet, guest, index, good) ?? []);
+  return fleet.spec.guests.flatMap((guest, index) => checkGuest(fleet, guest, index, good) ?? []);
 }
 
 /**
@@ -39,31 +39,31 @@ export function whatIsLate(fleet: Fleet): string[] {
  * first loses its lease, then waits for D_A before starting a new incarnation, and only then can be fenced by the
  * voters that had been granting its lease. A clone can put its original in that position a second time.
  */
-export function inTimeMs(fleet: Fleet): number {
+export function failoverDeadlineMs(fleet: Fleet): number {
   const { claims } = fleet.oracle;
   const config = claims.latestConfig();
   const leaseMs = config === undefined ? 0 : grantMs(config.profile);
   const isFenced = fleet.members().some((machine) => incarnationOf(machine) <= claims.fencedAnywhere(machine.identity));
-  const isCopied = fleet.spec.faults.some(({ kind }) => kind === "clone");
-  const corneredMs = isFenced || isCopied ? leaseMs + (config?.profile.fenceMs ?? 0) : 0;
-  return leaseMs + corneredMs * (isCopied ? 2 : 1) + 10_000;
+  const isCloned = fleet.spec.faults.some(({ kind }) => kind === "clone");
+  const minorityFenceMs = isFenced || isCloned ? leaseMs + (config?.profile.fenceMs ?? 0) : 0;
+  return leaseMs + minorityFenceMs * (isCloned ? 2 : 1) + 10_000;
 }
 
-function lookAt(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
-  const wish = fleet.wishes[index];
-  if (guest.mode !== "quorum" || wish?.wanted !== "running" || !wish.promised) return undefined;
-  const eligible = good.filter(({ node }) => wish.eligible.includes(node) && !fleet.draining.has(node));
+function checkGuest(fleet: Fleet, guest: GuestSpec, index: number, good: readonly Machine[]): string | undefined {
+  const desired = fleet.desiredGuests[index];
+  if (guest.mode !== "quorum" || desired?.wanted !== "running" || !desired.promised) return undefined;
+  const eligible = good.filter(({ node }) => desired.eligible.includes(node) && !fleet.draining.has(node));
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, good));
   if (able.length === 0) return undefined;
-  const twin = twinOf(fleet.spec.guests, index);
-  if (twin !== undefined && fleet.oracle.executions.copiesOf(twin.name).length === 1) return undefined;
-  if (good.some((machine) => isPausedByHand(machine, guest.name))) return undefined;
+  const alias = aliasOf(fleet.spec.guests, index);
+  if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
+  if (good.some((machine) => isPausedManually(machine, guest.name))) return undefined;
   const stuck = fleet.machines.some(({ hypervisor }) => hypervisor.processes.get(guest.name)?.unkillable === true);
   const where = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node));
   if (stuck || (where.length === 1 && where.every((machine) => good.includes(machine)))) return undefined;
   const could = able.map(({ name }) => name).join(", ");
-  const place = where.length === 0 ? "nowhere" : `on ${where.map(({ name }) => name).join(" and ")}`;
-  return `${guest.name} executes ${place}; ${could} could run it`;
+  const location = where.length === 0 ? "nowhere" : `on ${where.map(({ name }) => name).join(" and ")}`;
+  return `${guest.name} executes ${location}; ${could} could run it`;
 }
 
 function canTalk({ network }: Fleet, a: Machine, b: Machine): boolean {

@@ -67,10 +67,10 @@ export class LeaseOracle {
 
   #holdGranted(to: HostId, reply: Extract<Message, { kind: "hold-reply" }>): void {
     const held = this.#held.get(to);
-    const asked = held?.asked.get(attemptKey(reply));
-    if (held === undefined || asked === undefined) return;
-    if (this.#claims.majorityConfig(asked.acks.add(reply.voter)) !== undefined)
-      held.untilMs = Math.max(held.untilMs, asked.untilMs);
+    const request = held?.asked.get(attemptKey(reply));
+    if (held === undefined || request === undefined) return;
+    if (this.#claims.majorityConfig(request.acks.add(reply.voter)) !== undefined)
+      held.untilMs = Math.max(held.untilMs, request.untilMs);
   }
 
   sent(from: HostId, message: Message, nowMs: number): void {

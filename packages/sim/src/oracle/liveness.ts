@@ -7,7 +7,7 @@ import { voterOf } from "./stored-identity.ts";
  * A voter change is requested every ten seconds, from a different agent each time. In a healthy fleet it must succeed
  * within this many requests.
  */
-const unheardMax = 4;
+const voterChangeRequestsMax = 4;
 
 /**
  * Returns the liveness problems that remain after the last fault is over and the recovery time has passed.
@@ -21,10 +21,10 @@ export function livenessViolation(fleet: Fleet): string[] {
   if (resetIsMissing(fleet)) return ["the new voter set that the operator asked for does not answer"];
   if (!hasQuorum(fleet)) return [];
   const missing: string[] = [];
-  if (fleet.operator.unheard >= unheardMax)
+  if (fleet.operator.unheard >= voterChangeRequestsMax)
     missing.push("the change of voters that the operator asks for does not happen");
   for (const [index, guest] of fleet.spec.guests.entries()) {
-    const problem = lookAt(fleet, guest, index) ?? replicaProblem(fleet, guest, index);
+    const problem = checkGuest(fleet, guest, index) ?? replicaProblem(fleet, guest, index);
     if (problem !== undefined) missing.push(problem);
   }
   return missing;
@@ -33,43 +33,43 @@ export function livenessViolation(fleet: Fleet): string[] {
 /** Whether an operator requested a quorum reset on a host that is responsive, and no reset has happened. */
 function resetIsMissing(fleet: Fleet): boolean {
   const asked = fleet.spec.faults.some(
-    (fault) => fault.kind === "reset-quorum" && fleet.machineAt(fault.host).answering,
+    (fault) => fault.kind === "reset-quorum" && fleet.machineAt(fault.host).isResponsive,
   );
   return asked && !fleet.oracle.claims.wasReset;
 }
 
-function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefined {
-  const wish = fleet.wishes[index];
-  if (wish === undefined) return undefined;
-  if (!wish.promised) return leftPaused(fleet, guest.name);
+function checkGuest(fleet: Fleet, guest: GuestSpec, index: number): string | undefined {
+  const desired = fleet.desiredGuests[index];
+  if (desired === undefined) return undefined;
+  if (!desired.promised) return leftPaused(fleet, guest.name);
   // Of two guests with the same UUID and disk, only one runs, and either is acceptable.
-  const twin = twinOf(fleet.spec.guests, index);
-  if (twin !== undefined && fleet.oracle.executions.copiesOf(twin.name).length === 1) return undefined;
+  const alias = aliasOf(fleet.spec.guests, index);
+  if (alias !== undefined && fleet.oracle.executions.copiesOf(alias.name).length === 1) return undefined;
   const holders = fleet.machines.filter((machine) => machine.hypervisor.processes.has(guest.name));
   const stuck = holders.some((machine) => machine.hypervisor.processes.get(guest.name)?.unkillable === true);
   const executing = fleet.oracle.executions.copiesOf(guest.name).map((copy) => fleet.machineAt(copy.node).name);
   const names = holders.map(({ name }) => name).join(" and ");
-  if (wish.wanted === "down") {
+  if (desired.wanted === "down") {
     return holders.length === 0 || stuck ? undefined : `${guest.name} is wanted down and exists on ${names}`;
   }
   const eligible = fleet.machines.filter(
-    (machine) => wish.eligible.includes(machine.node) && inGoodOrder(fleet, machine),
+    (machine) => desired.eligible.includes(machine.node) && isHealthy(fleet, machine),
   );
   const data = fleet.oracle.data.get(guest.name);
-  const peers = fleet.members().filter(({ answering }) => answering);
+  const peers = fleet.members().filter(({ isResponsive: answering }) => answering);
   const able = eligible.filter((machine) => fleet.oracle.canStartOn(guest.name, machine, peers));
   if (
     data?.isInWindow === true &&
     executing.length === 1 &&
     !stuck &&
-    holders.every((each) => inGoodOrder(fleet, each))
+    holders.every((each) => isHealthy(fleet, each))
   )
     return `${guest.name} executes on ${names}, and no majority has the record of its data`;
   if (able.length === 0) return holders.length === 0 ? unexplained(fleet, guest.name, eligible) : undefined;
   // Gossip mode has no fencing, so an unkillable copy keeps executing beside the surviving one.
-  if (stuck && wish.mode === "gossip") return undefined;
-  if (executing.length === 0 && holders.some((machine) => isPausedByHand(machine, guest.name))) return undefined;
-  if (executing.length === 0 && holders.some((machine) => keepsStuck(fleet, machine, guest.name))) return undefined;
+  if (stuck && desired.mode === "gossip") return undefined;
+  if (executing.length === 0 && holders.some((machine) => isPausedManually(machine, guest.name))) return undefined;
+  if (executing.length === 0 && holders.some((machine) => hasReportedStuck(fleet, machine, guest.name))) return undefined;
   if (executing.length !== 1) {
     const where = executing.length === 0 ? "executes nowhere" : `executes on ${executing.join(" and ")}`;
     const could = able.map(({ name }) => name).join(", ");
@@ -80,10 +80,10 @@ function lookAt(fleet: Fleet, guest: GuestSpec, index: number): string | undefin
 
 function replicaProblem(fleet: Fleet, { name, replicas }: GuestSpec, index: number): string | undefined {
   const [copy] = fleet.oracle.executions.copiesOf(name);
-  if (replicas === undefined || copy === undefined || copy.process.unkillable || fleet.wishes[index]?.promised !== true)
+  if (replicas === undefined || copy === undefined || copy.process.unkillable || fleet.desiredGuests[index]?.promised !== true)
     return undefined;
-  const isAttended = replicas.nodes.every((node) => fleet.machineAt(node).answering);
-  return fleet.oracle.replicas.get(name)?.whatIsMissing(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);
+  const isAttended = replicas.nodes.every((node) => fleet.machineAt(node).isResponsive);
+  return fleet.oracle.replicas.get(name)?.livenessViolation(fleet.machineAt(copy.node), isAttended, fleet.queue.nowMs);
 }
 
 /**
@@ -108,34 +108,34 @@ function leftPaused(fleet: Fleet, guest: string): string | undefined {
   const owner = fleet.oracle.claims.owner(guest)?.value.owner ?? "";
   const machine = fleet.machineNamed(owner);
   const process = machine?.hypervisor.processes.get(guest);
-  if (machine === undefined || process === undefined || !inGoodOrder(fleet, machine)) return undefined;
-  const isStill =
-    process.paused && !process.pausedByHand && !process.unkillable && !process.isDying && !process.handMade;
-  return isStill ? `${guest} is promised no more, and stays paused on ${owner}` : undefined;
+  if (machine === undefined || process === undefined || !isHealthy(fleet, machine)) return undefined;
+  const isLeftPaused =
+    process.paused && !process.pausedManually && !process.unkillable && !process.isDying && !process.startedManually;
+  return isLeftPaused ? `${guest} is promised no more, and stays paused on ${owner}` : undefined;
 }
 
 /** Whether an operator paused the guest with virsh. Berth leaves such a guest paused. */
-export function isPausedByHand(machine: Machine, guest: string): boolean {
-  return machine.hypervisor.processes.get(guest)?.pausedByHand === true;
+export function isPausedManually(machine: Machine, guest: string): boolean {
+  return machine.hypervisor.processes.get(guest)?.pausedManually === true;
 }
 
 /** Returns the other guest that has the same UUID and disk, if any. */
-export function twinOf(guests: readonly GuestSpec[], index: number): GuestSpec | undefined {
+export function aliasOf(guests: readonly GuestSpec[], index: number): GuestSpec | undefined {
   const other = guests[index]?.twinOf;
   return other === undefined ? guests.find((guest) => guest.twinOf === index) : guests[other];
 }
 
 /** Whether the machine owns the guest, has an unkillable process for it, and has raised the alarm. */
-function keepsStuck(fleet: Fleet, machine: Machine, guest: string): boolean {
+function hasReportedStuck(fleet: Fleet, machine: Machine, guest: string): boolean {
   const unkillable = machine.hypervisor.processes.get(guest)?.unkillable === true;
   const owner = fleet.oracle.claims.owner(guest)?.value.owner;
   return unkillable && owner === machine.name && machine.agent?.stuck.has(guest) === true;
 }
 
-function inGoodOrder(fleet: Fleet, machine: Machine): boolean {
+function isHealthy(fleet: Fleet, machine: Machine): boolean {
   return (
     machine.member &&
-    machine.answering &&
+    machine.isResponsive &&
     !machine.isPolicyBroken &&
     machine.isHypervisor &&
     !fleet.draining.has(machine.node)
@@ -145,18 +145,18 @@ function inGoodOrder(fleet: Fleet, machine: Machine): boolean {
 /** Whether a majority of the newest configuration's voter disks still exists and has a responsive agent. */
 export function hasQuorum(fleet: Fleet): boolean {
   const config = fleet.oracle.claims.latestConfig();
-  return config !== undefined && votersThere(fleet).length > config.voters.length / 2;
+  return config !== undefined && responsiveVoters(fleet).length > config.voters.length / 2;
 }
 
 /** Returns the machines that are responsive voters of the newest configuration. */
-export function votersThere(fleet: Fleet): Machine[] {
+export function responsiveVoters(fleet: Fleet): Machine[] {
   const config = fleet.oracle.claims.latestConfig();
   if (config === undefined) return [];
   // Once the new set is active, a voter that has not yet received its copy of the registers does not count.
   const isChanged = config.number > 1 && fleet.oracle.claims.activeNumber() >= config.number;
   return config.voters.flatMap(({ voter, host }) => {
     const machine = fleet.machineNamed(host);
-    if (machine?.answering !== true || voterOf(machine) !== voter) return [];
+    if (machine?.isResponsive !== true || voterOf(machine) !== voter) return [];
     return !isChanged || fleet.oracle.claims.activeOf(voter) >= config.number ? [machine] : [];
   });
 }

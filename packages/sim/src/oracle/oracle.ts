@@ -6,7 +6,7 @@ import type { EventQueue } from "../time/event-queue.ts";
 import { type ChosenClaim, ClaimOracle, fencedBy } from "./claims.ts";
 import { CollectionOracle } from "./collection.ts";
 import { type DataFigures, DataOracle } from "./data.ts";
-import { type Copy, type Excuse, ExecutionOracle } from "./executions.ts";
+import { type Copy, type Exemption, ExecutionOracle } from "./executions.ts";
 import { LeaseOracle } from "./leases.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
 import { ObstacleOracle } from "./obstacles.ts";
@@ -85,7 +85,7 @@ export class Oracle {
     this.#checkDeadline(machine);
   };
   #onWakeOver = (copy: Copy): void => this.#wakeOver(copy);
-  #onQuarantineOver = ({ voter, host, inc }: CopiedFence): void => this.claims.fenceStands(voter, host, inc);
+  #onQuarantineOver = ({ voter, host, inc }: CopiedFence): void => this.claims.fenceTakesEffect(voter, host, inc);
 
   constructor(fleet: ObservedFleet, times: OracleTimes, facts: ReadonlyMap<string, GuestFacts>) {
     const { queue, machines } = fleet;
@@ -112,11 +112,11 @@ export class Oracle {
 
   watchData(guests: Iterable<GuestData>): void {
     const report = (code: ViolationCode, text: string): void => this.report(code, text);
-    const parts = { queue: this.#queue, machines: this.#machines, claims: this.claims, report };
-    for (const data of guests) this.data.set(data.name, new DataOracle(data, parts, this.dataFigures));
+    const deps = { queue: this.#queue, machines: this.#machines, claims: this.claims, report };
+    for (const data of guests) this.data.set(data.name, new DataOracle(data, deps, this.dataFigures));
     if (this.data.size === 0) return;
     const graceMs = this.#times.fenceMs + slowSendMs;
-    this.obstacles = new ObstacleOracle({ ...parts, guests: [...this.#facts.keys()], graceMs });
+    this.obstacles = new ObstacleOracle({ ...deps, guests: [...this.#facts.keys()], graceMs });
   }
 
   /** Whether the machine has the guest's data, and one of `peers` has its state record. */
@@ -167,7 +167,7 @@ export class Oracle {
     this.#queue.after(this.#times.copiedFenceMs(this.claims.latestConfig()), this.#onQuarantineOver, fence);
   }
 
-  executionChanged(machine: Machine, process: GuestProcess, executing: boolean, planted: boolean): void {
+  executionChanged(machine: Machine, process: GuestProcess, executing: boolean, isPreexisting: boolean): void {
     this.outages.executionChanged(machine, process, executing);
     if (!executing) {
       this.executions.ended(process);
@@ -175,29 +175,29 @@ export class Oracle {
       this.onExecution?.(process.guest, machine.node, false);
       return;
     }
-    const excuse = this.#excuse(machine, process, planted);
-    const copy = this.executions.began(machine.node, process, excuse);
+    const exemption = this.#exemptionOf(machine, process, isPreexisting);
+    const copy = this.executions.began(machine.node, process, exemption);
     this.#mayWrite(copy);
-    if (excuse === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
+    if (exemption === "wake-up") this.#queue.after(this.#times.wakeGraceMs, this.#onWakeOver, copy);
     this.#checkCopy(copy);
     // A host that wakes without the claim is stopped immediately, and the write oracle checks its writes.
-    if (planted || this.#owns(machine, process.guest)) this.data.get(process.guest)?.began(machine, process, planted);
+    if (isPreexisting || this.#owns(machine, process.guest)) this.data.get(process.guest)?.began(machine, process, isPreexisting);
     this.replicas.get(process.guest)?.began(machine);
     this.onExecution?.(process.guest, machine.node, true);
   }
 
   /** Rechecks a guest's deadlines once every host has had time to receive its change of mode. */
-  lookAgain(guest: string): void {
+  recheck(guest: string): void {
     for (const { node } of this.executions.copiesOf(guest)) {
       const machine = this.#machines[node];
       if (machine !== undefined) this.#checkDeadline(machine);
     }
   }
 
-  #excuse(machine: Machine, process: GuestProcess, planted: boolean): Excuse | undefined {
-    if (planted) return "before-the-fleet";
+  #exemptionOf(machine: Machine, process: GuestProcess, isPreexisting: boolean): Exemption | undefined {
+    if (isPreexisting) return "before-the-fleet";
     if (machine.waking || process.resumedAtWake) return "wake-up";
-    if (process.byHand && !this.#rightful(machine, process.guest)) return "hand";
+    if (process.isManual && !this.#rightful(machine, process.guest)) return "hand";
     return this.#facts.get(process.guest)?.gossip === true ? "gossip" : undefined;
   }
 
@@ -227,7 +227,7 @@ export class Oracle {
   #checkCopy(copy: Copy): void {
     const machine = this.#machines[copy.node];
     const facts = this.#facts.get(copy.process.guest);
-    if (machine === undefined || facts === undefined || facts.gossip || copy.excuse !== undefined) return;
+    if (machine === undefined || facts === undefined || facts.gossip || copy.exemption !== undefined) return;
     const { guest } = copy.process;
     const owner = this.claims.owner(guest)?.value;
     if (owner === undefined || !this.#owns(machine, guest)) {
@@ -254,8 +254,8 @@ export class Oracle {
     }
     for (const copy of [...this.executions.copiesOf(guest)]) {
       const machine = this.#machines[copy.node];
-      if (copy.excuse !== undefined && copy.excuse !== "wake-up" && machine && this.#owns(machine, guest)) {
-        this.#endExcuse(copy);
+      if (copy.exemption !== undefined && copy.exemption !== "wake-up" && machine && this.#owns(machine, guest)) {
+        this.#endExemption(copy);
       }
       this.#checkCopy(copy);
     }
@@ -270,7 +270,7 @@ export class Oracle {
       if (!machine.hypervisor.isExecuting(process)) continue;
       const copy = this.executions.copiesOf(process.guest).find((candidate) => candidate.process === process);
       const under = this.claims.owner(process.guest)?.value.inc ?? 0;
-      if (copy === undefined || copy.excuse !== undefined || under > inc) continue;
+      if (copy === undefined || copy.exemption !== undefined || under > inc) continue;
       if (this.#facts.get(process.guest)?.gossip === false) {
         this.report(
           "FENCED_ALIVE",
@@ -306,7 +306,7 @@ export class Oracle {
     for (const process of machine.hypervisor.processes.values()) {
       if (!machine.hypervisor.isExecuting(process) || this.#facts.get(process.guest)?.gossip !== false) continue;
       const copy = this.executions.copiesOf(process.guest).find((candidate) => candidate.process === process);
-      if (copy !== undefined && (copy.excuse === undefined || this.#mustStop(machine, copy))) return process.guest;
+      if (copy !== undefined && (copy.exemption === undefined || this.#mustStop(machine, copy))) return process.guest;
     }
     return undefined;
   }
@@ -315,31 +315,31 @@ export class Oracle {
    * Whether a copy that started in gossip mode must stop when the lease expires, because its host has renewed the lease
    * since receiving the change to quorum mode.
    */
-  #mustStop(machine: Machine, { excuse }: Copy): boolean {
+  #mustStop(machine: Machine, { exemption }: Copy): boolean {
     return (
-      excuse === "gossip" && this.leases.renewedUntilMs(machine.name) - this.#times.fenceMs > machine.policyHeardMs
+      exemption === "gossip" && this.leases.renewedUntilMs(machine.name) - this.#times.fenceMs > machine.policyReceivedMs
     );
   }
 
   #wakeOver(copy: Copy): void {
     if (!this.executions.copiesOf(copy.process.guest).includes(copy)) return;
     const machine = this.#machines[copy.node];
-    if (machine !== undefined && copy.process.byHand && !this.#rightful(machine, copy.process.guest)) {
-      copy.excuse = "hand";
+    if (machine !== undefined && copy.process.isManual && !this.#rightful(machine, copy.process.guest)) {
+      copy.exemption = "hand";
       return;
     }
-    this.#endExcuse(copy);
+    this.#endExemption(copy);
     this.#checkCopy(copy);
   }
 
-  #endExcuse(copy: Copy): void {
-    this.executions.endExcuse(copy);
+  #endExemption(copy: Copy): void {
+    this.executions.endExemption(copy);
     this.#mayWrite(copy);
     this.writes.landed(copy.process, this.#machines[copy.node]?.name ?? "?");
   }
 
-  #mayWrite({ process, excuse }: Copy): void {
+  #mayWrite({ process, exemption }: Copy): void {
     const facts = this.#facts.get(process.guest);
-    if (facts !== undefined) this.writes.began(process, facts.disk, facts.gossip || excuse !== undefined);
+    if (facts !== undefined) this.writes.began(process, facts.disk, facts.gossip || exemption !== undefined);
   }
 }

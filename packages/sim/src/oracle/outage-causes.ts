@@ -4,15 +4,15 @@
  */
 import { type DurableRecord, grantMs, type PromisedGuest } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
-import type { Order } from "../host/hypervisor.ts";
+import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
 import { incarnationOf } from "./stored-identity.ts";
 
-export interface Harm {
+export interface Disruption {
   /** `long pause`: the guest is still paused, although its host has had a quorum and the time to resume it. */
   readonly kind: "pause" | "long pause" | "end";
-  readonly order: Order | "reset";
+  readonly request: HypervisorRequest | "reset";
   readonly machine: Machine;
   readonly process: GuestProcess;
   readonly host: HostHistory;
@@ -23,7 +23,7 @@ export interface Harm {
   readonly oracle: OutageEvidence;
 }
 
-type Causes = Readonly<Record<string, (harm: Harm) => boolean>>;
+type Causes = Readonly<Record<string, (disruption: Disruption) => boolean>>;
 
 /** A peer's last report counts for this long, or for D_A if that is longer. */
 const reportMs = 30_000;
@@ -34,19 +34,19 @@ const completionMs = 5_000;
 
 /** Causes that the third guarantee itself allows. */
 const allowed: Causes = {
-  "no quorum": (harm) => harm.kind === "pause" && hasNoQuorum(harm) && !isRestarting(harm),
-  "told by policy": (harm) => harm.kind === "end" && promises(harm).some(({ wanted }) => wanted === "down"),
-  "told by on_isolated": (harm) => harm.kind === "end" && promises(harm).some((promise) => goesDown(harm, promise)),
-  "told while it was frozen": ({ order, copy }) => order === "kill" && copy.isEndDeferred === true,
-  "told by an operator": (harm) =>
-    harm.kind === "end" && (harm.host.instructions.isReleased(harm.process.guest) || isDrainedDown(harm)),
-  "told to make room": (harm) => harm.kind === "end" && promises(harm).some(({ wishes }) => wishes?.priority === 0),
-  "handed to another host": (harm) =>
-    harm.kind === "end" && mustLeave(harm) && (harm.copy.isEnding || canRunElsewhere(harm, harm.decidedMs)),
+  "no quorum": (disruption) => disruption.kind === "pause" && hasNoQuorum(disruption) && !isRestarting(disruption),
+  "told by policy": (disruption) => disruption.kind === "end" && promises(disruption).some(({ wanted }) => wanted === "down"),
+  "told by on_isolated": (disruption) => disruption.kind === "end" && promises(disruption).some((promise) => goesDown(disruption, promise)),
+  "told while it was frozen": ({ request: order, copy }) => order === "kill" && copy.isEndDeferred === true,
+  "told by an operator": (disruption) =>
+    disruption.kind === "end" && (disruption.host.instructions.isReleased(disruption.process.guest) || isDrainedDown(disruption)),
+  "told to make room": (disruption) => disruption.kind === "end" && promises(disruption).some(({ wishes }) => wishes?.priority === 0),
+  "handed to another host": (disruption) =>
+    disruption.kind === "end" && mustLeave(disruption) && (disruption.copy.isEnding || canRunElsewhere(disruption, disruption.decidedMs)),
   "its storage is lost": ({ kind, copy }) => kind !== "long pause" && copy.hasLostStore === true,
-  "another host has it": (harm) => {
-    if (harm.copy.isOvertaken || isClaimedElsewhere(harm)) return true;
-    return harm.process.executions > 0 && isDuplicate(harm);
+  "another host has it": (disruption) => {
+    if (disruption.copy.isOvertaken || isClaimedElsewhere(disruption)) return true;
+    return disruption.process.executions > 0 && isDuplicate(disruption);
   },
 };
 
@@ -57,13 +57,13 @@ const exceptions: Causes = {
   "fenced host": ({ machine, host, oracle }) => {
     const { claims } = oracle.fleet.oracle;
     const inc = incarnationOf(machine);
-    const isFenced = inc <= claims.fencedOnDisks(machine.identity) || inc === host.corneredInc;
+    const isFenced = inc <= claims.fencedOnDisks(machine.identity) || inc === host.minorityFencedInc;
     return isFenced && (inc <= host.contestedInc || claims.wasReset);
   },
-  "lost identity": (harm) => {
-    const { machine, copy, oracle } = harm;
+  "lost identity": (disruption) => {
+    const { machine, copy, oracle } = disruption;
     const isCloned = oracle.fleet.clones.some(({ identity }) => identity === machine.identity);
-    return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(harm));
+    return machine.wipedAtMs > copy.resumedMs || (isCloned && hasNoQuorum(disruption));
   },
   // The copy was started or resumed with virsh, or left paused by gossip mode or during its adoption, and has not been
   // resumed under a claim since.
@@ -76,7 +76,7 @@ const exceptions: Causes = {
     const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
     if (isAdopted && owned?.kind === "owned" && owned.value?.staleCopy === true) return true;
     const isUnclaimed = !machine.disk.records.has(`owned/${process.guest}`) || copy.resumedMs < copy.haltedMs;
-    return isUnclaimed && (process.handMade || process.byHand || (isAdopted && process.paused));
+    return isUnclaimed && (process.startedManually || process.isManual || (isAdopted && process.paused));
   },
   // A migrated copy has not yet run, and its source or destination has stalled or lost the quorum since it was created.
   "interrupted handover": ({ kind, machine, process, copy, oracle }) => {
@@ -90,74 +90,74 @@ const exceptions: Causes = {
     kind === "pause" && nowMs - oracle.reach.interruptedMs < completionMs,
   "locked out of its disk": ({ kind, process, nowMs }) =>
     kind === "end" && nowMs - (process.refusedSinceMs ?? nowMs) > refusedMs,
-  "cannot be frozen": (harm) => {
-    const { order, machine, process } = harm;
+  "cannot be frozen": (disruption) => {
+    const { request: order, machine, process } = disruption;
     const owned = machine.disk.records.get(`owned/${process.guest}`) as DurableRecord | undefined;
     const hasClaim = owned?.kind === "owned" && owned.value?.by === "quorum" && owned.value.staleCopy !== true;
-    return order === "kill" && hasNoQuorum(harm) && (!hasClaim || process.unkillable || process.missedFreeze === true);
+    return order === "kill" && hasNoQuorum(disruption) && (!hasClaim || process.unkillable || process.missedFreeze === true);
   },
-  "frozen with its locks": (harm) => {
-    const { order, machine, process, nowMs, oracle } = harm;
+  "frozen with its locks": (disruption) => {
+    const { request: order, machine, process, nowMs, oracle } = disruption;
     const blocks =
       process.isFrozen === true && machine.storage.holdsLock(process) && machine.storage.lostMs === undefined;
     // Regaining a lease takes several renewals.
-    const troubleMs = Math.max(oracle.reach.of(machine).lostMs, harm.host.stalledMs);
-    return order === "kill" && blocks && (hasNoQuorum(harm) || troubleMs > nowMs - oracle.profile.fenceMs);
+    const impairedMs = Math.max(oracle.reach.of(machine).lostMs, disruption.host.stalledMs);
+    return order === "kill" && blocks && (hasNoQuorum(disruption) || impairedMs > nowMs - oracle.profile.fenceMs);
   },
   // A watchdog reset is justified if a process is stuck in the kernel, or if the dead-man, libvirtd or the storage is
   // impaired.
-  "cannot be stopped": (harm) => {
-    const { order, machine, oracle } = harm;
+  "cannot be stopped": (disruption) => {
+    const { request: order, machine, oracle } = disruption;
     if (order !== "reset") return false;
     const isStuck = [...machine.hypervisor.processes.values()].some(
       ({ unkillable, isDying, isFrozen, guest }) =>
-        unkillable || isDying || (isFrozen && machine.storage.isKernels(guest)),
+        unkillable || isDying || (isFrozen && machine.storage.usesKernelClient(guest)),
     );
-    return isStuck || harm.host.impairedMs > harm.nowMs - oracle.profile.watchdogMs - oracle.profile.stopMs;
+    return isStuck || disruption.host.impairedMs > disruption.nowMs - oracle.profile.watchdogMs - oracle.profile.stopMs;
   },
 };
 
 const causes = Object.entries({ ...allowed, ...exceptions });
 
 /** Returns the name of the first cause that applies. */
-export function causeOf(harm: Harm): string | undefined {
-  return causes.find(([, holds]) => holds(harm))?.[0];
+export function causeOf(disruption: Disruption): string | undefined {
+  return causes.find(([, holds]) => holds(disruption))?.[0];
 }
 
 /** Whether policy currently requires the guest to be shut down. */
-export function isToldDown(harm: Harm): boolean {
-  return promises(harm).some((promise) => promise.wanted === "down" || goesDown(harm, promise));
+export function isShutdownRequired(disruption: Disruption): boolean {
+  return promises(disruption).some((promise) => promise.wanted === "down" || goesDown(disruption, promise));
 }
 
-function promises({ host, process, decidedMs }: Harm): PromisedGuest[] {
+function promises({ host, process, decidedMs }: Disruption): PromisedGuest[] {
   return host.instructions.promises(process.guest, decidedMs);
 }
 
-function hasNoQuorum({ oracle, machine, nowMs }: Harm): boolean {
+function hasNoQuorum({ oracle, machine, nowMs }: Disruption): boolean {
   return oracle.reach.of(machine).leaseDueMs <= nowMs;
 }
 
-function isRestarting({ host: { restart }, copy, nowMs, oracle }: Harm): boolean {
+function isRestarting({ host: { restart }, copy, nowMs, oracle }: Disruption): boolean {
   if (restart === undefined || restart.config !== oracle.fleet.oracle.claims.latestConfig()?.number) return false;
   return nowMs < restart.untilMs && copy.haltedMs < restart.fromMs && copy.resumedMs > Number.NEGATIVE_INFINITY;
 }
 
-function goesDown(harm: Harm, { onIsolated }: PromisedGuest): boolean {
+function goesDown(disruption: Disruption, { onIsolated }: PromisedGuest): boolean {
   if (onIsolated.kind !== "down" && onIsolated.kind !== "pause-then-down") return false;
   const afterMs = onIsolated.kind === "down" ? 0 : onIsolated.afterMs;
-  return harm.copy.isEnding || harm.oracle.reach.of(harm.machine).leaseDueMs + afterMs <= harm.nowMs;
+  return disruption.copy.isEnding || disruption.oracle.reach.of(disruption.machine).leaseDueMs + afterMs <= disruption.nowMs;
 }
 
-function mustLeave(harm: Harm): boolean {
-  return harm.host.instructions.isDrained(harm.decidedMs) || promises(harm).some(({ eligible }) => !eligible);
+function mustLeave(disruption: Disruption): boolean {
+  return disruption.host.instructions.isDrained(disruption.decidedMs) || promises(disruption).some(({ eligible }) => !eligible);
 }
 
 /** Whether a drain may leave the guest off, because no other host could take it when the drain was requested. */
-function isDrainedDown(harm: Harm): boolean {
-  return harm.host.instructions.isDrained(harm.decidedMs) && harm.host.stranded.has(harm.process.guest);
+function isDrainedDown(disruption: Disruption): boolean {
+  return disruption.host.instructions.isDrained(disruption.decidedMs) && disruption.host.stranded.has(disruption.process.guest);
 }
 
-function canRunElsewhere({ oracle, machine, process }: Harm, atMs: number): boolean {
+function canRunElsewhere({ oracle, machine, process }: Disruption, atMs: number): boolean {
   const sinceMs = atMs - knownMs(oracle);
   return oracle.fleet.machines.some((other) => {
     if (other === machine || oracle.reach.of(other).upMs < sinceMs) return false;
@@ -166,7 +166,7 @@ function canRunElsewhere({ oracle, machine, process }: Harm, atMs: number): bool
   });
 }
 
-function isClaimedElsewhere({ oracle, machine, process }: Harm): boolean {
+function isClaimedElsewhere({ oracle, machine, process }: Disruption): boolean {
   return oracle.namesOf(process.guest).some((guest) => {
     const owner = oracle.fleet.oracle.claims.owner(guest)?.value.owner ?? null;
     // After a migration, the source has the claim until it hands it over.
@@ -183,10 +183,10 @@ function isGossip(oracle: OutageEvidence, machine: Machine, guest: string): bool
 }
 
 /** Whether the copy has no claim at the voters, and must yield to a copy that another host has recently reported. */
-function isDuplicate(harm: Harm): boolean {
-  const { oracle, machine, process, copy, decidedMs } = harm;
+function isDuplicate(disruption: Disruption): boolean {
+  const { oracle, machine, process, copy, decidedMs } = disruption;
   const isOwner = oracle.fleet.oracle.claims.owner(process.guest)?.value.owner === machine.identity;
-  const hasNoClaim = !isOwner || promises(harm).some(({ mode }) => mode === "gossip");
+  const hasNoClaim = !isOwner || promises(disruption).some(({ mode }) => mode === "gossip");
   return hasNoClaim && copy.rivalMs >= Math.min(decidedMs, copy.haltedMs) - knownMs(oracle);
 }
 

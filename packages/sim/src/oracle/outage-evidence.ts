@@ -14,7 +14,7 @@ export interface HostHistory {
   /** The latest sample at which hypervisor, dead-man or storage would have kept a guest from resuming. */
   impairedMs: number;
   /** The latest incarnation that a voter had fenced while the host was without a quorum for D_A. */
-  corneredInc: number;
+  minorityFencedInc: number;
   /** The latest incarnation that was fenced by an operator, or by a host that may run one of this host's guests. */
   contestedInc: number;
   /** Guests that the host has tried to claim. */
@@ -37,7 +37,7 @@ export interface CopyHistory {
   /** When the copy last stopped executing. */
   haltedMs: number;
   /** The latest sample at which the copy executed, or something other than Berth kept it from executing. */
-  excusedMs: number;
+  justifiedMs: number;
   /** The latest time at which another host had a process or a claim for the guest's disk. */
   rivalMs: number;
   /** Whether another process has executed on the guest's disk since this copy last did. */

@@ -7,13 +7,13 @@
  */
 import { grantMs, type HostEvent, type Message, type Profile } from "@berth/claims";
 import type { GuestProcess } from "../host/guest-process.ts";
-import type { Order } from "../host/hypervisor.ts";
+import type { HypervisorRequest } from "../host/hypervisor.ts";
 import type { Machine } from "../host/machine.ts";
 import { entryOf } from "../time/map-entry.ts";
 import { Instructions } from "./instructions.ts";
 import { LostStoreOracle } from "./lost-stores.ts";
 import type { ObservedFleet } from "./observed-fleet.ts";
-import { causeOf, type Harm, isToldDown } from "./outage-causes.ts";
+import { causeOf, type Disruption, isShutdownRequired } from "./outage-causes.ts";
 import type { CopyHistory, HostHistory, OutageEvidence } from "./outage-evidence.ts";
 import { QuorumReach } from "./quorum-reach.ts";
 import { incarnationOf } from "./stored-identity.ts";
@@ -57,7 +57,7 @@ export class OutageOracle implements OutageEvidence {
   host(machine: Machine): HostHistory {
     return entryOf(this.#hosts, machine, () => ({
       ...{ instructions: new Instructions(), claimed: new Set<string>(), stranded: new Set<string>() },
-      ...{ corneredInc: 0, contestedInc: 0 },
+      ...{ minorityFencedInc: 0, contestedInc: 0 },
       ...{ promptMs: 0, stalledMs: never, impairedMs: never },
     }));
   }
@@ -66,7 +66,7 @@ export class OutageOracle implements OutageEvidence {
     let copy = this.#copies.get(process);
     if (copy === undefined) {
       const { nowMs } = this.fleet.queue;
-      const times = { seenMs: nowMs, resumedMs: never, haltedMs: nowMs, excusedMs: nowMs, rivalMs: never };
+      const times = { seenMs: nowMs, resumedMs: never, haltedMs: nowMs, justifiedMs: nowMs, rivalMs: never };
       copy = { machine, ...times, isOvertaken: false, isEnding: false };
       this.#copies.set(process, copy);
     }
@@ -126,8 +126,8 @@ export class OutageOracle implements OutageEvidence {
   #isReady(machine: Machine, peer: Machine, guest: string): boolean {
     const sinceMs = this.fleet.queue.nowMs - grantMs(this.profile) - resumeMs;
     const { instructions, impairedMs, stalledMs } = this.host(machine);
-    const troubleMs = Math.max(impairedMs, stalledMs, this.reach.of(machine).lostMs, this.reach.of(peer).lostMs);
-    if (troubleMs >= sinceMs || instructions.isDrained(sinceMs) || !this.reach.isLinked(machine, peer)) return false;
+    const unhealthyMs = Math.max(impairedMs, stalledMs, this.reach.of(machine).lostMs, this.reach.of(peer).lostMs);
+    if (unhealthyMs >= sinceMs || instructions.isDrained(sinceMs) || !this.reach.isLinked(machine, peer)) return false;
     const promises = instructions.promises(guest, sinceMs);
     return promises.length > 0 && promises.every(({ eligible }) => eligible) && !this.fleet.oracle.data.has(guest);
   }
@@ -160,7 +160,7 @@ export class OutageOracle implements OutageEvidence {
   executionChanged(machine: Machine, process: GuestProcess, executing: boolean): void {
     const { nowMs } = this.fleet.queue;
     const copy = this.copy(machine, process);
-    copy.excusedMs = nowMs;
+    copy.justifiedMs = nowMs;
     copy.haltedMs = nowMs;
     if (executing) Object.assign(copy, { isOvertaken: false, hasLostStore: false });
     for (const other of this.fleet.machines) {
@@ -176,13 +176,13 @@ export class OutageOracle implements OutageEvidence {
   }
 
   /** Checks a request that Berth has made to the hypervisor or the kernel. */
-  ordered(machine: Machine, order: Order, guest: string): void {
+  requested(machine: Machine, order: HypervisorRequest, guest: string): void {
     const process = machine.hypervisor.processes.get(guest);
     if (process === undefined) return;
     const copy = this.copy(machine, process);
     if (order === "suspend" && process.isFrozen !== true) copy.hasLostStore ||= this.#stores.justifiesMove(machine);
     if (order === "resume") copy.resumedMs = this.fleet.queue.nowMs;
-    if (order === "suspend" && machine.hypervisor.isExecuting(process)) this.#judge("pause", order, machine, process);
+    if (order === "suspend" && machine.hypervisor.isExecuting(process)) this.#check("pause", order, machine, process);
     if (order === "shutdown" || order === "destroy" || order === "kill") this.#end(order, machine, process);
   }
 
@@ -209,7 +209,7 @@ export class OutageOracle implements OutageEvidence {
       if (hypervisor.processes.size === 0) continue;
       const inc = incarnationOf(machine);
       const isLong = nowMs - this.reach.of(machine).leaseDueMs >= grantMs(profile);
-      if (isLong && inc <= oracle.claims.fencedAnywhere(machine.identity)) host.corneredInc = inc;
+      if (isLong && inc <= oracle.claims.fencedAnywhere(machine.identity)) host.minorityFencedInc = inc;
       for (const process of hypervisor.processes.values()) this.#sampleCopy(machine, process);
     }
   }
@@ -223,43 +223,43 @@ export class OutageOracle implements OutageEvidence {
       other !== machine &&
       (other.hypervisor.processes.has(guest) || (other.powered && other.disk.records.has(`owned/${guest}`)));
     if (machines.some(isRival)) copy.rivalMs = nowMs;
-    if (process.isFrozen === true) copy.isEndDeferred ||= isToldDown(this.#harm("end", "kill", machine, process));
+    if (process.isFrozen === true) copy.isEndDeferred ||= isShutdownRequired(this.#disruption("end", "kill", machine, process));
     if (machine.hypervisor.isExecuting(process) || !this.#couldResume(machine, process)) {
-      copy.excusedMs = nowMs;
+      copy.justifiedMs = nowMs;
       return;
     }
     const { impairedMs, stalledMs } = this.host(machine);
-    const pausedMs = nowMs - Math.max(copy.excusedMs, this.reach.of(machine).lostMs, impairedMs, stalledMs);
+    const pausedMs = nowMs - Math.max(copy.justifiedMs, this.reach.of(machine).lostMs, impairedMs, stalledMs);
     if (pausedMs <= 2 * this.profile.renewMs + resumeMs) return;
-    copy.excusedMs = nowMs;
-    this.#judge("long pause", "suspend", machine, process);
+    copy.justifiedMs = nowMs;
+    this.#check("long pause", "suspend", machine, process);
   }
 
   #couldResume({ hypervisor, isPolicyBroken }: Machine, process: GuestProcess): boolean {
-    if (process.executions === 0 || process.pausedByHand || process.isMoving || isPolicyBroken) return false;
+    if (process.executions === 0 || process.pausedManually || process.isMoving || isPolicyBroken) return false;
     if (process.unkillable || process.isDying || process.refusedSinceMs !== undefined) return false;
     return !hypervisor.isBusyWith(process.guest);
   }
 
-  #end(order: Order | "reset", machine: Machine, process: GuestProcess): void {
+  #end(order: HypervisorRequest | "reset", machine: Machine, process: GuestProcess): void {
     const source = this.seen(process.restoredFrom);
     const isLeftAtSource = source?.machine.hypervisor.processes.get(process.guest) === process.restoredFrom;
     const hasMemory = process.executions > 0 || (process.copiedAfter !== undefined && !isLeftAtSource);
     // A stuck process cannot be resumed, so the fault, not Berth, has ended that guest.
     const isLost = process.isDying || (process.unkillable && process.paused && order === "destroy");
-    if (hasMemory && !isLost) this.#judge("end", order, machine, process);
+    if (hasMemory && !isLost) this.#check("end", order, machine, process);
   }
 
-  #harm(kind: Harm["kind"], order: Harm["order"], machine: Machine, process: GuestProcess): Harm {
+  #disruption(kind: Disruption["kind"], order: Disruption["request"], machine: Machine, process: GuestProcess): Disruption {
     const [host, copy] = [this.host(machine), this.copy(machine, process)];
     const { nowMs } = this.fleet.queue;
-    return { kind, order, machine, process, host, copy, nowMs, decidedMs: host.promptMs - decisionMs, oracle: this };
+    return { kind, request: order, machine, process, host, copy, nowMs, decidedMs: host.promptMs - decisionMs, oracle: this };
   }
 
-  #judge(kind: Harm["kind"], order: Harm["order"], machine: Machine, process: GuestProcess): void {
+  #check(kind: Disruption["kind"], order: Disruption["request"], machine: Machine, process: GuestProcess): void {
     if (kind !== "long pause") this.sample();
     const copy = this.copy(machine, process);
-    const cause = causeOf(this.#harm(kind, order, machine, process));
+    const cause = causeOf(this.#disruption(kind, order, machine, process));
     const where = `${process.guest} on ${machine.name}`;
     if (cause !== undefined) {
       const name = `${kind}: ${cause}`;

@@ -71,9 +71,9 @@ export class QuorumReach {
     const { nowMs } = queue;
     for (const machine of machines) {
       const reach = this.of(machine);
-      if (machine.answering) reach.upMs = nowMs;
+      if (machine.isResponsive) reach.upMs = nowMs;
       const isNew = reach.agent !== machine.agent || machine.agent?.hasStarted === false;
-      if (!machine.answering || isNew) reach.downMs = nowMs;
+      if (!machine.isResponsive || isNew) reach.downMs = nowMs;
       if (machine.agent?.stopped !== false || isNew) reach.stoppedMs = nowMs;
       reach.agent = machine.agent;
       // A lease belongs to one incarnation.
@@ -137,10 +137,10 @@ export class QuorumReach {
     for (const { voter, host } of config.voters) {
       const peer = fleet.machineNamed(host);
       if (peer === undefined) continue;
-      const isThere = voterOf(peer) === voter && this.isLinked(machine, peer);
+      const isReachable = voterOf(peer) === voter && this.isLinked(machine, peer);
       const mayGrant =
         !isActive || (Math.max(1, fleet.oracle.claims.activeOf(voter)) >= config.number && admits(peer, machine));
-      if (!isThere || !mayGrant) voters.delete(peer);
+      if (!isReachable || !mayGrant) voters.delete(peer);
       else {
         if (!voters.has(peer)) voters.set(peer, nowMs);
         sinceMs.push(voters.get(peer) ?? nowMs);

@@ -51,7 +51,7 @@ export class ReplicaOracle {
   }
 
   /** Returns the liveness problem, if any, of a guest that executes on this machine after the faults are over. */
-  whatIsMissing({ node, name }: Machine, isPeerAttended: boolean, nowMs: number): string | undefined {
+  livenessViolation({ node, name }: Machine, isPeerAttended: boolean, nowMs: number): string | undefined {
     const { mirror } = this;
     const replica = mirror.on(node);
     if (replica === undefined || !isGood(replica)) return undefined;

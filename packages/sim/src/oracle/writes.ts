@@ -12,7 +12,7 @@ import type { ViolationCode } from "./violation.ts";
 interface Run {
   readonly number: number;
   readonly disk: Log;
-  excused: boolean;
+  exempt: boolean;
 }
 
 interface Log {
@@ -34,17 +34,17 @@ export class WriteOracle {
   }
 
   /** Records that a copy begins to execute. `exempt` means that the protocol did not cause it. */
-  began(process: GuestProcess, disk: string, excused: boolean): void {
+  began(process: GuestProcess, disk: string, exempt: boolean): void {
     const { copiedAfter, restoredFrom, executions, guest } = process;
-    if (!excused && executions === 1 && copiedAfter !== undefined && copiedAfter !== restoredFrom?.executions)
+    if (!exempt && executions === 1 && copiedAfter !== undefined && copiedAfter !== restoredFrom?.executions)
       this.#report("STALE_MEMORY", `${guest} goes on from memory that is older than its disk`);
     const before = process.restoredFrom === undefined ? undefined : this.#runs.get(process.restoredFrom);
     const run = this.#runs.get(process) ?? before;
     if (run !== undefined) {
-      run.excused = excused;
+      run.exempt = exempt;
       this.#runs.set(process, run);
-    } else if (!excused) this.#runs.set(process, this.#newRun(disk));
-    if (!excused) this.#writes(process, disk);
+    } else if (!exempt) this.#runs.set(process, this.#newRun(disk));
+    if (!exempt) this.#writes(process, disk);
   }
 
   halted(process: GuestProcess): void {
@@ -59,7 +59,7 @@ export class WriteOracle {
   /** Checks a write that has reached the disk. */
   landed(process: GuestProcess, where: string): void {
     const run = this.#runs.get(process);
-    if (run === undefined || run.excused) return;
+    if (run === undefined || run.exempt) return;
     const { disk, number } = run;
     if (number < disk.newest) {
       this.#report(
@@ -85,7 +85,7 @@ export class WriteOracle {
   #newRun(name: string): Run {
     const disk = this.#log(name);
     disk.runs += 1;
-    return { number: disk.runs, disk, excused: false };
+    return { number: disk.runs, disk, exempt: false };
   }
 
   #log(name: string): Log {

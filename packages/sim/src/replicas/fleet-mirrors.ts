@@ -19,13 +19,13 @@ export function createMirrors(fleet: Fleet, oracle: Oracle): Mirror[] {
           .some(
             (copy) =>
               copy.node === node &&
-              (copy.excuse !== "wake-up" || oracle.claims.owner(name)?.value.owner === fleet.machineAt(node).identity),
+              (copy.exemption !== "wake-up" || oracle.claims.owner(name)?.value.owner === fleet.machineAt(node).identity),
           ),
-      ask: (node) => {
-        const { agent, answering } = fleet.machineAt(node);
+      fencePeer: (node) => {
+        const { agent, isResponsive: answering } = fleet.machineAt(node);
         return (answering && agent?.records?.replicas.fencePeer(name)) || "pending";
       },
-      say: (node, text) => fleet.say(fleet.machineAt(node).name, `replica of ${name} ${text}`),
+      log: (node, text) => fleet.log(fleet.machineAt(node).name, `replica of ${name} ${text}`),
       lost: (text) => oracle.report("LOST_WRITE", text),
     });
     for (const replica of mirror.replicas) {

@@ -22,7 +22,7 @@ export interface MirrorSpec {
   readonly oldReleaseOn?: number;
 }
 
-export type HandlerAnswer = "recorded" | "pending" | "refused";
+export type HandlerResult = "recorded" | "pending" | "refused";
 
 export interface MirrorPorts {
   readonly queue: EventQueue;
@@ -32,8 +32,8 @@ export interface MirrorPorts {
   /** Whether the owner's copy of the guest executes on this node. */
   executes(node: number): boolean;
   /** Makes one request from the `fence-peer` handler to the agent. */
-  ask(node: number): HandlerAnswer;
-  say(node: number, text: string): void;
+  fencePeer(node: number): HandlerResult;
+  log(node: number, text: string): void;
   lost(text: string): void;
 }
 
@@ -56,7 +56,7 @@ export interface Replica {
   crashedAsPrimary: boolean;
   discards: boolean;
   handler:
-    | { readonly session: number; readonly done: (isOutdated: boolean) => void; answer?: HandlerAnswer }
+    | { readonly session: number; readonly done: (isOutdated: boolean) => void; answer?: HandlerResult }
     | undefined;
   isPromoting: boolean;
 }
@@ -125,7 +125,7 @@ export class Mirror {
       replica.isPrimary = isAllowed && !(replica.link === "connected" && this.#peerOf(replica).isPrimary);
       if (replica.isPrimary) replica.discards = false;
       if (replica.isPrimary && replica.link !== "connected") replica.hasDiverged = true;
-      this.#ports.say(replica.node, replica.isPrimary ? "is primary" : "is not promoted");
+      this.#ports.log(replica.node, replica.isPrimary ? "is primary" : "is not promoted");
       done(replica.isPrimary);
     };
     replica.isPromoting = true;
@@ -145,7 +145,7 @@ export class Mirror {
   demote(replica: Replica): void {
     if (replica.isSuspended) replica.hasDiverged = true;
     Object.assign(replica, { isPrimary: false, isSuspended: false, handler: undefined });
-    this.#ports.say(replica.node, "is secondary");
+    this.#ports.log(replica.node, "is secondary");
   }
 
   reconnect(replica: Replica, discards: boolean): void {
@@ -221,7 +221,7 @@ export class Mirror {
   #disconnect(replica: Replica, link: Replica["link"]): void {
     Object.assign(replica, { link, noticesAtMs: undefined });
     this.#resync = undefined;
-    this.#ports.say(replica.node, "has lost its peer");
+    this.#ports.log(replica.node, "has lost its peer");
     if (!replica.isPrimary || replica.knowsPeerOutdated || !isGood(replica)) return;
     replica.isSuspended = true;
     const done = (isOutdated: boolean): void => {
@@ -238,12 +238,12 @@ export class Mirror {
     const { handler } = replica;
     if (handler === undefined) return;
     if (handler.answer === undefined || handler.answer === "pending") {
-      handler.answer = this.#ports.ask(replica.node);
+      handler.answer = this.#ports.fencePeer(replica.node);
       return;
     }
     replica.handler = undefined;
     const isOutdated = handler.answer === "recorded" && handler.session === this.#session;
-    this.#ports.say(replica.node, `its handler exits: ${handler.answer}`);
+    this.#ports.log(replica.node, `its handler exits: ${handler.answer}`);
     replica.knowsPeerOutdated ||= isOutdated;
     handler.done(isOutdated);
   }
@@ -258,7 +258,7 @@ export class Mirror {
       Object.assign(replica, { link: isRefused ? "standalone" : "connected", discards: false });
     if (isRefused) return;
     this.#session += 1;
-    this.#ports.say(this.spec.nodes[0], "is connected to its peer");
+    this.#ports.log(this.spec.nodes[0], "is connected to its peer");
     for (const replica of this.replicas)
       Object.assign(replica, { isSuspended: false, knowsPeerOutdated: false, crashedAsPrimary: false });
     if (target !== undefined && target.failures === 0) this.#beginResync(target);
@@ -289,7 +289,7 @@ export class Mirror {
     source.knowsPeerOutdated = true;
     const takesMs = this.spec.noticeMs === undefined ? random.pick([200, 3_000, 10_000]) * random.unit() : 5_000;
     this.#resync = { target, endsMs: queue.nowMs + takesMs };
-    this.#ports.say(target.node, "begins to resync");
+    this.#ports.log(target.node, "begins to resync");
   }
 
   #advanceResync(): void {
@@ -301,7 +301,7 @@ export class Mirror {
       Object.assign(behind, { disk: "good", generation: source.generation });
       Object.assign(source, { hasDiverged: false, knowsPeerOutdated: false });
       this.#resync = undefined;
-      this.#ports.say(behind.node, "has finished its resync");
+      this.#ports.log(behind.node, "has finished its resync");
     }
   }
 

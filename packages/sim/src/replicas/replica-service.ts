@@ -2,10 +2,10 @@
  * Simulates one agent run's management of replicated disks. The real service is in `packages/agent/src/storage`; both
  * use `Replicas` for their decisions.
  */
-import { type Host, type RecordedReplicas, type ReplicaGrounds, Replicas, type StartObstacle } from "@berth/claims";
+import { type Host, type RecordedReplicas, type ReplicaEvidence, Replicas, type StartObstacle } from "@berth/claims";
 import type { StateRecord } from "../data/state-record.ts";
 import type { HostPorts, ProcessHost } from "../host/host-ports.ts";
-import type { HandlerAnswer, Mirror, Replica } from "./mirror.ts";
+import type { HandlerResult, Mirror, Replica } from "./mirror.ts";
 
 interface Agent {
   readonly machine: ProcessHost;
@@ -59,7 +59,7 @@ export class ReplicaService {
 
   of(guest: string): Replicas {
     const { core, machine } = this.#agent;
-    const { config, leaseRemainingMs } = core.standing(machine.now());
+    const { config, leaseRemainingMs } = core.summary(machine.now());
     const context = { self: machine.identity, config, hasLease: leaseRemainingMs > 0, view: core.guest(guest) };
     return new Replicas({ ...context, held: this.#records.held(guest) }, this.#ports.builds.replicas);
   }
@@ -115,7 +115,7 @@ export class ReplicaService {
     if (hasStarted) this.#accepted.delete(guest);
   }
 
-  fencePeer(guest: string): HandlerAnswer {
+  fencePeer(guest: string): HandlerResult {
     const { core, machine } = this.#agent;
     const view = core.guest(guest);
     if (view?.owned !== true && this.#ports.flaws.marksUnclaimed !== true) {
@@ -172,7 +172,7 @@ export class ReplicaService {
     );
   }
 
-  #grounds(guest: string): ReplicaGrounds {
+  #grounds(guest: string): ReplicaEvidence {
     const { core, machine } = this.#agent;
     const isRunning = machine.hypervisor.processes.has(guest) && core.guest(guest)?.hasStaleCopy !== true;
     return { isRunning, isCleared: this.#promoting.get(guest) === true };

@@ -2,7 +2,7 @@
 
 import { grantMs, profiles } from "@berth/claims";
 import type { Fault } from "../faults/faults.ts";
-import { boundMs } from "../seeds/generate-fleet.ts";
+import { recoveryMs } from "../seeds/generate-fleet.ts";
 import {
   type FleetSpec,
   type GuestSpec,
@@ -12,7 +12,7 @@ import {
   type Timing,
 } from "../world/fleet-spec.ts";
 import { readGuest } from "./guest-line.ts";
-import { readFault, readProfile, ScenarioError, Words } from "./text.ts";
+import { readFault, readProfile, ScenarioError, Tokens } from "./text.ts";
 
 /** A parsed scenario. */
 export interface Scenario {
@@ -40,11 +40,11 @@ export type Expectation = { readonly atMs: number; readonly line: number } & (
 export function parseScenario(text: string): Scenario {
   const draft = new Draft();
   for (const [index, raw] of text.split("\n").entries()) {
-    const words = raw
+    const tokens = raw
       .replace(/#.*/, "")
       .split(/\s+/)
-      .filter((word) => word !== "");
-    if (words.length > 0) draft.read(draft.words(index + 1, words));
+      .filter((token) => token !== "");
+    if (tokens.length > 0) draft.read(draft.words(index + 1, tokens));
   }
   return draft.finish();
 }
@@ -64,63 +64,63 @@ class Draft {
   #expectations: Expectation[] = [];
   #runMs = 60_000;
 
-  words(line: number, words: readonly string[]): Words {
+  words(line: number, tokens: readonly string[]): Tokens {
     const guestOf = (name: string): number | undefined => {
       const at = this.#guests.findIndex((guest) => guest.name === name);
       return at < 0 ? undefined : at;
     };
-    return new Words(line, words, (name) => this.#nodeOf(name), guestOf);
+    return new Tokens(line, tokens, (name) => this.#nodeOf(name), guestOf);
   }
 
-  read(words: Words): void {
-    const command = words.word();
+  read(tokens: Tokens): void {
+    const command = tokens.word();
     switch (command) {
       case "hosts":
-        this.#hosts = words.number();
+        this.#hosts = tokens.number();
         break;
       case "witness":
-        this.#witnesses = words.number();
+        this.#witnesses = tokens.number();
         break;
       case "spares":
-        this.#spares = words.number();
+        this.#spares = tokens.number();
         break;
       case "voters":
-        this.#voters = words.nodes();
+        this.#voters = tokens.nodes();
         break;
       case "profile":
-        this.#profile = readProfile(words);
+        this.#profile = readProfile(tokens);
         break;
       case "timing":
-        this.#timing = readTiming(words);
+        this.#timing = readTiming(tokens);
         break;
       case "seed":
-        this.#seed = words.number();
+        this.#seed = tokens.number();
         break;
       case "gib":
-        this.#memoryGib = words.number();
+        this.#memoryGib = tokens.number();
         break;
       case "power-up-wait":
-        this.#settings = { ...this.#settings, powerUpWaitMs: words.timeMs() };
+        this.#settings = { ...this.#settings, powerUpWaitMs: tokens.timeMs() };
         break;
       case "balance":
         this.#settings = { ...this.#settings, balances: true };
         break;
       case "guest":
-        this.#guests.push(readGuest(words, this.#hypervisors()));
+        this.#guests.push(readGuest(tokens, this.#hypervisors()));
         break;
       case "at":
-        this.#readAt(words);
+        this.#readAt(tokens);
         break;
       case "run":
-        this.#runMs = words.timeMs();
+        this.#runMs = tokens.timeMs();
         break;
       case "expect":
-        this.#readExpectation(words, Number.NaN);
+        this.#readExpectation(tokens, Number.NaN);
         break;
       default:
-        throw new ScenarioError(words.line, `"${command}" is not a command`);
+        throw new ScenarioError(tokens.line, `"${command}" is not a command`);
     }
-    words.end();
+    tokens.end();
   }
 
   finish(): Scenario {
@@ -139,7 +139,7 @@ class Draft {
       rho: this.#timing === "steady" ? 0 : rho,
       timing: this.#timing,
       faults: this.#faults,
-      tailMs: boundMs(grantMs(profiles[this.#profile]), fenceMs, this.#hosts),
+      tailMs: recoveryMs(grantMs(profiles[this.#profile]), fenceMs, this.#hosts),
     };
     const last = this.#runMs - 1;
     const expectations = this.#expectations.map((e) => (Number.isNaN(e.atMs) ? { ...e, atMs: last } : e));
@@ -152,42 +152,42 @@ class Draft {
     return undefined;
   }
 
-  #readAt(words: Words): void {
-    const atMs = words.timeMs();
-    if (words.take("expect")) {
-      this.#readExpectation(words, atMs);
+  #readAt(tokens: Tokens): void {
+    const atMs = tokens.timeMs();
+    if (tokens.take("expect")) {
+      this.#readExpectation(tokens, atMs);
       return;
     }
-    const body = readFault(words) ?? words.fail(`"${words.next ?? ""}" is not a fault`);
+    const body = readFault(tokens) ?? tokens.fail(`"${tokens.next ?? ""}" is not a fault`);
     this.#faults.push({ atMs, ...body });
   }
 
-  #readExpectation(words: Words, atMs: number): void {
-    const { line } = words;
-    if (words.take("whole")) this.#expectations.push({ kind: "whole", atMs, line });
-    else if (words.take("loads"))
+  #readExpectation(tokens: Tokens, atMs: number): void {
+    const { line } = tokens;
+    if (tokens.take("whole")) this.#expectations.push({ kind: "whole", atMs, line });
+    else if (tokens.take("loads"))
       this.#expectations.push({
         kind: "loads",
-        counts: Array.from({ length: this.#hosts }, () => words.number()),
+        counts: Array.from({ length: this.#hosts }, () => tokens.number()),
         atMs,
         line,
       });
-    else if (words.take("violation"))
-      this.#expectations.push({ kind: "violation", code: words.word("a code"), atMs, line });
+    else if (tokens.take("violation"))
+      this.#expectations.push({ kind: "violation", code: tokens.word("a code"), atMs, line });
     else {
-      const guest = this.#guests[words.guest()]?.name ?? "";
-      if (words.take("once")) this.#expectations.push({ kind: "once", guest, atMs, line });
-      else if (words.take("boots"))
-        this.#expectations.push({ kind: "boots", guest, count: words.number(), atMs, line });
-      else if (words.take("nowhere")) this.#expectations.push({ kind: "on", guest, nodes: [], atMs, line });
-      else if (words.take("on")) this.#expectations.push({ kind: "on", guest, nodes: words.nodes(), atMs, line });
-      else if (words.take("paused")) {
-        words.expect("on");
-        this.#expectations.push({ kind: "paused", guest, node: words.node(), atMs, line });
+      const guest = this.#guests[tokens.guest()]?.name ?? "";
+      if (tokens.take("once")) this.#expectations.push({ kind: "once", guest, atMs, line });
+      else if (tokens.take("boots"))
+        this.#expectations.push({ kind: "boots", guest, count: tokens.number(), atMs, line });
+      else if (tokens.take("nowhere")) this.#expectations.push({ kind: "on", guest, nodes: [], atMs, line });
+      else if (tokens.take("on")) this.#expectations.push({ kind: "on", guest, nodes: tokens.nodes(), atMs, line });
+      else if (tokens.take("paused")) {
+        tokens.expect("on");
+        this.#expectations.push({ kind: "paused", guest, node: tokens.node(), atMs, line });
       } else {
-        words.expect("off");
-        words.expect("on");
-        this.#expectations.push({ kind: "off", guest, node: words.node(), atMs, line });
+        tokens.expect("off");
+        tokens.expect("on");
+        this.#expectations.push({ kind: "off", guest, node: tokens.node(), atMs, line });
       }
     }
   }
@@ -197,10 +197,10 @@ class Draft {
   }
 }
 
-function readTiming(words: Words): Timing {
-  const name = words.word("a timing");
+function readTiming(tokens: Tokens): Timing {
+  const name = tokens.word("a timing");
   if (name === "steady" || name === "ordinary" || name === "adversarial") return name;
-  return words.fail(`"${name}" is not steady, ordinary or adversarial`);
+  return tokens.fail(`"${name}" is not steady, ordinary or adversarial`);
 }
 
 function defaultVoters(members: number): number[] {

@@ -1,15 +1,15 @@
 /** Parses the `guest` line of a scenario. */
 import type { DiskKind, DiskSpec } from "../storage/guest-disk.ts";
 import type { GuestSpec, OnIsolated } from "../world/fleet-spec.ts";
-import type { Words } from "./text.ts";
+import type { Tokens } from "./text.ts";
 
 type Promised = NonNullable<GuestSpec["promise"]>;
 
 const promised = ({ promise }: GuestSpec, more: Promised) => ({ promise: { ...promise, ...more } });
-const wished = (guest: GuestSpec, more: Promised["wishes"]) =>
+const withAffinity = (guest: GuestSpec, more: Promised["wishes"]) =>
   promised(guest, { wishes: { ...guest.promise?.wishes, ...more } });
 
-const options: Readonly<Record<string, (words: Words, guest: GuestSpec) => Partial<GuestSpec>>> = {
+const options: Readonly<Record<string, (tokens: Tokens, guest: GuestSpec) => Partial<GuestSpec>>> = {
   on: (w) => ({ eligible: w.nodes() }),
   "runs-on": (w) => ({ runsAlreadyOn: w.nodes() }),
   gossip: () => ({ mode: "gossip" }),
@@ -22,10 +22,10 @@ const options: Readonly<Record<string, (words: Words, guest: GuestSpec) => Parti
   live: (_, guest) => promised(guest, { movable: true }),
   after: (w, guest) => promised(guest, { after: [w.word("a guest")] }),
   up: (w, guest) => promised(guest, { up: w.timeMs() }),
-  priority: (w, guest) => wished(guest, { priority: w.number() }),
-  apart: (w, guest) => wished(guest, { apart: [w.word("a group")] }),
-  with: (w, guest) => wished(guest, { with: [w.word("a group")] }),
-  prefer: (w, guest) => wished(guest, { prefer: [w.word("a host")] }),
+  priority: (w, guest) => withAffinity(guest, { priority: w.number() }),
+  apart: (w, guest) => withAffinity(guest, { apart: [w.word("a group")] }),
+  with: (w, guest) => withAffinity(guest, { with: [w.word("a group")] }),
+  prefer: (w, guest) => withAffinity(guest, { prefer: [w.word("a host")] }),
 };
 
 /**
@@ -33,34 +33,34 @@ const options: Readonly<Record<string, (words: Words, guest: GuestSpec) => Parti
  *
  * @param eligible the hosts that may run the guest, unless the option `on` is given
  */
-export function readGuest(words: Words, eligible: readonly number[]): GuestSpec {
+export function readGuest(tokens: Tokens, eligible: readonly number[]): GuestSpec {
   let guest: GuestSpec = {
-    ...{ name: words.word("a name"), mode: "quorum", onIsolated: { kind: "pause" }, eligible },
+    ...{ name: tokens.word("a name"), mode: "quorum", onIsolated: { kind: "pause" }, eligible },
     ...{ keep: "longest_running", memoryMib: 1024, runsAlreadyOn: [] },
   };
-  while (!words.done) {
-    const option = words.word();
-    const read = options[option] ?? words.fail(`"${option}" is not an option of a guest`);
-    guest = { ...guest, ...read(words, guest) };
+  while (!tokens.done) {
+    const option = tokens.word();
+    const read = options[option] ?? tokens.fail(`"${option}" is not an option of a guest`);
+    guest = { ...guest, ...read(tokens, guest) };
   }
   return guest;
 }
 
-function readIsolated(words: Words): OnIsolated {
-  const kind = words.word("pause, down, pause-then-down or run");
+function readIsolated(tokens: Tokens): OnIsolated {
+  const kind = tokens.word("pause, down, pause-then-down or run");
   if (kind === "pause" || kind === "down" || kind === "run") return { kind };
-  if (kind === "pause-then-down") return { kind, afterMs: words.timeMs() };
-  return words.fail(`"${kind}" is not pause, down, pause-then-down or run`);
+  if (kind === "pause-then-down") return { kind, afterMs: tokens.timeMs() };
+  return tokens.fail(`"${kind}" is not pause, down, pause-then-down or run`);
 }
 
 /** Reads `locks`, `no-locks` or `fences`, followed by `in-kernel` if the host's kernel is the storage client. */
-function readDisk(words: Words): DiskSpec {
+function readDisk(tokens: Tokens): DiskSpec {
   const kinds: Readonly<Record<string, DiskKind>> = {
     locks: "locks",
     "no-locks": "no locks",
     fences: "fences the old client",
   };
-  const word = words.word("locks, no-locks or fences");
-  const kind = kinds[word] ?? words.fail(`"${word}" is not locks, no-locks or fences`);
-  return { kind, client: words.take("in-kernel") ? "kernel" : "process" };
+  const word = tokens.word("locks, no-locks or fences");
+  const kind = kinds[word] ?? tokens.fail(`"${word}" is not locks, no-locks or fences`);
+  return { kind, client: tokens.take("in-kernel") ? "kernel" : "process" };
 }

@@ -6,13 +6,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { livenessViolation } from "../oracle/liveness.ts";
-import { Journal } from "../time/journal.ts";
+import { SimulationLog } from "../time/journal.ts";
 import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { type Expectation, parseScenario } from "./commands.ts";
 
 export interface ScenarioResult {
-  readonly journal: string;
+  readonly log: string;
   /** The expectations that were not met, and any unexpected violations. */
   readonly failures: readonly string[];
 }
@@ -20,13 +20,13 @@ export interface ScenarioResult {
 /** Runs the scenario in a directory. */
 export function runScenario(directory: string, options: WorldOptions = {}): ScenarioResult {
   const scenario = parseScenario(readFileSync(join(directory, "commands"), "utf8"));
-  const journal = new Journal();
-  const world = new World(scenario.spec, { ...options, journal });
+  const log = new SimulationLog();
+  const world = new World(scenario.spec, { ...options, log });
   const failures: string[] = [];
   const violationsExpected = scenario.expectations.filter(({ kind }) => kind === "violation");
   for (const expectation of scenario.expectations) {
     const check = (): void => {
-      const problem = judge(world, expectation);
+      const problem = checkExpectation(world, expectation);
       if (problem !== undefined) failures.push(`line ${expectation.line}: ${problem}`);
     };
     if (expectation.kind !== "violation") world.queue.at(expectation.atMs, check, undefined);
@@ -43,18 +43,18 @@ export function runScenario(directory: string, options: WorldOptions = {}): Scen
   if (violationsExpected.length === 0) {
     for (const { code, atMs, text } of world.oracle.violations) failures.push(`${code} at ${atMs / 1000} s: ${text}`);
   }
-  return { journal: `${journal.render()}\n`, failures };
+  return { log: `${log.render()}\n`, failures };
 }
 
 /** Runs a scenario and compares its log with the golden log. With `update`, writes the golden log instead. */
 export function checkScenario(directory: string, update: boolean): readonly string[] {
-  const { journal, failures } = runScenario(directory);
+  const { log, failures } = runScenario(directory);
   const golden = join(directory, "log.golden");
   if (update) {
-    writeFileSync(golden, journal);
+    writeFileSync(golden, log);
     return failures;
   }
-  const difference = firstDifference(readFileSync(golden, "utf8"), journal);
+  const difference = firstDifference(readFileSync(golden, "utf8"), log);
   return difference === undefined ? failures : [...failures, difference];
 }
 
@@ -67,7 +67,7 @@ function firstDifference(golden: string, now: string): string | undefined {
   return `the journal differs from log.golden in line ${line + 1}\n  golden: ${wanted[line] ?? "(end)"}\n  now:    ${found[line] ?? "(end)"}`;
 }
 
-function judge(world: World, expectation: Expectation): string | undefined {
+function checkExpectation(world: World, expectation: Expectation): string | undefined {
   switch (expectation.kind) {
     case "violation":
       return undefined;

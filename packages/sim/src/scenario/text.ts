@@ -23,31 +23,31 @@ export class ScenarioError extends Error {
 }
 
 /** A cursor over the tokens of one line. */
-export class Words {
+export class Tokens {
   readonly line: number;
-  readonly #words: readonly string[];
+  readonly #tokens: readonly string[];
   #at = 0;
   readonly #nodeOf: (name: string) => number | undefined;
   readonly #guestOf: (name: string) => number | undefined;
 
   constructor(
     line: number,
-    words: readonly string[],
+    tokens: readonly string[],
     nodeOf: (name: string) => number | undefined,
     guestOf: (name: string) => number | undefined,
   ) {
     this.line = line;
-    this.#words = words;
+    this.#tokens = tokens;
     this.#nodeOf = nodeOf;
     this.#guestOf = guestOf;
   }
 
   get done(): boolean {
-    return this.#at >= this.#words.length;
+    return this.#at >= this.#tokens.length;
   }
 
   get next(): string | undefined {
-    return this.#words[this.#at];
+    return this.#tokens[this.#at];
   }
 
   fail(text: string): never {
@@ -55,7 +55,7 @@ export class Words {
   }
 
   word(what = "a word"): string {
-    const word = this.#words[this.#at++];
+    const word = this.#tokens[this.#at++];
     return word ?? this.fail(`${what} is missing at the end`);
   }
 
@@ -117,15 +117,15 @@ export class Words {
 }
 
 /** Reads the fault that follows `at TIME`. Returns undefined if the next token is not a kind of fault. */
-export function readFault(words: Words): FaultBody | undefined {
-  const kind = words.next as FaultBody["kind"] | undefined;
+export function readFault(tokens: Tokens): FaultBody | undefined {
+  const kind = tokens.next as FaultBody["kind"] | undefined;
   const reader = kind === undefined ? undefined : readers[kind];
   if (reader === undefined) return undefined;
-  words.word();
-  return reader(words);
+  tokens.word();
+  return reader(tokens);
 }
 
-const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> = {
+const readers: Readonly<Record<FaultBody["kind"], (tokens: Tokens) => FaultBody>> = {
   partition: (w) => ({ kind: "partition", side: w.nodes(), forMs: w.forMs() }),
   "one-way": (w) => {
     const from = w.node();
@@ -279,14 +279,14 @@ const readers: Readonly<Record<FaultBody["kind"], (words: Words) => FaultBody>> 
   drift: (w) => ({ kind: "drift", host: w.node(), rate: w.number() }),
 };
 
-function onHost(words: Words, make: (guest: number, host: number) => FaultBody): FaultBody {
-  const guest = words.guest();
-  words.expect("on");
-  return make(guest, words.node());
+function onHost(tokens: Tokens, make: (guest: number, host: number) => FaultBody): FaultBody {
+  const guest = tokens.guest();
+  tokens.expect("on");
+  return make(guest, tokens.node());
 }
 
-export function readProfile(words: Words): ProfileName {
-  const name = words.word("a profile");
+export function readProfile(tokens: Tokens): ProfileName {
+  const name = tokens.word("a profile");
   if (name in profiles) return name as ProfileName;
-  return words.fail(`there is no profile "${name}"`);
+  return tokens.fail(`there is no profile "${name}"`);
 }

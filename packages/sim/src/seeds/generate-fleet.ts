@@ -2,13 +2,13 @@ import { grantMs, profiles } from "@berth/claims";
 import { withData } from "../faults/data.ts";
 import { endOf, type Fault, type FaultKind } from "../faults/faults.ts";
 import { withFormerGuests } from "../faults/former-guests.ts";
-import { withLastBlow } from "../faults/last-blow.ts";
+import { withFinalFailure } from "../faults/last-blow.ts";
 import { withLostHost } from "../faults/lasting.ts";
 import { withLostStores } from "../faults/lost-stores.ts";
 import { withMaintenance } from "../faults/maintenance.ts";
 import { withManualActions } from "../faults/manual-actions.ts";
 import { withModeChange } from "../faults/mode-change.ts";
-import { drawFaults } from "../faults/plan.ts";
+import { generateFaults } from "../faults/plan.ts";
 import { withProfileChanges } from "../faults/profile-changes.ts";
 import { withRareFault } from "../faults/rare.ts";
 import { withReplicas } from "../faults/replicas.ts";
@@ -79,7 +79,7 @@ export interface GeneratorOptions {
 }
 
 export function generateFleet(seed: number, given: GeneratorOptions = {}): FleetSpec {
-  const options = given.mixed === true ? { ...drawMix(seed), ...given } : given;
+  const options = given.mixed === true ? { ...randomOptions(seed), ...given } : given;
   const random = Prng.stream(seed, "fleet");
   const fitting = sizes.filter(({ hosts }) => options.hosts === undefined || hosts === options.hosts);
   const size = fitting.length > 0 ? random.pick(fitting) : sizeFor(options.hosts ?? 3);
@@ -87,20 +87,20 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   const timing = options.timing ?? (random.chance(0.35) ? "adversarial" : "ordinary");
   const { hosts, witnesses } = size;
   const spares = random.chance(0.4) ? 1 : 0;
-  const voters = drawVoters(random, hosts + witnesses, random.pick(size.voters));
-  const guests = drawGuests(random, hosts);
+  const voters = randomVoters(random, hosts + witnesses, random.pick(size.voters));
+  const guests = generateGuests(random, hosts);
   const rho = profiles[profile].rho;
   const base = { seed, profile, hosts, witnesses, spares, voters, guests, rho, timing };
   const { fenceMs, stopMs: killMs, watchdogMs } = profiles[profile];
   const leaseMs = grantMs(profiles[profile]);
   const unkillable = watchdogMs > 0 || options.kinds?.includes("unkillable") === true;
   const times = { fenceMs, killMs, leaseMs, unkillable };
-  const drawn = drawFaults({ random, spec: base, times, kinds: options.kinds }, 8, settleMs(leaseMs), 10 * fenceMs);
-  const faults = [...(options.extra ?? []), ...drawn];
-  const spec: FleetSpec = { ...base, faults, tailMs: boundMs(leaseMs, fenceMs, hosts) };
+  const generated = generateFaults({ random, spec: base, times, kinds: options.kinds }, 8, settleMs(leaseMs), 10 * fenceMs);
+  const faults = [...(options.extra ?? []), ...generated];
+  const spec: FleetSpec = { ...base, faults, tailMs: recoveryMs(leaseMs, fenceMs, hosts) };
   const window = { times, fromMs: settleMs(leaseMs), forMs: 10 * fenceMs };
   const stored = (fleet: FleetSpec): FleetSpec =>
-    withLastBlow(withStorage(fleet, { ...window, hasWatchdog: watchdogMs > 0 }));
+    withFinalFailure(withStorage(fleet, { ...window, hasWatchdog: watchdogMs > 0 }));
   if (options.kinds !== undefined || options.extra !== undefined) return options.storage === true ? stored(spec) : spec;
   const rare = withModeChange(
     withRareFault(withStalls(spec, window), { ...window, always: options.rare === true }),
@@ -116,7 +116,7 @@ export function generateFleet(seed: number, given: GeneratorOptions = {}): Fleet
   return options.lasting === true ? withLostHost(fleet, settleMs(leaseMs), 15 * fenceMs) : fleet;
 }
 
-function drawMix(seed: number): GeneratorOptions {
+function randomOptions(seed: number): GeneratorOptions {
   const random = Prng.stream(seed, "mix");
   const [people, maintenance, data] = [random.chance(0.5), random.chance(0.5), random.chance(0.4)];
   return {
@@ -139,7 +139,7 @@ function settleMs(leaseMs: number): number {
  * down, a host may have to lose its lease and its incarnation, a handover waits 5 s for its destination, an operator
  * retries after 10 s, and starts may be slow.
  */
-export function boundMs(leaseMs: number, fenceMs: number, hosts: number): number {
+export function recoveryMs(leaseMs: number, fenceMs: number, hosts: number): number {
   return 3 * leaseMs + 2 * fenceMs + 5000 + 5000 + 10_000 + 400 * hosts + 15_000;
 }
 
@@ -161,36 +161,36 @@ function sizeFor(hosts: number): Size {
   return { hosts, witnesses: 0, voters: [hosts < 3 ? 1 : hosts < 10 ? 3 : 5] };
 }
 
-function drawVoters(random: Prng, members: number, count: number): number[] {
+function randomVoters(random: Prng, members: number, count: number): number[] {
   const all = Array.from({ length: members }, (_, node) => node);
   const voters: number[] = [];
   for (let i = 0; i < count && all.length > 0; i++) voters.push(...all.splice(random.below(all.length), 1));
   return voters.sort((a, b) => a - b);
 }
 
-function drawGuests(random: Prng, hosts: number): GuestSpec[] {
+function generateGuests(random: Prng, hosts: number): GuestSpec[] {
   const count = 1 + random.below(6);
   return Array.from({ length: count }, (_, index) => {
     const mode = random.chance(0.12) ? ("gossip" as const) : ("quorum" as const);
     return {
       name: `web${index + 1}`,
       mode,
-      onIsolated: drawOnIsolated(random, mode),
-      eligible: drawEligible(random, hosts),
+      onIsolated: randomOnIsolated(random, mode),
+      eligible: randomEligible(random, hosts),
       keep: random.pick(["longest_running", "newest_epoch"] as const),
       memoryMib: 1024,
-      runsAlreadyOn: drawAlreadyOn(random, hosts),
+      runsAlreadyOn: randomAlreadyOn(random, hosts),
     };
   });
 }
 
-function drawOnIsolated(random: Prng, mode: "quorum" | "gossip"): OnIsolated {
+function randomOnIsolated(random: Prng, mode: "quorum" | "gossip"): OnIsolated {
   if (mode === "gossip" && random.chance(0.6)) return { kind: "run" };
   if (random.chance(0.7)) return { kind: "pause" };
   return random.chance(0.5) ? { kind: "down" } : { kind: "pause-then-down", afterMs: random.pick([1000, 10_000]) };
 }
 
-function drawEligible(random: Prng, hosts: number): number[] {
+function randomEligible(random: Prng, hosts: number): number[] {
   const all = Array.from({ length: hosts }, (_, node) => node);
   if (random.chance(0.6)) return all;
   const some = all.filter(() => random.chance(0.6));
@@ -201,7 +201,7 @@ function drawEligible(random: Prng, hosts: number): number[] {
  * Chooses the hosts on which a guest already runs at the start. Most guests run nowhere, some on one host, and a few on
  * two.
  */
-function drawAlreadyOn(random: Prng, hosts: number): number[] {
+function randomAlreadyOn(random: Prng, hosts: number): number[] {
   if (!random.chance(0.12)) return [];
   const first = random.below(hosts);
   if (hosts > 1 && random.chance(0.25)) return [first, (first + 1) % hosts];

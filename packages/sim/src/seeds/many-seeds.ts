@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import { addSums, emptySums, runBlock, type SeedBlock, type SeedSums, type SeedWorkerData } from "./seed-worker.ts";
+import { addTotals, emptyTotals, runBlock, type SeedBlock, type SeedTotals, type SeedWorkerData } from "./seed-worker.ts";
 
 /** Totals of a run over many seeds. Failures are sorted by seed. */
-export interface ManySeeds extends SeedSums {
+export interface ManySeeds extends SeedTotals {
   realMs: number;
 }
 
@@ -16,29 +16,29 @@ export interface ManySeedsInit extends SeedWorkerData, SeedBlock {
    */
   readonly jobs?: number;
   /** Called after each block of seeds. */
-  readonly onProgress?: (soFar: ManySeeds, block: SeedSums) => void;
+  readonly onProgress?: (soFar: ManySeeds, block: SeedTotals) => void;
 }
 
 const blockSize = 20;
 
 /** Runs seeds `first` to `first + count - 1`, on all cores when there are many. */
 export async function runManySeeds(init: ManySeedsInit): Promise<ManySeeds> {
-  const { draw, keepGoing } = init;
+  const { generatorOptions: draw, keepGoing } = init;
   const jobs = init.jobs ?? (init.count < 2 * blockSize ? 1 : availableParallelism());
   const startedMs = performance.now();
-  const total = { ...emptySums(), realMs: 0 };
+  const total = { ...emptyTotals(), realMs: 0 };
   const blocks = blocksOf(init);
-  const work = async (run: (block: SeedBlock) => SeedSums | Promise<SeedSums>): Promise<void> => {
+  const work = async (run: (block: SeedBlock) => SeedTotals | Promise<SeedTotals>): Promise<void> => {
     for (const block of blocks) {
-      const sums = await run(block);
-      addSums(total, sums);
+      const totals = await run(block);
+      addTotals(total, totals);
       total.realMs = performance.now() - startedMs;
-      init.onProgress?.(total, sums);
+      init.onProgress?.(total, totals);
       if (!keepGoing && total.failures.length > 0) return;
     }
   };
   const workInThread = async (): Promise<void> => {
-    const workerData: SeedWorkerData = { draw, keepGoing };
+    const workerData: SeedWorkerData = { generatorOptions: draw, keepGoing };
     await using worker = new Worker(new URL("./seed-worker.ts", import.meta.url), { workerData });
     await work(async (block) => {
       worker.postMessage(block);

@@ -1,5 +1,5 @@
 import type { DataFigures } from "../oracle/data.ts";
-import { inTimeMs, whatIsLate } from "../oracle/in-time.ts";
+import { failoverDeadlineMs, lateFailovers } from "../oracle/in-time.ts";
 import { livenessViolation } from "../oracle/liveness.ts";
 import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
@@ -46,13 +46,13 @@ function firstViolation(world: World, missingNow: () => string[], code: Violatio
 }
 
 /** Injects the final, permanent failure into the recovered fleet, and checks that the guests fail over in time. */
-function lastBlow(world: World, { last = [] }: FleetSpec): Violation | undefined {
+function runFinalFailure(world: World, { last = [] }: FleetSpec): Violation | undefined {
   if (last.length === 0) return undefined;
   const { nowMs } = world.queue;
   const faults = last.map((fault) => ({ ...fault, atMs: nowMs + fault.atMs }));
   world.plan(faults);
-  runUntil(world, Math.max(...faults.map(({ atMs }) => atMs)) + inTimeMs(world));
-  return firstViolation(world, () => whatIsLate(world), "NOT_IN_TIME");
+  runUntil(world, Math.max(...faults.map(({ atMs }) => atMs)) + failoverDeadlineMs(world));
+  return firstViolation(world, () => lateFailovers(world), "NOT_IN_TIME");
 }
 
 /** Runs one fleet to its end, or to the first violation. */
@@ -60,8 +60,8 @@ export function runFleet(spec: FleetSpec, options: WorldOptions = {}): FleetResu
   const world = new World(spec, options);
   const untilMs = endOfRun(spec);
   runUntil(world, untilMs);
-  const violation = firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? lastBlow(world, spec);
-  if (violation !== undefined) world.say("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
+  const violation = firstViolation(world, () => livenessViolation(world), "NOT_RECOVERED") ?? runFinalFailure(world, spec);
+  if (violation !== undefined) world.log("fleet", `VIOLATION ${violation.code}: ${violation.text}`);
   return {
     violation,
     traceHash: world.hash.digest(),

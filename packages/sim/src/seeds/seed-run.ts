@@ -1,6 +1,6 @@
 import { faultText } from "../faults/text.ts";
 import type { Violation } from "../oracle/violation.ts";
-import { Journal, renderLine } from "../time/journal.ts";
+import { SimulationLog, renderLine } from "../time/journal.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";
@@ -16,8 +16,8 @@ export interface SeedFailure {
 }
 
 /** Runs the fleet of one seed. Returns undefined if there was no violation. */
-export function runSeed(seed: number, draw: GeneratorOptions = {}, world: WorldOptions = {}): SeedFailure | undefined {
-  const spec = generateFleet(seed, draw);
+export function runSeed(seed: number, options: GeneratorOptions = {}, world: WorldOptions = {}): SeedFailure | undefined {
+  const spec = generateFleet(seed, options);
   const { violation } = runFleet(spec, world);
   return violation === undefined ? undefined : { seed, violation, shortest: spec };
 }
@@ -25,7 +25,7 @@ export function runSeed(seed: number, draw: GeneratorOptions = {}, world: WorldO
 /** Removes every fault that is not needed to reproduce the failure. */
 export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFailure {
   const { code } = failure.violation;
-  const { journal: _, ...quiet } = world;
+  const { log: _, ...quiet } = world;
   const shortest = shrink(failure.shortest, (candidate) => runFleet(candidate, quiet).violation?.code === code);
   return { ...failure, shortest };
 }
@@ -33,8 +33,8 @@ export function shorten(failure: SeedFailure, world: WorldOptions = {}): SeedFai
 /** Describes a failure: its seed, its shortest trace, the last lines of its log, and the command that replays it. */
 export function describeFailure(failure: SeedFailure, command: string, world: WorldOptions = {}): string {
   const { shortest, violation, seed } = failure;
-  const journal = new Journal();
-  const again = runFleet(shortest, { ...world, journal });
+  const log = new SimulationLog();
+  const again = runFleet(shortest, { ...world, log });
   const lines = [
     `seed ${seed}: ${violation.code} at ${(violation.atMs / 1000).toFixed(3)} s: ${violation.text}`,
     fleetText(shortest),
@@ -44,7 +44,7 @@ export function describeFailure(failure: SeedFailure, command: string, world: Wo
     ),
     ...(shortest.last ?? []).map((fault) => `      then, for good: ${faultText(shortest, fault)}`),
     "its last lines:",
-    ...journal.lines.slice(-40).map((line) => `  ${renderLine(line)}`),
+    ...log.lines.slice(-40).map((line) => `  ${renderLine(line)}`),
     `replay: ${command}`,
   ];
   return lines.join("\n");

@@ -10,7 +10,7 @@ export interface SeedBlock {
   readonly count: number;
 }
 
-export interface SeedSums {
+export interface SeedTotals {
   ran: number;
   virtualMs: number;
   events: number;
@@ -23,39 +23,39 @@ export interface SeedSums {
 
 /** Settings shared by all blocks of a run. */
 export interface SeedWorkerData {
-  readonly draw: GeneratorOptions;
+  readonly generatorOptions: GeneratorOptions;
   /** Whether to continue after a violation. */
   readonly keepGoing: boolean;
 }
 
-export function emptySums(): SeedSums {
+export function emptyTotals(): SeedTotals {
   const data = { windowsMs: [], staleInWindow: 0 };
   return { ran: 0, virtualMs: 0, events: 0, takeovers: 0, failures: [], data, causes: {} };
 }
 
-export function addSums(sums: SeedSums, more: Readonly<SeedSums>): void {
-  for (const key of ["ran", "virtualMs", "events", "takeovers"] as const) sums[key] += more[key];
-  sums.failures.push(...more.failures);
-  sums.data.windowsMs.push(...more.data.windowsMs);
-  sums.data.staleInWindow += more.data.staleInWindow;
-  for (const [cause, count] of Object.entries(more.causes)) sums.causes[cause] = (sums.causes[cause] ?? 0) + count;
+export function addTotals(totals: SeedTotals, more: Readonly<SeedTotals>): void {
+  for (const key of ["ran", "virtualMs", "events", "takeovers"] as const) totals[key] += more[key];
+  totals.failures.push(...more.failures);
+  totals.data.windowsMs.push(...more.data.windowsMs);
+  totals.data.staleInWindow += more.data.staleInWindow;
+  for (const [cause, count] of Object.entries(more.causes)) totals.causes[cause] = (totals.causes[cause] ?? 0) + count;
 }
 
 /** Runs a block of seeds in this thread. */
-export function runBlock({ first, count }: SeedBlock, { draw, keepGoing }: SeedWorkerData): SeedSums {
-  const sums = emptySums();
-  for (let seed = first; seed < first + count && (keepGoing || sums.failures.length === 0); seed++)
-    addSums(sums, sumsOf(seed, draw));
-  return sums;
+export function runBlock({ first, count }: SeedBlock, { generatorOptions: draw, keepGoing }: SeedWorkerData): SeedTotals {
+  const totals = emptyTotals();
+  for (let seed = first; seed < first + count && (keepGoing || totals.failures.length === 0); seed++)
+    addTotals(totals, totalsOf(seed, draw));
+  return totals;
 }
 
-function sumsOf(seed: number, draw: GeneratorOptions): SeedSums {
+function totalsOf(seed: number, draw: GeneratorOptions): SeedTotals {
   try {
     const { violation, ...result } = runFleet(generateFleet(seed, draw));
     return { ...result, ran: 1, failures: violation === undefined ? [] : [{ seed, violation }] };
   } catch (error) {
     const violation = { code: "CORE_THREW", atMs: 0, text: `the simulator threw: ${String(error)}` } as const;
-    return { ...emptySums(), ran: 1, failures: [{ seed, violation }] };
+    return { ...emptyTotals(), ran: 1, failures: [{ seed, violation }] };
   }
 }
 

@@ -88,7 +88,7 @@ export class GuestDisk {
   take(connection: Connection, nowMs: number): boolean {
     if (connection.revoked) return false;
     const { holder } = this;
-    if (holder !== undefined && holder !== connection && !this.#makesWay(holder, nowMs)) return false;
+    if (holder !== undefined && holder !== connection && !this.#yieldsLock(holder, nowMs)) return false;
     connection.open = true;
     this.holder = connection;
     return true;
@@ -99,7 +99,7 @@ export class GuestDisk {
     if (this.holder === connection) this.holder = undefined;
   }
 
-  #makesWay(holder: Connection, nowMs: number): boolean {
+  #yieldsLock(holder: Connection, nowMs: number): boolean {
     if (this.kind === "no locks") return true;
     const { lostMs } = holder.contact;
     if (lostMs !== undefined && (this.kind !== "locks" || nowMs - lostMs >= this.#leaseMs)) {

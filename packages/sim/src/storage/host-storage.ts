@@ -24,7 +24,7 @@ const writeMaxMs = 50;
  * Lower bound of the random drain time, chosen so that a quarter of the guests that stop have a write in flight. A
  * write begins every 100 ms.
  */
-const underWayFromMs = -3 * writeMaxMs;
+const inFlightMinMs = -3 * writeMaxMs;
 
 /** One host's storage client. */
 export class HostStorage implements StorageContact {
@@ -95,8 +95,8 @@ export class HostStorage implements StorageContact {
       connection.drained.push(done);
       return;
     }
-    const underWayMs = this.steady ? 0 : this.#random.between(underWayFromMs, writeMaxMs);
-    if (underWayMs > 0) this.#queue.after(underWayMs, done, undefined);
+    const inFlightMs = this.steady ? 0 : this.#random.between(inFlightMinMs, writeMaxMs);
+    if (inFlightMs > 0) this.#queue.after(inFlightMs, done, undefined);
     else done();
   }
 
@@ -165,7 +165,7 @@ export class HostStorage implements StorageContact {
   }
 
   /** Whether the guest's disk is reached through this host's kernel. */
-  isKernels(guest: string): boolean {
+  usesKernelClient(guest: string): boolean {
     return this.#diskOf(guest).client === "kernel";
   }
 
@@ -176,7 +176,7 @@ export class HostStorage implements StorageContact {
   }
 
   /** Whether the process is blocked on requests in the kernel, so that one of its threads survives any kill. */
-  clings(process: GuestProcess): boolean {
+  isBlockedInKernel(process: GuestProcess): boolean {
     const connection = this.#connections.get(process);
     return connection?.waits === true && connection.disk.client === "kernel";
   }
@@ -195,7 +195,7 @@ export class HostStorage implements StorageContact {
   /** Adds (1) or removes (-1) a fault that cuts this host off from the storage. */
   cut(by: 1 | -1): void {
     this.#cuts += by;
-    this.#look(false);
+    this.#updateContact(false);
   }
 
   /** Powers the host on or off. A power loss discards all requests in flight. */
@@ -203,17 +203,17 @@ export class HostStorage implements StorageContact {
     this.#off = !powered;
     this.#asleep = false;
     if (!powered) this.#orphans = [];
-    this.#look(false);
+    this.#updateContact(false);
   }
 
   setAsleep(asleep: boolean): void {
     this.#asleep = asleep;
-    this.#look(!asleep);
+    this.#updateContact(!asleep);
   }
 
-  #look(waking: boolean): void {
-    const there = this.#cuts === 0 && !this.#off && !this.#asleep;
-    if (!there) this.lostMs ??= this.#queue.nowMs;
+  #updateContact(waking: boolean): void {
+    const isReachable = this.#cuts === 0 && !this.#off && !this.#asleep;
+    if (!isReachable) this.lostMs ??= this.#queue.nowMs;
     else if (this.lostMs !== undefined) this.#regained(waking);
   }
 
@@ -240,10 +240,10 @@ export class HostStorage implements StorageContact {
     if (!revoked || isUnchecked === true) this.#listener.landed(process, waking);
   }
 
-  #free(connection: Connection, leastMs: number, mostMs: number): void {
+  #free(connection: Connection, minMs: number, maxMs: number): void {
     connection.waits = false;
     connection.severed = false;
     for (const done of connection.drained.splice(0))
-      this.#queue.after(this.#random.between(leastMs, mostMs), done, undefined);
+      this.#queue.after(this.#random.between(minMs, maxMs), done, undefined);
   }
 }

@@ -2,7 +2,7 @@
  * One line of the human-readable simulation log. The simulator never reads the log, and a run without one takes the
  * same course, as the trace hash confirms.
  */
-export interface JournalLine {
+export interface LogLine {
   readonly atMs: number;
   /** The host on which the event happened, or `fleet` for the network and for operators. */
   readonly where: string;
@@ -10,8 +10,8 @@ export interface JournalLine {
 }
 
 /** Collects the lines of one run. */
-export class Journal {
-  readonly lines: JournalLine[] = [];
+export class SimulationLog {
+  readonly lines: LogLine[] = [];
   readonly #limit: number;
 
   /** @param limit how many of the latest lines are kept */
@@ -30,6 +30,6 @@ export class Journal {
 }
 
 /** Formats a line as time in seconds, location and text. */
-export function renderLine(line: JournalLine): string {
+export function renderLine(line: LogLine): string {
   return `${(line.atMs / 1000).toFixed(3).padStart(9)} s  ${line.where.padEnd(5)}  ${line.text}`;
 }

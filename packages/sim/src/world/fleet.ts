@@ -7,7 +7,7 @@ import type { FleetSpec } from "./fleet-spec.ts";
 import type { Network } from "./network.ts";
 
 /** A guest's current desired state according to policy. */
-export interface Wish {
+export interface DesiredGuest {
   wanted: "running" | "down";
   /** Whether the guest is in policy at all. */
   promised: boolean;
@@ -26,7 +26,7 @@ export interface Fleet {
   readonly machines: readonly Machine[];
   readonly oracle: Oracle;
   /** The desired state of each guest, by index. */
-  readonly wishes: readonly Wish[];
+  readonly desiredGuests: readonly DesiredGuest[];
   /** The simulated operator who runs `berth` commands. */
   readonly operator: { readonly unheard: number };
   /** Node numbers of the machines that are being drained. */
@@ -36,7 +36,7 @@ export interface Fleet {
   /** For a mutant: whether a wiped voter's disk gets its old voter id again. */
   readonly wipedVoterKeepsName: boolean;
   readonly verbose: boolean;
-  say(where: string, text: string): void;
+  log(where: string, text: string): void;
   machineAt(node: number): Machine;
   machineNamed(name: string): Machine | undefined;
   members(): Machine[];

@@ -13,7 +13,7 @@ export function firstConfig(spec: FleetSpec, profile: Profile): Configuration {
 }
 
 /** Writes what `berth fleet init` writes: each initial voter's disk gets its voter id and is marked active. */
-export function foundVoters(config: Configuration, diskOf: (host: string) => Disk | undefined): void {
+export function createVoters(config: Configuration, diskOf: (host: string) => Disk | undefined): void {
   for (const { voter, host } of config.voters) {
     const disk = diskOf(host);
     disk?.records.set("voter-disk", { kind: "voter-disk", value: { voter } });
@@ -25,11 +25,11 @@ export function foundVoters(config: Configuration, diskOf: (host: string) => Dis
  * Starts the guests that run before any agent is installed. Each further copy of a guest is a minute younger than the
  * previous one.
  */
-export function plantGuests(spec: FleetSpec, machineAt: (node: number) => Machine): void {
+export function startPreexistingGuests(spec: FleetSpec, machineAt: (node: number) => Machine): void {
   for (const { name, runsAlreadyOn } of spec.guests) {
     for (const [index, node] of runsAlreadyOn.entries()) {
       const machine = machineAt(node);
-      machine.hypervisor.plant(name, -60_000 * (runsAlreadyOn.length - index));
+      machine.hypervisor.addRunning(name, -60_000 * (runsAlreadyOn.length - index));
       machine.autostart.add(name);
     }
   }

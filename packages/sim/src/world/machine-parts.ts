@@ -14,7 +14,7 @@ import { uuidOf } from "./policy-sheet.ts";
 const hour = 3_600_000;
 
 /** The parts of the world that a machine is built from. */
-export interface MachinePlace {
+export interface MachineEnvironment {
   readonly spec: FleetSpec;
   readonly queue: EventQueue;
   readonly watchdogMs: number;
@@ -25,9 +25,9 @@ export interface MachinePlace {
 }
 
 /** Builds the components of machine number `node`. */
-export function machineParts(
+export function machineDependencies(
   node: number,
-  { spec, queue, watchdogMs, steadyHypervisors, diskOf }: MachinePlace,
+  { spec, queue, watchdogMs, steadyHypervisors, diskOf }: MachineEnvironment,
   listener: DiskListener & HypervisorListener & StorageListener,
 ): MachineDependencies {
   const random = Prng.stream(spec.seed, `machine ${node}`);

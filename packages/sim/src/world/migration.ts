@@ -2,7 +2,7 @@ import type { Action } from "@berth/claims";
 import type { GuestData } from "../data/guest-data.ts";
 import type { AgentProcess } from "../host/agent-process.ts";
 import type { GuestProcess } from "../host/guest-process.ts";
-import type { MoveEnd } from "../host/host-ports.ts";
+import type { MigrationOutcome } from "../host/host-ports.ts";
 import type { Machine } from "../host/machine.ts";
 import type { Prng } from "../time/prng.ts";
 import type { Fleet } from "./fleet.ts";
@@ -21,31 +21,31 @@ type Phase = (typeof phases)[number];
  * Duration of each phase with steady timing; otherwise it is random, up to twice as long. The last two are
  * unrealistically long, so that faults hit them.
  */
-const takesMs: Readonly<Record<Phase, number>> = {
+const durationsMs: Readonly<Record<Phase, number>> = {
   offer: 100,
   prepare: 400,
   copy: 3_000,
   "last round": 300,
   answer: 200,
 };
-const patienceMs = 5_000;
-const lookMs = 50;
+const timeoutMs = 5_000;
+const pollMs = 50;
 
 /** A live migration in progress. */
 export class Migration {
   readonly #fleet: Fleet;
   readonly #random: Prng;
-  readonly #act: Extract<Action, { kind: "move" }>;
+  readonly #action: Extract<Action, { kind: "move" }>;
   readonly #from: Machine;
   readonly #to: Machine;
   readonly #agents: readonly (AgentProcess | undefined)[];
   readonly #source: GuestProcess | undefined;
-  readonly #ended: (end: MoveEnd) => void;
+  readonly #ended: (end: MigrationOutcome) => void;
   #phase = 0;
   #dueMs = 0;
   #ticket: string | undefined;
   #copy: GuestProcess | undefined;
-  #isCancelled = false;
+  #isCanceled = false;
   #sleptMs = Number.NEGATIVE_INFINITY;
   #wasRunning = false;
 
@@ -53,43 +53,43 @@ export class Migration {
     fleet: Fleet,
     random: Prng,
     from: Machine,
-    act: Extract<Action, { kind: "move" }>,
-    ended: (end: MoveEnd) => void,
+    action: Extract<Action, { kind: "move" }>,
+    ended: (end: MigrationOutcome) => void,
   ) {
     this.#fleet = fleet;
     this.#random = random;
-    this.#act = act;
+    this.#action = action;
     this.#from = from;
-    this.#to = fleet.machineNamed(act.to) ?? from;
+    this.#to = fleet.machineNamed(action.to) ?? from;
     this.#agents = [from.agent, this.#to.agent];
-    this.#source = from.hypervisor.processes.get(act.guest);
+    this.#source = from.hypervisor.processes.get(action.guest);
     this.#ended = ended;
     this.#begin("offer");
   }
 
   cancel(): void {
-    this.#isCancelled = true;
+    this.#isCanceled = true;
   }
 
   #begin(phase: Phase): void {
     const { queue, spec } = this.#fleet;
-    this.#dueMs = queue.nowMs + takesMs[phase] * (spec.timing === "steady" ? 1 : this.#random.between(0, 2));
-    if (phase !== "offer") this.#fleet.say(this.#from.name, `move of ${this.#act.guest}: ${phase}`);
-    this.#lookAgain();
+    this.#dueMs = queue.nowMs + durationsMs[phase] * (spec.timing === "steady" ? 1 : this.#random.between(0, 2));
+    if (phase !== "offer") this.#fleet.log(this.#from.name, `move of ${this.#action.guest}: ${phase}`);
+    this.#schedulePoll();
   }
 
-  #lookAgain(): void {
-    this.#fleet.queue.after(lookMs, () => this.#look(), undefined);
+  #schedulePoll(): void {
+    this.#fleet.queue.after(pollMs, () => this.#poll(), undefined);
   }
 
-  #look(): void {
+  #poll(): void {
     const source = this.#source;
     const lateMs = this.#fleet.queue.nowMs - this.#dueMs;
-    const broken = this.#broken() ?? (lateMs >= patienceMs ? "the link is silent" : undefined);
+    const broken = this.#broken() ?? (lateMs >= timeoutMs ? "the link is silent" : undefined);
     if (this.#from.frozen) this.#sleptMs = this.#fleet.queue.nowMs;
-    if (this.#from.frozen) this.#lookAgain();
+    if (this.#from.frozen) this.#schedulePoll();
     else if (broken !== undefined || source === undefined) this.#fail(broken ?? "it is off");
-    else if (lateMs < 0 || !this.#isLinked()) this.#lookAgain();
+    else if (lateMs < 0 || !this.#isLinked()) this.#schedulePoll();
     else {
       const failure = this.#finish(phases[this.#phase++] ?? "answer", source);
       const next = phases[this.#phase];
@@ -99,8 +99,8 @@ export class Migration {
   }
 
   #broken(): string | undefined {
-    const { guest } = this.#act;
-    if (this.#isCancelled) return "it was called off";
+    const { guest } = this.#action;
+    if (this.#isCanceled) return "it was called off";
     if (this.#agents.some((agent) => agent?.alive !== true)) return "an agent has ended";
     if (!this.#from.hypervisor.libvirtdUp || !this.#to.hypervisor.libvirtdUp) return "a hypervisor is away";
     if (this.#from.hypervisor.processes.get(guest) !== this.#source || this.#source?.unkillable === true)
@@ -114,7 +114,7 @@ export class Migration {
   #isLinked(): boolean {
     const { network } = this.#fleet;
     const [from, to] = [this.#from, this.#to];
-    return from.answering && to.answering && network.reaches(from.node, to.node) && network.reaches(to.node, from.node);
+    return from.isResponsive && to.isResponsive && network.reaches(from.node, to.node) && network.reaches(to.node, from.node);
   }
 
   /** Completes a phase. Returns the reason if it failed. */
@@ -141,7 +141,7 @@ export class Migration {
         Object.assign(this.#copy ?? {}, {
           isMoving: false,
           copiedAfter: source.executions,
-          pausedByHand: source.pausedByHand,
+          pausedByHand: source.pausedManually,
         });
         if (this.#copy !== undefined) this.#data()?.migrate(from.node, source, to.node, this.#copy);
         break;
@@ -154,12 +154,12 @@ export class Migration {
   }
 
   #data(): GuestData | undefined {
-    return this.#fleet.oracle.data.get(this.#act.guest)?.data;
+    return this.#fleet.oracle.data.get(this.#action.guest)?.data;
   }
 
   #offer(source: GuestProcess): string | undefined {
     if (this.#data()?.canReceive(this.#from.node, source, this.#to.node) === false) return "it cannot run there";
-    const { guest, pausedByHand = false } = this.#act;
+    const { guest, pausedByHand = false } = this.#action;
     const { agent } = this.#to;
     const from = this.#from.identity;
     const refusal = agent?.core.refusesArrival(guest, from, this.#to.now());
@@ -176,17 +176,17 @@ export class Migration {
     if (source?.isMoving === true) {
       source.isMoving = false;
       // Like any guest of a host that has just woken, the source runs until the dead-man's next poll.
-      source.resumedAtWake = this.#fleet.queue.nowMs - this.#sleptMs <= 2 * lookMs;
+      source.resumedAtWake = this.#fleet.queue.nowMs - this.#sleptMs <= 2 * pollMs;
       if (this.#wasRunning && hypervisor.libvirtdUp && !source.unkillable && storage.reopen(source))
         hypervisor.setPaused(source, false);
     }
     this.#end({ outcome: "failed", reason });
   }
 
-  #end(end: MoveEnd): void {
+  #end(end: MigrationOutcome): void {
     const ticket = this.#ticket;
     const failed = end.outcome === "failed" && this.#agents[0]?.alive === true && this.#isLinked();
-    if (ticket !== undefined) this.#agents[1]?.handle({ kind: "arrival-over", guest: this.#act.guest, ticket, failed });
+    if (ticket !== undefined) this.#agents[1]?.handle({ kind: "arrival-over", guest: this.#action.guest, ticket, failed });
     this.#ended(ticket === undefined ? end : { ...end, ticket });
   }
 }

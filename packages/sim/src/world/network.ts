@@ -23,7 +23,7 @@ export interface LinkQuality {
 }
 
 /** A quiet local network: 0.2 to 2 ms, nothing lost. */
-export const fairWeather: LinkQuality = { loss: 0, duplicate: 0, delayLowMs: 0.2, delayHighMs: 2, late: 0, lateMs: 0 };
+export const healthyLink: LinkQuality = { loss: 0, duplicate: 0, delayLowMs: 0.2, delayHighMs: 2, late: 0, lateMs: 0 };
 
 /** A message in flight. */
 export interface Envelope<M> {
@@ -43,11 +43,11 @@ export interface NetworkCounts {
 /** The links between all machines. */
 export class Network<M> {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, doubled: 0 };
-  weather: LinkQuality = fairWeather;
+  quality: LinkQuality = healthyLink;
   #cuts: Uint8Array;
   #streamCuts: Uint8Array;
-  #holdOut: Float64Array;
-  #holdIn: Float64Array;
+  #delayOut: Float64Array;
+  #delayIn: Float64Array;
   #queue: EventQueue;
   #random: Prng;
   #size: number;
@@ -59,8 +59,8 @@ export class Network<M> {
     this.#size = size;
     this.#cuts = new Uint8Array(size * size);
     this.#streamCuts = new Uint8Array(size);
-    this.#holdOut = new Float64Array(size);
-    this.#holdIn = new Float64Array(size);
+    this.#delayOut = new Float64Array(size);
+    this.#delayIn = new Float64Array(size);
     this.#arrive = (envelope) => {
       if (this.#isCut(envelope.from, envelope.to, envelope.isDatagram)) {
         this.counts.lost += 1;
@@ -73,7 +73,7 @@ export class Network<M> {
 
   send(from: number, to: number, message: M, isDatagram = false): void {
     this.counts.sent += 1;
-    const { weather } = this;
+    const { quality: weather } = this;
     if (this.#isCut(from, to, isDatagram) || (weather.loss > 0 && this.#random.chance(weather.loss))) {
       this.counts.lost += 1;
       return;
@@ -93,9 +93,9 @@ export class Network<M> {
 
   /** Whether a message would arrive with certainty and without extra delay. */
   isClear(from: number, to: number, isDatagram = false): boolean {
-    const { loss, late } = this.weather;
+    const { loss, late } = this.quality;
     if (this.#isCut(from, to, isDatagram) || loss > 0) return false;
-    return from === to || (late === 0 && this.#holdOut[from] === 0 && this.#holdIn[to] === 0);
+    return from === to || (late === 0 && this.#delayOut[from] === 0 && this.#delayIn[to] === 0);
   }
 
   /** Cuts (1) or heals (-1) one direction of a link. */
@@ -128,23 +128,23 @@ export class Network<M> {
   }
 
   /** Sets the extra delay of everything that a host sends and receives. */
-  hold(host: number, outMs: number, inMs: number): void {
-    this.#holdOut[host] = outMs;
-    this.#holdIn[host] = inMs;
+  setDelay(host: number, outMs: number, inMs: number): void {
+    this.#delayOut[host] = outMs;
+    this.#delayIn[host] = inMs;
   }
 
   /** Removes every cut and every per-host delay. The network's quality is unchanged. */
   healAll(): void {
     this.#cuts.fill(0);
     this.#streamCuts.fill(0);
-    this.#holdOut.fill(0);
-    this.#holdIn.fill(0);
+    this.#delayOut.fill(0);
+    this.#delayIn.fill(0);
   }
 
   #delayMs(from: number, to: number): number {
     if (from === to) return 0.05;
-    const { weather } = this;
-    const held = (this.#holdOut[from] ?? 0) + (this.#holdIn[to] ?? 0);
+    const { quality: weather } = this;
+    const held = (this.#delayOut[from] ?? 0) + (this.#delayIn[to] ?? 0);
     if (weather.late > 0 && this.#random.chance(weather.late)) {
       return held + this.#random.between(weather.delayHighMs, weather.lateMs);
     }

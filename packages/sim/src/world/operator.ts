@@ -6,7 +6,7 @@ import { voterOf } from "../oracle/stored-identity.ts";
 import type { Fleet } from "./fleet.ts";
 import { nodeCount, type ProfileName } from "./fleet-spec.ts";
 
-const askAgainMs = 10_000;
+const retryMs = 10_000;
 const drainAnswerMs = 200;
 
 /**
@@ -16,8 +16,8 @@ const drainAnswerMs = 200;
 export class Operator {
   readonly #fleet: Fleet;
   /** By incoming voter's host: the number of consecutive requests that had no effect although all faults were over. */
-  readonly #inVain = new Map<string, number>();
-  #asked = 0;
+  readonly #failedRequests = new Map<string, number>();
+  #requests = 0;
   #profileChanges = 0;
   #disks = new Map<string, number>();
 
@@ -26,37 +26,37 @@ export class Operator {
   }
 
   drain(machine: Machine, kind: "drain" | "undrain"): void {
-    if (!machine.answering) return;
+    if (!machine.isResponsive) return;
     if (kind === "drain") this.#fleet.draining.add(machine.node);
     else this.#fleet.queue.after(drainAnswerMs, (node: number) => this.#fleet.draining.delete(node), machine.node);
-    this.tell(machine, { kind });
+    this.send(machine, { kind });
   }
 
   /** Sends a release command to the guest's current owner. */
   release(guest: string, to: Machine): void {
     const owner = this.#fleet.oracle.claims.owner(guest)?.value.owner;
     const machine = owner === undefined || owner === null ? undefined : this.#fleet.machineNamed(owner);
-    if (machine === undefined || !machine.answering) return;
-    this.tell(machine, to === machine ? { kind: "release", guest } : { kind: "release", guest, to: to.name });
+    if (machine === undefined || !machine.isResponsive) return;
+    this.send(machine, to === machine ? { kind: "release", guest } : { kind: "release", guest, to: to.name });
   }
 
-  tellOwner(command: Extract<OperatorCommand, { guest: string }>): void {
+  sendToOwner(command: Extract<OperatorCommand, { guest: string }>): void {
     const machine = this.#fleet.machineNamed(this.#fleet.oracle.claims.owner(command.guest)?.value.owner ?? "");
-    if (machine?.answering === true) this.tell(machine, command);
+    if (machine?.isResponsive === true) this.send(machine, command);
   }
 
   /** Confirms a host as dead, but only if it really is powered off. */
   confirmDead(machine: Machine): void {
     if (machine.powered) return;
-    const asked = this.#anyAgent((candidate) => candidate !== machine);
-    if (asked !== undefined) this.tell(asked, { kind: "confirm-dead", host: machine.name, operator: "ops" });
+    const target = this.#anyAgent((candidate) => candidate !== machine);
+    if (target !== undefined) this.send(target, { kind: "confirm-dead", host: machine.name, operator: "ops" });
   }
 
   /** Creates a voter on `by` if it has none, as after a disk wipe, and has it replace the voter on `out`. */
   replaceVoter(out: Machine, by: Machine): void {
-    this.#found(by);
+    this.#createVoter(by);
     if (!by.member) by.join();
-    this.#askFor(out, by);
+    this.#requestVoterChange(out, by);
   }
 
   /**
@@ -69,23 +69,23 @@ export class Operator {
     if (change !== this.#profileChanges || config === undefined || config.profile.name === name) return;
     const voters = config.voters.flatMap(({ host }) => fleet.machineNamed(host) ?? []);
     const reachesVoters = ({ node }: Machine) =>
-      voters.every((voter) => voter.answering && (voter.node === node || fleet.network.reaches(voter.node, node)));
-    const asked = this.#anyAgent(reachesVoters);
-    if (asked !== undefined) this.tell(asked, { kind: "change-profile", profile: profiles[name] });
+      voters.every((voter) => voter.isResponsive && (voter.node === node || fleet.network.reaches(voter.node, node)));
+    const target = this.#anyAgent(reachesVoters);
+    if (target !== undefined) this.send(target, { kind: "change-profile", profile: profiles[name] });
     if (fleet.queue.nowMs < endOf(fleet.spec.faults, nodeCount(fleet.spec)))
-      fleet.queue.after(askAgainMs, () => this.changeProfile(name, change), undefined);
+      fleet.queue.after(retryMs, () => this.changeProfile(name, change), undefined);
   }
 
   /** Resets the quorum from one host's voter when no majority is left. Retries until the new voter set is active. */
-  resetQuorum(asked: Machine, among: readonly Machine[], dead: readonly Machine[]): void {
+  resetQuorum(target: Machine, among: readonly Machine[], dead: readonly Machine[]): void {
     const fleet = this.#fleet;
-    const host = this.#founder(asked, dead);
-    const voters = among.includes(host) ? among : among.map((machine) => (machine === asked ? host : machine));
+    const host = this.#resetHost(target, dead);
+    const voters = among.includes(host) ? among : among.map((machine) => (machine === target ? host : machine));
     if (fleet.oracle.claims.wasReset && this.#isActive(voterOf(host) ?? "")) return;
-    for (const machine of voters) this.#found(machine);
-    fleet.queue.after(askAgainMs, () => this.resetQuorum(host, voters, dead), undefined);
-    if (!host.answering) return;
-    this.tell(host, {
+    for (const machine of voters) this.#createVoter(machine);
+    fleet.queue.after(retryMs, () => this.resetQuorum(host, voters, dead), undefined);
+    if (!host.isResponsive) return;
+    this.send(host, {
       kind: "reset-quorum",
       voters: voters.map((machine) => ({ voter: voterOf(machine) ?? "", host: machine.name })),
       deadHosts: dead.map(({ name }) => name),
@@ -98,23 +98,23 @@ export class Operator {
    * Number of consecutive requests for a voter change that had no effect in a healthy fleet, or 0 if none is pending.
    */
   get unheard(): number {
-    return Math.max(0, ...this.#inVain.values());
+    return Math.max(0, ...this.#failedRequests.values());
   }
 
   /**
    * Chooses the host on which to reset the quorum. The real command refuses a host whose voter has lost its disk, and
    * names the hosts that still have the claims.
    */
-  #founder(asked: Machine, dead: readonly Machine[]): Machine {
+  #resetHost(target: Machine, dead: readonly Machine[]): Machine {
     const { oracle } = this.#fleet;
     const remembers = (machine: Machine): boolean =>
       oracle.claims.latestConfig()?.voters.some(({ voter }) => voter === voterOf(machine)) === true;
-    if (oracle.claims.wasReset || remembers(asked)) return asked;
-    const left = this.#fleet.members().filter((machine) => machine.answering && !dead.includes(machine));
-    return left.find(remembers) ?? asked;
+    if (oracle.claims.wasReset || remembers(target)) return target;
+    const left = this.#fleet.members().filter((machine) => machine.isResponsive && !dead.includes(machine));
+    return left.find(remembers) ?? target;
   }
 
-  #found(machine: Machine): void {
+  #createVoter(machine: Machine): void {
     if (voterOf(machine) !== undefined) return;
     const count = (this.#disks.get(machine.name) ?? 1) + 1;
     this.#disks.set(machine.name, count);
@@ -122,22 +122,22 @@ export class Operator {
     if (machine.member) machine.restartAgent();
   }
 
-  #askFor(out: Machine, by: Machine): void {
+  #requestVoterChange(out: Machine, by: Machine): void {
     const fleet = this.#fleet;
     const incoming = voterOf(by);
-    const before = this.#inVain.get(by.name) ?? 0;
+    const before = this.#failedRequests.get(by.name) ?? 0;
     const config = fleet.oracle.claims.latestConfig();
-    this.#inVain.delete(by.name);
+    this.#failedRequests.delete(by.name);
     if (incoming === undefined || config === undefined || this.#isActive(incoming)) return;
     const others = config.voters.filter(({ host, voter }) => host !== out.name && voter !== incoming);
     const voters: Voter[] = [...others, { voter: incoming, host: by.name }];
     if (voters.length % 2 === 1 && new Set(voters.map(({ host }) => host)).size === voters.length) {
-      const asked = this.#anyAgent(() => true);
-      if (asked !== undefined) this.tell(asked, { kind: "change-voters", voters });
-      const isCalm = fleet.queue.nowMs > endOf(fleet.spec.faults, nodeCount(fleet.spec));
-      if (isCalm && by.answering && hasQuorum(fleet)) this.#inVain.set(by.name, before + 1);
+      const target = this.#anyAgent(() => true);
+      if (target !== undefined) this.send(target, { kind: "change-voters", voters });
+      const areFaultsOver = fleet.queue.nowMs > endOf(fleet.spec.faults, nodeCount(fleet.spec));
+      if (areFaultsOver && by.isResponsive && hasQuorum(fleet)) this.#failedRequests.set(by.name, before + 1);
     }
-    fleet.queue.after(askAgainMs, () => this.#askFor(out, by), undefined);
+    fleet.queue.after(retryMs, () => this.#requestVoterChange(out, by), undefined);
   }
 
   #isActive(voter: string): boolean {
@@ -152,12 +152,12 @@ export class Operator {
   }
 
   #anyAgent(wanted: (machine: Machine) => boolean): Machine | undefined {
-    const able = this.#fleet.members().filter((machine) => machine.answering && wanted(machine));
-    return able[this.#asked++ % Math.max(1, able.length)];
+    const able = this.#fleet.members().filter((machine) => machine.isResponsive && wanted(machine));
+    return able[this.#requests++ % Math.max(1, able.length)];
   }
 
-  tell(machine: Machine, command: OperatorCommand): void {
-    this.#fleet.say(machine.name, `is told: ${commandText(command)}`);
+  send(machine: Machine, command: OperatorCommand): void {
+    this.#fleet.log(machine.name, `is told: ${commandText(command)}`);
     machine.agent?.handle({ kind: "operator", command });
   }
 }

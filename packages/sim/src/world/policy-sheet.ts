@@ -1,6 +1,6 @@
 import type { FleetHost, PromisedGuest } from "@berth/claims";
 import { Prng } from "../time/prng.ts";
-import type { Wish } from "./fleet.ts";
+import type { DesiredGuest } from "./fleet.ts";
 import { type FleetSpec, nodeName } from "./fleet-spec.ts";
 
 /** The host on which policy is evaluated. */
@@ -18,17 +18,17 @@ export interface PolicyReader {
  */
 export function promisedGuests(
   spec: FleetSpec,
-  wishes: readonly Wish[],
+  desiredGuests: readonly DesiredGuest[],
   reader: PolicyReader,
   unnamed: { readonly own: boolean; readonly guarded: boolean },
 ): PromisedGuest[] {
   const promised: PromisedGuest[] = [];
   const self = nodeName(spec, reader.node);
   for (const [index, guest] of spec.guests.entries()) {
-    const wish = wishes[index];
-    const holds = wish?.eligible.includes(reader.node) === true;
-    if (wish?.promised === false || (!holds && (unnamed.own || (unnamed.guarded && guest.guarded === true)))) continue;
-    const mode = wish?.mode ?? guest.mode;
+    const desired = desiredGuests[index];
+    const holds = desired?.eligible.includes(reader.node) === true;
+    if (desired?.promised === false || (!holds && (unnamed.own || (unnamed.guarded && guest.guarded === true)))) continue;
+    const mode = desired?.mode ?? guest.mode;
     const identity = spec.guests[guest.twinOf ?? index]?.name ?? guest.name;
     promised.push({
       guest: guest.name,
@@ -37,7 +37,7 @@ export function promisedGuests(
       mode,
       // A guest in quorum mode never runs without a quorum, whatever its promise specifies.
       onIsolated: mode === "quorum" && guest.onIsolated.kind === "run" ? { kind: "pause" } : guest.onIsolated,
-      wanted: wish?.wanted ?? "running",
+      wanted: desired?.wanted ?? "running",
       keep: guest.keep,
       placementKey: `class-of-${guest.name}`,
       classMatch: holds,
@@ -54,9 +54,9 @@ export function promisedGuests(
 
 /** Returns the member list: the initial hosts and those that have joined since. */
 export function memberList(spec: FleetSpec, machines: readonly Listed[]): FleetHost[] {
-  const founders = spec.hosts + spec.witnesses;
+  const initialMembers = spec.hosts + spec.witnesses;
   return machines
-    .filter(({ node, name, identity, member }) => node < founders || (member && identity === name))
+    .filter(({ node, name, identity, member }) => node < initialMembers || (member && identity === name))
     .map(({ name, isHypervisor }) => ({ host: name, hypervisor: isHypervisor, classes: [] }));
 }
 

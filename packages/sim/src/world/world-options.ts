@@ -1,11 +1,11 @@
 import type { Message, Profile } from "@berth/claims";
 import type { Builds, LoopFlaws } from "../host/builds.ts";
-import type { Journal } from "../time/journal.ts";
+import type { SimulationLog } from "../time/journal.ts";
 
 /** Options that modify the simulated world. */
 export interface WorldOptions {
   readonly builds?: Builds;
-  readonly journal?: Journal;
+  readonly log?: SimulationLog;
   /** Overrides the timing profile. Used by mutants and measurements. */
   readonly profile?: Profile;
   readonly loop?: LoopFlaws;

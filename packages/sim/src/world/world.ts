@@ -23,24 +23,24 @@ import { createMirrors } from "../replicas/fleet-mirrors.ts";
 import type { Mirror } from "../replicas/mirror.ts";
 import { GuestDisk, plainDisk } from "../storage/guest-disk.ts";
 import { EventQueue } from "../time/event-queue.ts";
-import type { Journal } from "../time/journal.ts";
+import type { SimulationLog } from "../time/journal.ts";
 import { entryOf } from "../time/map-entry.ts";
 import { Prng } from "../time/prng.ts";
 import { TraceHash } from "../time/trace-hash.ts";
 import { asRenewal, isExtension } from "./datagrams.ts";
-import type { Fleet, Wish } from "./fleet.ts";
+import type { Fleet, DesiredGuest } from "./fleet.ts";
 import { type FleetSpec, nodeCount } from "./fleet-spec.ts";
-import { firstConfig, foundVoters, plantGuests } from "./founding.ts";
-import { machineParts } from "./machine-parts.ts";
+import { firstConfig, createVoters, startPreexistingGuests } from "./founding.ts";
+import { machineDependencies } from "./machine-parts.ts";
 import { Migration } from "./migration.ts";
-import { type Envelope, fairWeather, Network } from "./network.ts";
+import { type Envelope, healthyLink, Network } from "./network.ts";
 import { Operator } from "./operator.ts";
 import { memberList, promisedGuests } from "./policy-sheet.ts";
 import type { WorldOptions } from "./world-options.ts";
 
 const bootMs = 15_000;
 /** Time until a new member is on every host's member list. */
-const memberHeardMs = 300;
+const memberSpreadMs = 300;
 
 /**
  * A whole fleet in one process: the machines, the network between them, an operator and the oracle.
@@ -58,13 +58,13 @@ export class World implements Fleet {
   readonly operator: Operator;
   readonly profile: Profile;
   readonly random: Prng;
-  readonly wishes: readonly Wish[];
+  readonly desiredGuests: readonly DesiredGuest[];
   readonly draining = new Set<number>();
   /** Number of messages sent, by kind. Used for measurements and livelock detection. */
   readonly sentByKind = new Map<string, number>();
   readonly clones: Machine[] = [];
   readonly wipedVoterKeepsName: boolean;
-  readonly #journal: Journal | undefined;
+  readonly #log: SimulationLog | undefined;
   readonly #dropped: ((message: Message) => boolean) | undefined;
   readonly #steadyHypervisors: boolean;
   readonly #ownGuestsOnly: boolean;
@@ -73,18 +73,18 @@ export class World implements Fleet {
   readonly #mirrors = new Map<string, Mirror>();
   #disks = new Map<string, GuestDisk>();
   #byName = new Map<string, Machine>();
-  #planting = false;
+  #isBootstrapping = false;
 
   constructor(spec: FleetSpec, options: WorldOptions = {}) {
     this.spec = spec;
-    this.#journal = options.journal;
+    this.#log = options.log;
     this.#dropped = options.dropped;
     this.#ownGuestsOnly = options.ownGuestsOnly === true;
     this.#guardedIsUnknown = options.guardedIsUnknown === true;
     this.#steadyHypervisors = options.steadyHypervisors === true || spec.timing === "steady";
     this.profile = options.profile ?? profiles[spec.profile];
     this.random = Prng.stream(spec.seed, "world");
-    this.wishes = spec.guests.map(({ eligible, comesLater, mode }) => ({
+    this.desiredGuests = spec.guests.map(({ eligible, comesLater, mode }) => ({
       mode,
       modeChangedAtMs: Number.NEGATIVE_INFINITY,
       wanted: "running",
@@ -95,7 +95,7 @@ export class World implements Fleet {
     this.network = new Network(this.queue, Prng.stream(spec.seed, "network"), size, (envelope) =>
       this.#arrive(envelope),
     );
-    if (spec.timing === "steady") this.network.weather = { ...fairWeather, delayLowMs: 0.5, delayHighMs: 0.5 };
+    if (spec.timing === "steady") this.network.quality = { ...healthyLink, delayLowMs: 0.5, delayHighMs: 0.5 };
     this.wipedVoterKeepsName = options.wipedVoterKeepsName === true;
     for (const { name, data } of spec.guests) if (data !== undefined) this.#data.set(name, new GuestData(name, data));
     const ports = this.#ports(options.builds ?? productionBuilds, options.loop ?? {});
@@ -107,10 +107,10 @@ export class World implements Fleet {
     for (const mirror of createMirrors(this, this.oracle)) this.#mirrors.set(mirror.guest, mirror);
     this.oracle.claims.addConfig(config);
     this.operator = new Operator(this);
-    foundVoters(config, (host) => this.#byName.get(host)?.disk);
-    this.#planting = true;
-    plantGuests(spec, (node) => this.machineAt(node));
-    this.#planting = false;
+    createVoters(config, (host) => this.#byName.get(host)?.disk);
+    this.#isBootstrapping = true;
+    startPreexistingGuests(spec, (node) => this.machineAt(node));
+    this.#isBootstrapping = false;
     for (const machine of this.machines) machine.policy = this.policyFor(machine);
     for (let node = 0; node < spec.hosts + spec.witnesses; node++) {
       const soonMs = spec.timing === "steady" ? node : this.random.between(0, 500);
@@ -129,7 +129,7 @@ export class World implements Fleet {
   }
 
   get verbose(): boolean {
-    return this.#journal !== undefined;
+    return this.#log !== undefined;
   }
 
   /** Runs until a time, or until the oracle has seen a violation. */
@@ -138,8 +138,8 @@ export class World implements Fleet {
     while (oracle.violations.length === 0 && queue.runNext(untilMs));
   }
 
-  say(where: string, text: string): void {
-    this.#journal?.add(this.queue.nowMs, where, text);
+  log(where: string, text: string): void {
+    this.#log?.add(this.queue.nowMs, where, text);
   }
 
   machineAt(node: number): Machine {
@@ -166,11 +166,11 @@ export class World implements Fleet {
   policyFor(machine: Machine): PromisedGuest[] {
     const { isHypervisor } = machine;
     const unnamed = { own: this.#ownGuestsOnly, guarded: this.#guardedIsUnknown };
-    return promisedGuests(this.spec, this.wishes, { node: this.#placeOf(machine), isHypervisor }, unnamed);
+    return promisedGuests(this.spec, this.desiredGuests, { node: this.#classNodeOf(machine), isHypervisor }, unnamed);
   }
 
   /** Returns the node number that determines a machine's classes: its own, or for a clone that of its original. */
-  #placeOf(machine: Machine): number {
+  #classNodeOf(machine: Machine): number {
     return (this.#byName.get(machine.identity) ?? machine).node;
   }
 
@@ -193,16 +193,16 @@ export class World implements Fleet {
   }
 
   /** Returns the peers that heartbeats would currently show as reachable. */
-  #heardPeers(machine: Machine): ReachablePeer[] {
+  #reachablePeers(machine: Machine): ReachablePeer[] {
     const { network } = this;
-    const heard = this.members().filter(
-      ({ node, identity, answering }) =>
+    const reachable = this.members().filter(
+      ({ node, identity, isResponsive: answering }) =>
         answering &&
         identity !== machine.identity &&
         network.reaches(node, machine.node) &&
         network.reaches(machine.node, node),
     );
-    return heard.map(({ identity }) => ({ host: identity, ageMs: 0 }));
+    return reachable.map(({ identity }) => ({ host: identity, ageMs: 0 }));
   }
 
   #spreadMembers(): void {
@@ -223,7 +223,7 @@ export class World implements Fleet {
     }
     if (isExtension(envelope.message)) {
       this.oracle.arrived(to, asRenewal(from, envelope.message));
-      to.agent.keeper.receive(from.identity, envelope.message);
+      to.agent.leaseThread.receive(from.identity, envelope.message);
       return;
     }
     this.oracle.arrived(to, envelope.message);
@@ -271,20 +271,20 @@ export class World implements Fleet {
       data: this.#data,
       mirrors: this.#mirrors,
       recorded: (record) => {
-        this.say(
+        this.log(
           record.host,
           `records ${record.guest} on ${record.image.path} as ${record.epoch}.${record.serial}${replicasText(record)}`,
         );
         this.oracle.data.get(record.guest)?.recorded(record);
         this.oracle.replicas.get(record.guest)?.recorded(record);
       },
-      say: (where, text) => this.say(where, text),
+      log: (where, text) => this.log(where, text),
       verbose: this.verbose,
       members: () => memberList(spec, this.machines),
-      heardPeers: (node) => this.#heardPeers(this.machineAt(node)),
+      reachablePeers: (node) => this.#reachablePeers(this.machineAt(node)),
       joined: (node) => {
         if (node >= spec.hosts + spec.witnesses)
-          this.queue.after(memberHeardMs, () => this.#spreadMembers(), undefined);
+          this.queue.after(memberSpreadMs, () => this.#spreadMembers(), undefined);
       },
       delivered: (node, event) => this.oracle.outages.delivered(this.machineAt(node), event),
       agentStarted: (node) => {
@@ -301,7 +301,7 @@ export class World implements Fleet {
         for (const machine of this.machines) if (machine.identity === host) machine.storage.fence(guest);
       },
       settings: spec.settings ?? {},
-      move: (from, act, ended) => new Migration(this, this.random, this.machineAt(from), act, ended),
+      move: (from, action, ended) => new Migration(this, this.random, this.machineAt(from), action, ended),
       coreThrew: (host, error) => {
         const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
         this.oracle.report("CORE_THREW", `${host}: ${text}`);
@@ -311,7 +311,7 @@ export class World implements Fleet {
 
   #makeMachine(node: number, ports: HostPorts, config: Configuration): Machine {
     const { spec, queue, profile } = this;
-    const parts = machineParts(
+    const deps = machineDependencies(
       node,
       {
         ...{ spec, queue, watchdogMs: profile.watchdogMs, steadyHypervisors: this.#steadyHypervisors },
@@ -320,14 +320,14 @@ export class World implements Fleet {
       {
         written: (key, value, batch) => this.#written(node, key, value, batch),
         executionChanged: (process, executing) => this.#executionChanged(this.machineAt(node), process, executing),
-        ordered: (order, guest) => this.oracle.outages.ordered(this.machineAt(node), order, guest),
+        requested: (request, guest) => this.oracle.outages.requested(this.machineAt(node), request, guest),
         landed: (process, waking) => {
           if (!waking) this.oracle.writes.landed(process, this.machineAt(node).name);
         },
         ended: (process, by) => this.#ended(this.machineAt(node), process, by),
       },
     );
-    return new Machine(parts, ports, config);
+    return new Machine(deps, ports, config);
   }
 
   #diskOf(guest: string): GuestDisk {
@@ -344,18 +344,18 @@ export class World implements Fleet {
     this.hash.addTime(this.queue.nowMs);
     this.hash.add(machine.node * 2 + (executing ? 1 : 0));
     this.hash.addName(process.guest);
-    if (this.verbose) this.#sayExecution(machine, process.guest, executing);
-    this.oracle.executionChanged(machine, process, executing, this.#planting);
+    if (this.verbose) this.#logExecution(machine, process.guest, executing);
+    this.oracle.executionChanged(machine, process, executing, this.#isBootstrapping);
     machine.agent?.observe();
   }
 
   #ended(machine: Machine, process: GuestProcess, by: EndedBy): void {
-    if (this.verbose) this.say(machine.name, `${process.guest} is off (${by})`);
+    if (this.verbose) this.log(machine.name, `${process.guest} is off (${by})`);
     machine.agent?.observe();
   }
 
-  #sayExecution(machine: Machine, guest: string, executing: boolean): void {
-    this.say(machine.name, executing ? `${guest} EXECUTES here` : `${guest} no longer executes here`);
+  #logExecution(machine: Machine, guest: string, executing: boolean): void {
+    this.log(machine.name, executing ? `${guest} EXECUTES here` : `${guest} no longer executes here`);
   }
 
   #written(node: number, key: string, value: unknown, batch: readonly DiskWrite[]): void {
@@ -375,7 +375,7 @@ export class World implements Fleet {
   #facts(): Map<string, GuestFacts> {
     return guestFacts(this.spec.guests, {
       nowMs: () => this.queue.nowMs,
-      wish: (index) => this.wishes[index],
+      desired: (index) => this.desiredGuests[index],
     });
   }
 }

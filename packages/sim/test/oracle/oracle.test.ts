@@ -84,7 +84,7 @@ describe("ClaimOracle", () => {
     oracle.written("b", known({ fenced: 1 }), true);
     expect(fenced).toEqual([]);
     expect(oracle.fencedOnDisks("h1")).toBe(1);
-    oracle.fenceStands("b", "h1", 1);
+    oracle.fenceTakesEffect("b", "h1", 1);
     expect(fenced).toEqual(["h1 1"]);
   });
 });
@@ -131,13 +131,13 @@ describe("ExecutionOracle", () => {
       startedAtMs: 0,
       paused: false,
       unkillable: false,
-      byHand: false,
+      isManual: false,
       resumedAtWake: false,
-      handMade: false,
+      startedManually: false,
       isDying: false,
       isMoving: false,
       executions: 0,
-      pausedByHand: false,
+      pausedManually: false,
       restoredFrom: undefined,
     },
   });
@@ -175,7 +175,7 @@ describe("ExecutionOracle", () => {
     oracle.began(0, process(1), undefined);
     const copy = oracle.began(1, process(2), "hand");
     expect(codes).toEqual([]);
-    oracle.endExcuse(copy);
+    oracle.endExemption(copy);
     expect(codes).toEqual(["TWO_COPIES"]);
   });
 });

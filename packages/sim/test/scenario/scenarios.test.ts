@@ -7,7 +7,7 @@ import { checkScenario } from "../../src/scenario/scenario.ts";
 
 describe("each scenario meets its expectations and matches its golden log", () => {
   for (const name of scenarioNames()) {
-    test(`${name}: ${sentence(name)}`, () => {
+    test(`${name}: ${description(name)}`, () => {
       expect(checkScenario(scenarioDirectory(name), false)).toEqual([]);
     });
   }
@@ -15,7 +15,7 @@ describe("each scenario meets its expectations and matches its golden log", () =
 
 test("there are at least forty scenarios, each with a description", () => {
   expect(scenarioNames().length).toBeGreaterThanOrEqual(40);
-  for (const name of scenarioNames()) expect(sentence(name), name).toMatch(/^[A-Z].*\.$/);
+  for (const name of scenarioNames()) expect(description(name), name).toMatch(/^[A-Z].*\.$/);
 });
 
 test("reports an invalid command with its line number", () => {
@@ -24,7 +24,7 @@ test("reports an invalid command with its line number", () => {
   expect(() => parseScenario("hosts 3\nat 5 power-loss h1 for 1s\n")).toThrow('line 2: "5" is not a time');
 });
 
-function sentence(name: string): string {
+function description(name: string): string {
   return readFileSync(`${scenarioDirectory(name)}/README`, "utf8").trim();
 }
 

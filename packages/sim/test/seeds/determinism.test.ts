@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { generateFleet } from "../../src/seeds/generate-fleet.ts";
 import { runFleet } from "../../src/seeds/run-fleet.ts";
-import { Journal } from "../../src/time/journal.ts";
+import { SimulationLog } from "../../src/time/journal.ts";
 
 test("the same seed gives the same trace with or without a log, and different seeds give different traces", () => {
   const hashes = new Set<string>();
   for (let seed = 1; seed <= 12; seed++) {
     const first = runFleet(generateFleet(seed));
-    const second = runFleet(generateFleet(seed), { journal: new Journal() });
+    const second = runFleet(generateFleet(seed), { log: new SimulationLog() });
     expect(second.traceHash, `seed ${seed}`).toBe(first.traceHash);
     expect(second.events).toBe(first.events);
     hashes.add(first.traceHash);

@@ -5,7 +5,7 @@ import { buildsWith } from "../../src/mutants/mutant.ts";
 test("24 hosts place 480 new guests, and then those of three failed hosts, evenly and without competing claims", () => {
   const { promised, rackLost, violations } = grow(24, 480);
   expect(violations).toEqual([]);
-  for (const { ms, asked, fullest, paused } of [promised, rackLost]) {
+  for (const { ms, prepares: asked, fullest, paused } of [promised, rackLost]) {
     expect(ms).toBeLessThan(7_000);
     expect(asked).toBeLessThan(2.1);
     expect(fullest).toBeLessThan(1.15);

@@ -3,7 +3,7 @@ import type { GeneratorOptions } from "../../src/seeds/generate-fleet.ts";
 import { describeFailure, runSeed, shorten } from "../../src/seeds/seed-run.ts";
 
 const blockSize = 100;
-const circumstances = {
+const descriptions = {
   lasting: "with one host lost permanently",
   people: "with manual operator actions",
   maintenance: "with live migrations and holds",
@@ -15,19 +15,19 @@ const circumstances = {
 /**
  * Defines one test per hundred seeds. A failure prints the seed, the shortest trace and the command that replays it.
  */
-export function testSeeds(first: number, count: number, draw: GeneratorOptions = {}): void {
+export function testSeeds(first: number, count: number, options: GeneratorOptions = {}): void {
   const chosen = (["lasting", "people", "maintenance", "data", "former", "replicas"] as const).filter(
-    (name) => draw[name] === true,
+    (name) => options[name] === true,
   );
   const option = chosen.map((name) => ` --${name}`).join("");
-  const lost = chosen.map((name) => `, ${circumstances[name]}`).join("");
+  const suffix = chosen.map((name) => `, ${descriptions[name]}`).join("");
   for (let block = first; block < first + count; block += blockSize) {
     const end = Math.min(block + blockSize, first + count);
-    test(`the guarantees hold in the fleets of seeds ${block} to ${end - 1}${lost}`, {
+    test(`the guarantees hold in the fleets of seeds ${block} to ${end - 1}${suffix}`, {
       timeout: 240_000,
     }, () => {
       for (let seed = block; seed < end; seed++) {
-        const failure = runSeed(seed, draw);
+        const failure = runSeed(seed, options);
         if (failure === undefined) continue;
         expect.fail(describeFailure(shorten(failure), `npm run sim -- --seed ${seed}${option}`));
       }

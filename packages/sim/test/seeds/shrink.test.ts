@@ -18,11 +18,11 @@ test("shrinking leaves exactly the faults that the failure needs", () => {
 });
 
 test("shrinking removes guests that no fault refers to, but keeps at least one", () => {
-  const drawn = generateFleet(1, { hosts: 3 });
-  const [guest] = drawn.guests;
+  const generated = generateFleet(1, { hosts: 3 });
+  const [guest] = generated.guests;
   if (guest === undefined) throw new Error("a fleet has guests");
   const guests = ["web1", "web2", "web3"].map((name) => ({ ...guest, name }));
-  const spec = { ...drawn, guests, faults: [] };
+  const spec = { ...generated, guests, faults: [] };
   expect(shrink(spec, () => true).guests.map(({ name }) => name)).toEqual(["web1"]);
   const released = { ...spec, faults: [{ kind: "release" as const, atMs: 1, guest: 1, to: 0 }] };
   expect(shrink(released, ({ faults }) => faults.length === 1).guests.map(({ name }) => name)).toEqual([

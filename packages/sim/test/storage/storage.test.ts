@@ -1,7 +1,7 @@
 /** Tests the storage model as QEMU and the kernel use it: locks, and what happens to requests in flight. */
 import { describe, expect, test } from "vitest";
 import type { GuestProcess } from "../../src/host/guest-process.ts";
-import { type Answer, Hypervisor, measuredTimes, type Operation } from "../../src/host/hypervisor.ts";
+import { type CallResult, Hypervisor, measuredTimes, type Operation } from "../../src/host/hypervisor.ts";
 import { type DiskSpec, GuestDisk, lockLeaseMs } from "../../src/storage/guest-disk.ts";
 import { HostStorage } from "../../src/storage/host-storage.ts";
 import { EventQueue } from "../../src/time/event-queue.ts";
@@ -11,8 +11,8 @@ interface SmallHost {
   readonly storage: HostStorage;
   readonly hypervisor: Hypervisor;
   /** Starts and resumes the guest, and returns the result of the last call. */
-  run(): Answer | undefined;
-  call(operation: Operation): Answer | undefined;
+  run(): CallResult | undefined;
+  call(operation: Operation): CallResult | undefined;
   process(): GuestProcess | undefined;
 }
 
@@ -25,21 +25,21 @@ function twoHosts(spec: DiskSpec): { queue: EventQueue; a: SmallHost; b: SmallHo
     const storage = new HostStorage(queue, new Prng(3), () => disk, { landed: () => landed.push(name) });
     const listener = { executionChanged: () => {}, ended: () => {} };
     const hypervisor = new Hypervisor({ queue, random: new Prng(2), storage }, measuredTimes, listener);
-    const call = (operation: Operation): Answer | undefined => {
-      let answer: Answer | undefined;
+    const call = (operation: Operation): CallResult | undefined => {
+      let result: CallResult | undefined;
       hypervisor.call(operation, "web1", false, (got) => {
-        answer = got;
+        result = got;
       });
-      pass(queue, 2_000);
-      return answer;
+      advance(queue, 2_000);
+      return result;
     };
-    const run = (): Answer | undefined => (call("start") === "done" ? call("resume") : "failed");
+    const run = (): CallResult | undefined => (call("start") === "done" ? call("resume") : "failed");
     return { storage, hypervisor, call, run, process: () => hypervisor.processes.get("web1") };
   };
   return { queue, a: host("a"), b: host("b"), landed };
 }
 
-function pass(queue: EventQueue, forMs: number): void {
+function advance(queue: EventQueue, forMs: number): void {
   const untilMs = queue.nowMs + forMs;
   while (queue.runNext(untilMs)) {
     // Run all events that are due.
@@ -67,7 +67,7 @@ describe("a disk on storage with locks", () => {
     a.run();
     a.storage.cut(1);
     expect(b.run()).toBe("failed");
-    pass(queue, lockLeaseMs);
+    advance(queue, lockLeaseMs);
     expect(b.run()).toBe("done");
     a.storage.cut(-1);
     expect(landed).toEqual(["a", "b"]);
@@ -80,7 +80,7 @@ describe("a disk without locks", () => {
     a.run();
     a.storage.cut(1);
     a.hypervisor.kill(a.process() as GuestProcess);
-    pass(queue, 1_000);
+    advance(queue, 1_000);
     expect(a.process()).toBeUndefined();
     b.run();
     a.storage.cut(-1);
@@ -93,7 +93,7 @@ describe("a disk without locks", () => {
       host.run();
       host.storage.cut(1);
       host.hypervisor.kill(host.process() as GuestProcess);
-      pass(queue, 1_000);
+      advance(queue, 1_000);
     }
     a.storage.sever("web1");
     b.hypervisor.powerOff();
@@ -113,7 +113,7 @@ describe("a suspend", () => {
     expect(a.process()?.paused).toBe(true);
     expect(a.storage.letGo(a.process() as GuestProcess)).toBe(false);
     a.storage.sever("web1");
-    pass(queue, 100);
+    advance(queue, 100);
     expect(a.storage.letGo(a.process() as GuestProcess)).toBe(true);
     expect(a.call("resume")).toBe("failed");
     a.storage.cut(-1);
@@ -128,9 +128,9 @@ test("a killed process with requests in the kernel exists until the storage is b
   expect(a.call("destroy")).toBe("failed");
   a.storage.sever("web1");
   a.hypervisor.kill(a.process() as GuestProcess);
-  pass(queue, 10_000);
+  advance(queue, 10_000);
   expect(a.process()?.isDying).toBe(true);
   a.storage.cut(-1);
-  pass(queue, 100);
+  advance(queue, 100);
   expect(a.process()).toBeUndefined();
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Disk } from "../../src/host/disk.ts";
 import { HostClock } from "../../src/host/host-clock.ts";
-import { type Answer, Hypervisor, measuredTimes } from "../../src/host/hypervisor.ts";
+import { type CallResult, Hypervisor, measuredTimes } from "../../src/host/hypervisor.ts";
 import { GuestDisk, plainDisk } from "../../src/storage/guest-disk.ts";
 import { HostStorage } from "../../src/storage/host-storage.ts";
 import { EventQueue } from "../../src/time/event-queue.ts";
@@ -15,11 +15,11 @@ function runAll(queue: EventQueue, forMs = 100_000): void {
 
 describe("Prng", () => {
   test("the same seed gives the same numbers, and different seeds or streams give different ones", () => {
-    const draw = (seed: number): number[] => Array.from({ length: 5 }, () => 0).map(() => new Prng(seed).bits());
+    const generate = (seed: number): number[] => Array.from({ length: 5 }, () => 0).map(() => new Prng(seed).bits());
     const first = new Prng(7);
     const second = new Prng(7);
     expect([first.bits(), first.bits()]).toEqual([second.bits(), second.bits()]);
-    expect(draw(1)).not.toEqual(draw(2));
+    expect(generate(1)).not.toEqual(generate(2));
     expect(Prng.stream(1, "disk").bits()).not.toBe(Prng.stream(1, "network").bits());
   });
 
@@ -91,9 +91,9 @@ describe("the network", () => {
 
   test("a duplicated message arrives twice and a lost one never", () => {
     const { queue, net, got } = network(2);
-    net.weather = { ...net.weather, duplicate: 1 };
+    net.quality = { ...net.quality, duplicate: 1 };
     net.send(0, 1, "twice");
-    net.weather = { ...net.weather, duplicate: 0, loss: 1 };
+    net.quality = { ...net.quality, duplicate: 0, loss: 1 };
     net.send(0, 1, "never");
     runAll(queue);
     expect(got).toEqual(["0>1 twice", "0>1 twice"]);
@@ -158,17 +158,17 @@ describe("a hypervisor", () => {
 
   test("a suspend waits behind a resume that hangs, and a kill does not", () => {
     const { queue, host, running } = hypervisor();
-    const process = host.plant("web1", 0);
+    const process = host.addRunning("web1", 0);
     host.call("suspend", "web1", false, ignore);
     runAll(queue);
     host.hang("resume");
     host.call("resume", "web1", false, ignore);
-    let answer: Answer | undefined;
+    let result: CallResult | undefined;
     host.call("suspend", "web1", false, (got) => {
-      answer = got;
+      result = got;
     });
     runAll(queue, 60_000);
-    expect(answer).toBeUndefined();
+    expect(result).toBeUndefined();
     host.kill(process);
     runAll(queue, 1_000);
     expect(host.processes.size).toBe(0);
@@ -177,33 +177,33 @@ describe("a hypervisor", () => {
 
   test("guests keep running while libvirtd restarts, and calls to it fail", () => {
     const { queue, host, running } = hypervisor();
-    host.plant("web1", 0);
+    host.addRunning("web1", 0);
     host.stopLibvirtd();
-    let answer: Answer | undefined;
+    let result: CallResult | undefined;
     host.call("suspend", "web1", false, (got) => {
-      answer = got;
+      result = got;
     });
     runAll(queue);
-    expect(answer).toBe("failed");
+    expect(result).toBe("failed");
     expect(running()).toBe(1);
   });
 
   test("a power loss ends all processes, and pending calls never return", () => {
     const { queue, host, running } = hypervisor();
-    host.plant("web1", 0);
-    let answered = false;
+    host.addRunning("web1", 0);
+    let hasResult = false;
     host.call("destroy", "web1", false, () => {
-      answered = true;
+      hasResult = true;
     });
     host.powerOff();
     runAll(queue);
-    expect(answered).toBe(false);
+    expect(hasResult).toBe(false);
     expect(running()).toBe(0);
   });
 
   test("an unkillable process survives a kill and a destroy, but not a power loss", () => {
     const { queue, host, running } = hypervisor();
-    const process = host.plant("web1", 0);
+    const process = host.addRunning("web1", 0);
     process.unkillable = true;
     host.kill(process);
     host.call("destroy", "web1", false, ignore);

@@ -44,9 +44,9 @@ export const drbd: StorageBackend = {
   },
 
   async acquire(location, acquisition) {
-    let replica = await drivenReplica(location, acquisition);
+    let replica = await managedReplica(location, acquisition);
     // Bypass the cache, because the operator may just have corrected the settings.
-    if (typeof replica === "string") replica = await drivenReplica(location, acquisition, true);
+    if (typeof replica === "string") replica = await managedReplica(location, acquisition, true);
     if (typeof replica !== "string")
       await (acquisition.purpose === "start" ? replica.promoteForStart(acquisition) : replica.promoteForMigration());
     // A secondary is read-only, but a libvirt hook may still promote it, so only warn.
@@ -54,26 +54,26 @@ export const drbd: StorageBackend = {
   },
 
   async release(location, host) {
-    const replica = await drivenReplica(location, host);
+    const replica = await managedReplica(location, host);
     if (typeof replica !== "string") await replica.demote();
   },
 
   async rejoin(location, host, isStale) {
-    const replica = await drivenReplica(location, host);
+    const replica = await managedReplica(location, host);
     if (typeof replica !== "string") await replica.rejoin(isStale);
   },
 
   async replication(location, host) {
     const replica = replicaOf(location, host);
-    const [status, driven] = await Promise.all([replica.status(), drivenReplica(location, host)]);
+    const [status, managed] = await Promise.all([replica.status(), managedReplica(location, host)]);
     const state = replicationState(replica.resource.name, replica.resource.peers.join(), status);
-    return typeof driven === "string" ? { ...state, unmanaged: driven } : state;
+    return typeof managed === "string" ? { ...state, unmanaged: managed } : state;
   },
 
   async advise(location, host) {
     const resource = resourceOf(location);
-    const driven = await drivenReplica(location, host, true);
-    const refusal = typeof driven === "string" ? [driven] : [];
+    const managed = await managedReplica(location, host, true);
+    const refusal = typeof managed === "string" ? [managed] : [];
     if (typeof resource === "string") return refusal;
     const notes = unwiseSettings(resource, await new DrbdReplica(resource, host.run).runningOptions());
     return [...refusal, ...notes.map((note) => `DRBD resource ${resource.name}: ${note}`)];
@@ -115,7 +115,7 @@ const verdictMaxAgeMs = { safe: 300_000, unsafe: 30_000 };
 const verdicts = new WeakMap<DrbdResource, { readonly reasons: readonly string[]; readonly atMs: number }>();
 
 /** Returns the replica if Berth may manage it, or a string that explains why it is left to the operator. */
-async function drivenReplica(
+async function managedReplica(
   location: DiskLocation,
   host: StorageHost,
   isFresh = false,

@@ -39,8 +39,8 @@ export async function adviseOnImage(disk: DiskSource, host: StorageHost): Promis
       return [
         `${disk.place} has no exclusive lock, so a failover cannot blocklist its old client: run \`rbd feature enable ${shellWord(disk.place)} exclusive-lock\``,
       ];
-    const answer = await runCephTool(disk, host, ["/usr/bin/python3", "-c", blocklistAttempt], { programWords: 3 });
-    return Number(answer) === constants.errno.EACCES ? [lacksProfile(disk)] : [];
+    const output = await runCephTool(disk, host, ["/usr/bin/python3", "-c", blocklistAttempt], { programWords: 3 });
+    return Number(output) === constants.errno.EACCES ? [lacksProfile(disk)] : [];
   } catch (error) {
     return [`this host cannot inspect ${disk.place}, or break its lock after a failover: ${reasonOf(error)}`];
   }

@@ -9,7 +9,7 @@ export const poolStore: Required<Pick<StorageBackend, "store" | "probe">> = { st
 
 const hangs: StoreState = { is: "hangs", why: "its monitors or OSDs do not respond" };
 /** Timeout of the `rbd` probe. An overloaded host may take this long although its store is reachable. */
-const patienceMs = 40_000;
+const probeTimeoutMs = 40_000;
 
 /** Returns the disk's pool, including any namespace. */
 function poolOf({ place }: DiskSource): string {
@@ -38,14 +38,14 @@ async function probePool(location: DiskLocation, host: StorageHost): Promise<Sto
     () => undefined,
   );
   if (read?.problem !== undefined) return { is: "lacks", why: read.problem };
-  const ask = () => askOsd(disk, { ...host, secret: async () => secret }, read !== undefined);
-  return (await awaitProbe(`${poolName(location)}`, ask)) ?? hangs;
+  const query = () => queryOsd(disk, { ...host, secret: async () => secret }, read !== undefined);
+  return (await awaitProbe(`${poolName(location)}`, query)) ?? hangs;
 }
 
-async function askOsd(disk: DiskSource, host: StorageHost, hasKey: boolean): Promise<StoreState> {
+async function queryOsd(disk: DiskSource, host: StorageHost, hasKey: boolean): Promise<StoreState> {
   try {
     const command = ["rbd", "info", "--", `${poolOf(disk)}/berth-probe`] as const;
-    await runCephTool(disk, host, command, { timeoutMs: patienceMs });
+    await runCephTool(disk, host, command, { timeoutMs: probeTimeoutMs });
     return { is: "responds" };
   } catch (error) {
     return error instanceof ToolError ? stateOf(error, disk, hasKey) : { is: "unknown", why: reasonOf(error) };

@@ -58,7 +58,7 @@ interface Batch {
   readonly done: Promise<void>;
 }
 
-const gathering = new Map<string, Batch>();
+const pendingBatches = new Map<string, Batch>();
 const running = new Map<string, Promise<unknown>>();
 
 /**
@@ -67,7 +67,7 @@ const running = new Map<string, Promise<unknown>>();
  */
 async function change(volume: LogicalVolume, options: readonly string[], run: RunTool): Promise<void> {
   const key = [volume.group, ...options].join(" ");
-  const batch = gathering.get(key) ?? newBatch(key, options, run);
+  const batch = pendingBatches.get(key) ?? newBatch(key, options, run);
   batch.volumes.push(volume);
   try {
     await batch.done;
@@ -82,7 +82,7 @@ async function change(volume: LogicalVolume, options: readonly string[], run: Ru
 function newBatch(key: string, options: readonly string[], run: RunTool): Batch {
   const volumes: LogicalVolume[] = [];
   const done = Promise.resolve(running.get(key)).then(async () => {
-    gathering.delete(key);
+    pendingBatches.delete(key);
     // Restrict LVM to the group's disks. Otherwise it reads every disk of the host, and any hanging disk would keep
     // these guests off too.
     const listed = listedGroups().get(volumes[0]?.group ?? "")?.physical ?? [];
@@ -97,7 +97,7 @@ function newBatch(key: string, options: readonly string[], run: RunTool): Batch 
     await lvchange(volumes, [...options, `--devices=${[...disks].join(",")}`], run);
   });
   const batch = { volumes, done };
-  gathering.set(key, batch);
+  pendingBatches.set(key, batch);
   running.set(key, Promise.allSettled([done]));
   return batch;
 }

@@ -16,7 +16,7 @@ vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 let fleet: Fleet;
 let [h1, h2] = [] as unknown as [FleetHost, FleetHost];
-const patient = { timeout: 120_000, interval: 500 };
+const waitOptions = { timeout: 120_000, interval: 500 };
 
 beforeAll(async () => {
   fleet = await startMovingFleet({
@@ -30,15 +30,15 @@ beforeAll(async () => {
 afterAll(() => fleet?.stop());
 
 /** Adds a guest to the policy, waits until it runs on h1, and then allows it on any host. */
-async function promise(guest: GuestPromise): Promise<void> {
+async function addGuest(guest: GuestPromise): Promise<void> {
   const before = fleet.promises;
   fleet.setPolicy([...before, { ...guest, host: "h1" }]);
-  await expect.poll(() => h1.libvirtd.virsh("domstate", guest.name), patient).toBe("running");
+  await expect.poll(() => h1.libvirtd.virsh("domstate", guest.name), waitOptions).toBe("running");
   fleet.setPolicy([...before, guest]);
 }
 
 const planOf = (guest: string) => expect.poll(() => agentOf(h1).move("h1", "plan", { guest }), { interval: 500 });
-const because = (how: string, reason: RegExp) => ({ how, reason: expect.stringMatching(reason) });
+const planWith = (how: string, reason: RegExp) => ({ how, reason: expect.stringMatching(reason) });
 
 async function movesLive(guest: string): Promise<void> {
   await planOf(guest).toMatchObject({ how: "live", reason: null });
@@ -54,12 +54,12 @@ it("copies an overlay with the data of its backing file, keeps it sparse, and ne
   const make = `qemu-img create -f qcow2 ${base} 1G; qemu-io -c 'write -P 7 0 2M' ${base}
     qemu-img create -f qcow2 -F qcow2 -b ${base} ${top}; qemu-io -c 'write -P 9 1M 1M' ${top}`;
   await h1.libvirtd.run("sh", "-ec", make);
-  await promise({
+  await addGuest({
     name: "thin",
     devices: `<disk type='file'><driver type='qcow2'/><source file='${top}'/><target dev='vda'/></disk>`,
   });
   writeFileSync(h2.disk(top), "another guest's");
-  await planOf("thin").toMatchObject(because("stay", /on h2: .*thin.qcow2 is not the guest's disk/));
+  await planOf("thin").toMatchObject(planWith("stay", /on h2: .*thin.qcow2 is not the guest's disk/));
   expect(await berth(h1, "move thin")).toMatchObject({ code: 6 });
   rmSync(h2.disk(top));
   await movesLive("thin");
@@ -71,7 +71,7 @@ it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk t
   const name = `saved-${kind}`;
   const path = `${kind === "local" ? localFolder : fleet.storage}/${name}.qcow2`;
   await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", path, "8M");
-  await promise({
+  await addGuest({
     name,
     devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
   });
@@ -96,7 +96,7 @@ it.each(["shared", "local"])("backup checkpoints follow a guest with a %s disk t
 
   await h2.libvirtd.virsh("checkpoint-delete", name, "wed");
   await h1.libvirtd.virsh("checkpoint-create", name, stale, "--redefine");
-  await expect.poll(() => agentOf(h2).move("h2", "plan", { guest: name }), patient).toMatchObject({ how: "live" });
+  await expect.poll(() => agentOf(h2).move("h2", "plan", { guest: name }), waitOptions).toMatchObject({ how: "live" });
   expect(await berth(h2, `move ${name}`)).toMatchObject({ code: 0 });
   expect(await checkpointsOn(h1)).toEqual(["thu", "fri"]);
   await expect.poll(() => h1.libvirtd.virsh("domstate", name)).toBe("running");
@@ -122,9 +122,9 @@ it("a moved disk is reported on every host until the policy names it, and keeps 
     name: "drifted",
     devices: `<disk type='file'><driver type='qcow2' cache='none'/><source file='${path}'/><target dev='vda'/></disk>`,
   });
-  const status = (host: FleetHost) => expect.poll(async () => (await berth(host, "status")).stdout, patient);
+  const status = (host: FleetHost) => expect.poll(async () => (await berth(host, "status")).stdout, waitOptions);
   await h1.libvirtd.run("qemu-img", "create", "-f", "qcow2", old, "8M");
-  await promise(on(old));
+  await addGuest(on(old));
   await h1.libvirtd.virsh("blockcopy", "drifted", "vda", copy, "--wait", "--pivot", "--transient-job");
   await agentOf(h1).reload();
   for (const host of [h1, h2]) await status(host).toContain(`drifted on h1: vda is on ${copy}`);
@@ -136,30 +136,30 @@ it("a moved disk is reported on every host until the policy names it, and keeps 
 });
 
 it("the plan names a device that prevents live migration", async () => {
-  await promise({
+  await addGuest({
     name: "tied",
     devices: "<shmem name='berth-move-test'><model type='ivshmem-plain'/><size unit='M'>1</size></shmem>",
   });
   rmSync("/dev/shm/berth-move-test", { force: true });
-  await planOf("tied").toMatchObject(because("boot", /shmem/));
+  await planOf("tied").toMatchObject(planWith("boot", /shmem/));
 });
 
 it("the plan names a network that the destination lacks, and the guest migrates once it exists", async () => {
   const addNetwork = ({ libvirtd }: FleetHost) =>
     libvirtd.run("sh", "-c", "echo '<network><name>shop</name></network>' > /run/n.xml; virsh net-create /run/n.xml");
   await addNetwork(h1);
-  await promise({
+  await addGuest({
     name: "wired",
     devices: "<interface type='network'><source network='shop'/><model type='virtio'/><rom enabled='no'/></interface>",
   });
-  await planOf("wired").toMatchObject(because("stay", /on h2: network shop is not active/));
+  await planOf("wired").toMatchObject(planWith("stay", /on h2: network shop is not active/));
   await addNetwork(h2);
   await movesLive("wired");
 });
 
 it("a host-passthrough CPU migrates to an identical host, and an unsupported CPU feature is reported", async (context) => {
   if (tinyGuestType() !== "kvm") context.skip("an emulated processor is the same everywhere");
-  await promise({ name: "own-cpu", edit: (xml) => xml.replace("<os>", "<cpu mode='host-passthrough'/><os>") });
+  await addGuest({ name: "own-cpu", edit: (xml) => xml.replace("<os>", "<cpu mode='host-passthrough'/><os>") });
   await movesLive("own-cpu");
   const mover = await openLibvirtMover(h2.libvirtd.qemuUri(), "own-cpu");
   const xml = (await mover.describe()).xml.replace("</cpu>", "<feature policy='require' name='avx512er'/></cpu>");
@@ -176,8 +176,8 @@ it("UEFI variables and TPM state migrate with the guest", async () => {
       .replace("type='kvm'", "type='qemu'")
       .replace(">16<", ">128<")
       .replace(/<serial.*<\/serial>/, "<serial type='file'><source path='/run/console'/></serial>");
-  await promise({ name: "efi", edit, devices: "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>" });
-  await expect.poll(() => readFileSync(h1.libvirtd.outsidePath("/run/console"), "latin1"), patient).toContain("Shell>");
+  await addGuest({ name: "efi", edit, devices: "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>" });
+  await expect.poll(() => readFileSync(h1.libvirtd.outsidePath("/run/console"), "latin1"), waitOptions).toContain("Shell>");
   await movesLive("efi");
   const variables = (host: FleetHost) => readFileSync(host.disk("/var/lib/libvirt/qemu/nvram/efi_VARS.fd"));
   expect(variables(h1).equals(readFileSync(template))).toBe(false);

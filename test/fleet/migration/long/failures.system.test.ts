@@ -21,22 +21,22 @@ import { executingOn } from "../../../support/fleet/run-record.ts";
 vi.setConfig({ testTimeout: 300_000, hookTimeout: 300_000 });
 
 let fleet: Fleet;
-const patient = { timeout: 90_000 };
+const waitOptions = { timeout: 90_000 };
 
 afterEach(async ({ task }) => {
   if (task.result?.state !== "fail") return;
-  const lastWords = "grep -h -B3 'shutting down' /var/log/libvirt/qemu/*.log; true";
+  const shutdownLog = "grep -h -B3 'shutting down' /var/log/libvirt/qemu/*.log; true";
   for (const { name, libvirtd } of fleet.hosts.filter(({ isUp }) => isUp))
-    console.log(`QEMU on ${name}:\n${(await libvirtd.run("sh", "-c", lastWords)).stdout}`);
+    console.log(`QEMU on ${name}:\n${(await libvirtd.run("sh", "-c", shutdownLog)).stdout}`);
 });
 
 /** Starts a slow migration and resolves once it has reached `phase`. */
-async function underWay(guest: string, title: string, phase = guest === "local" ? "disks" : "memory", more = "") {
+async function startSlowMigration(guest: string, title: string, phase = guest === "local" ? "disks" : "memory", more = "") {
   const [from, to, third] = await route(fleet, guest);
   const incident = await Incident.begin(fleet, `${guest} moves, ${title}`);
   const boots = diskOn(from, guest).boots.length;
   expect(await berth(third, `move ${guest} --to ${to.name} --bandwidth 1 --no-wait${more}`)).toMatchObject({ code: 0 });
-  await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase });
+  await expect.poll(() => moveOf(from, guest), waitOptions).toMatchObject({ phase });
   const mayEnd = [from, to].map(({ name }) => `${guest} on ${name}`);
   /** Checks that the guest ends up on one of `hosts`, and returns how often it has booted since the migration began. */
   const endsOn = async (...hosts: readonly FleetHost[]) => {
@@ -61,7 +61,7 @@ function firewall(host: FleetHost, verdict: string): Promise<AsyncDisposable> {
 
 /** Installs nftables rules until the result is disposed of. Each rule begins with its chain, `in` or `out`. */
 async function filter({ libvirtd }: FleetHost, ...rules: readonly string[]): Promise<AsyncDisposable> {
-  const chains = ["in", "out"].map((way) => `add chain inet wall ${way} { type filter hook ${way}put priority 0; }`);
+  const chains = ["in", "out"].map((direction) => `add chain inet wall ${direction} { type filter hook ${direction}put priority 0; }`);
   const added = rules.map((rule) => `add rule inet wall ${rule}`);
   await libvirtd.run("nft", ["add table inet wall", ...chains, ...added].join("; "));
   return { [Symbol.asyncDispose]: async () => void (await libvirtd.run("nft", "delete table inet wall")) };
@@ -91,29 +91,29 @@ const whyNotOn = async (host: FleetHost) =>
 
 function commonCases(guest: string): void {
   it("keeps running on the source when the link is cut", async () => {
-    const { from, to, endsOn } = await underWay(guest, "link cut");
-    await using _wall = await firewall(to, "reject with tcp reset");
-    await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase: "failed" });
+    const { from, to, endsOn } = await startSlowMigration(guest, "link cut");
+    await using _firewall = await firewall(to, "reject with tcp reset");
+    await expect.poll(() => moveOf(from, guest), waitOptions).toMatchObject({ phase: "failed" });
     expect(await endsOn(from)).toBe(0);
   });
 
   it("keeps running when the destination loses power, and leaves no disk under its real name there", async () => {
-    const { from, to, endsOn } = await underWay(guest, "destination dies");
+    const { from, to, endsOn } = await startSlowMigration(guest, "destination dies");
     await to.powerCut();
-    await expect.poll(() => moveOf(from, guest), patient).toMatchObject({ phase: "failed" });
+    await expect.poll(() => moveOf(from, guest), waitOptions).toMatchObject({ phase: "failed" });
     await to.boot();
     expect(await endsOn(from)).toBe(0);
     if (guest === "local") await expect.poll(() => localFiles(to)).toEqual([expect.stringContaining(".unfinished-")]);
   });
 
   it("keeps running when the destination's agent is killed", async () => {
-    const { from, to, endsOn } = await underWay(guest, "destination's agent killed");
+    const { from, to, endsOn } = await startSlowMigration(guest, "destination's agent killed");
     await killAgent(to);
     expect(await endsOn(from)).toBe(0);
   });
 
   it("is paused, not killed, when all hosts lose their leases", async () => {
-    const { from, to, third, endsOn } = await underWay(guest, "no quorum");
+    const { from, to, third, endsOn } = await startSlowMigration(guest, "no quorum");
     await fleet.partition([from.name], [to.name, third.name]);
     await fleet.partition([to.name], [third.name]);
     await fleet.until("it is paused", (record) => executingOn(record, guest).length === 0, { withinMs: 30_000 });
@@ -123,7 +123,7 @@ function commonCases(guest: string): void {
   });
 
   it("ends up on exactly one host when the source's agent is killed", async () => {
-    const { from, endsOn } = await underWay(guest, "owner's agent killed");
+    const { from, endsOn } = await startSlowMigration(guest, "owner's agent killed");
     await killAgent(from);
     await endsOn(...(guest === "local" ? [from] : fleet.hosts));
   });
@@ -140,7 +140,7 @@ async function stallWhilePaused(transport: string): Promise<void> {
   const boots = fleet.diskOf("shared").boots.length;
   expect(await berth(from, `move shared --to ${to.name} --max-pause 15000 --no-wait`)).toMatchObject({ code: 0 });
   await fleet.until("it is paused", (record) => executingOn(record, "shared").length === 0, { withinMs: 60_000 });
-  await using _wall = await firewall(to, "drop");
+  await using _firewall = await firewall(to, "drop");
   await expect
     .poll(() => moveOf(from, "shared"), { timeout: 150_000 })
     .toMatchObject({ phase: "failed", transport, reason: expect.stringMatching(/ 60 s/) });
@@ -162,16 +162,16 @@ describe("a guest that is migrating by the direct transport", () => {
   const streams = async ({ libvirtd }: FleetHost) =>
     (await libvirtd.run("ss", "-Htn", "state", "established", "dport >= :7950 and dport <= :7965")).stdout;
 
-  async function directlyUnderWay(title: string) {
-    const move = await underWay("shared", title);
+  async function startDirectMigration(title: string) {
+    const move = await startSlowMigration("shared", title);
     expect(await moveOf(move.from, "shared")).toMatchObject({ transport: "direct" });
     expect(await streams(move.from)).toContain(move.to.address);
     return move;
   }
 
   it("keeps running when the stream stalls, and no connection remains open", async () => {
-    const { from, to, endsOn } = await directlyUnderWay("direct stream stalls");
-    await using _wall = await firewall(to, "drop");
+    const { from, to, endsOn } = await startDirectMigration("direct stream stalls");
+    await using _firewall = await firewall(to, "drop");
     await expect
       .poll(() => moveOf(from, "shared"), { timeout: 150_000 })
       .toMatchObject({ phase: "failed", reason: expect.stringContaining("no data was transferred") });
@@ -182,9 +182,9 @@ describe("a guest that is migrating by the direct transport", () => {
   it("resumes on the source when the stream stalls while the guest is paused", () => stallWhilePaused("direct"));
 
   it("restarts on exactly one other host when the source's lease expires while the migration ports stay reachable", async () => {
-    const { from, to, third, endsOn } = await directlyUnderWay("lease expires beside a direct stream");
+    const { from, to, third, endsOn } = await startDirectMigration("lease expires beside a direct stream");
     {
-      await using _wall = await filter(
+      await using _firewall = await filter(
         from,
         `in tcp sport ${directPorts} accept`,
         `out tcp dport ${directPorts} accept`,
@@ -217,22 +217,22 @@ describe("a migrating guest with a shared disk", () => {
   it("resumes on the source when the stream stalls while the guest is paused", () => stallWhilePaused("relay"));
 
   it("restarts on another host when the source loses power", async () => {
-    const { from, to, third, endsOn } = await underWay("shared", "owner dies");
+    const { from, to, third, endsOn } = await startSlowMigration("shared", "owner dies");
     await from.powerCut();
     expect(await endsOn(to, third)).toBe(1);
     await from.boot();
   });
 
   it("resumes on the source when the destination's libvirtd hangs in the last phase", async () => {
-    const { from, to, endsOn } = await underWay("shared", "no answer to finish");
+    const { from, to, endsOn } = await startSlowMigration("shared", "no answer to finish");
     await to.libvirtd.stopDaemon("SIGSTOP");
-    await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+    await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "failed" });
     await to.libvirtd.stopDaemon("SIGCONT");
     expect(await endsOn(from)).toBe(0);
   });
 
   it("restarts instead of resuming from a complete copy if the source dies before it confirms the handover", async () => {
-    const { from, to, third, endsOn } = await underWay("shared", "owner dies while both stand still");
+    const { from, to, third, endsOn } = await startSlowMigration("shared", "owner dies while both stand still");
     await to.libvirtd.stopDaemon("SIGSTOP");
     await fleet.until("both stand still", (record) => executingOn(record, "shared").length === 0, { withinMs: 60_000 });
     await from.powerCut();
@@ -247,7 +247,7 @@ describe("a migrating guest with a shared disk", () => {
     expect(await berth(from, "drain --yes --bandwidth 1 --boot-after 10s")).toMatchObject({ code: 0 });
     await from.restart("agent");
     const sinceRestart = () => from.daemon("agent").log().split("LIFE_BEGINS").at(-1);
-    await expect.poll(sinceRestart, patient).toContain("the live migration timed out");
+    await expect.poll(sinceRestart, waitOptions).toContain("the live migration timed out");
     const on = fleet.hosts.flatMap((host) => (host === from ? [] : host.name));
     await fleet.settled(["shared"], { on, withinMs: 60_000 });
     await berth(from, "undrain");
@@ -255,9 +255,9 @@ describe("a migrating guest with a shared disk", () => {
 
   it("is not migrated through a blocking firewall, which a dry run reports, and restarts only with --boot", async () => {
     const [from, to] = await route(fleet, "shared");
-    await using _wall = await firewall(to, "drop");
+    await using _firewall = await firewall(to, "drop");
     const move = (more: string) => berth(from, `move shared --to ${to.name}${more}`);
-    await expect.poll(async () => (await move(" -n")).stdout, patient).toMatch(/boot .* allow TCP port 7949/);
+    await expect.poll(async () => (await move(" -n")).stdout, waitOptions).toMatch(/boot .* allow TCP port 7949/);
     expect(await move("")).toMatchObject({ code: 6 });
     expect(await move(" --boot")).toMatchObject({ code: 0 });
     expect(await fleet.ownerOf("shared")).toBe(to);
@@ -276,7 +276,7 @@ describe("a guest that is migrating with post-copy", () => {
 
   it("runs at the destination before all its memory has arrived", async () => {
     await using _slow = await slowLink(await fleet.ownerOf("shared"));
-    const { from, to, endsOn } = await underWay("shared", "post-copy", "post-copy", " --post-copy-after 1s");
+    const { from, to, endsOn } = await startSlowMigration("shared", "post-copy", "post-copy", " --post-copy-after 1s");
     await expect.poll(() => to.libvirtd.virsh("domstate", "shared", "--reason")).toBe("running (post-copy)");
     expect(await endsOn(to)).toBe(0);
     expect(await moveOf(from, "shared")).toMatchObject({ phase: "arrived" });
@@ -284,9 +284,9 @@ describe("a guest that is migrating with post-copy", () => {
 
   it("restarts when the link is cut during post-copy", async () => {
     await using _slow = await slowLink(await fleet.ownerOf("shared"));
-    const { from, to, endsOn } = await underWay("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
-    await using _wall = await firewall(to, "reject with tcp reset");
-    await expect.poll(() => moveOf(from, "shared"), patient).toMatchObject({ phase: "failed" });
+    const { from, to, endsOn } = await startSlowMigration("shared", "post-copy cut", "post-copy", " --post-copy-after 1s");
+    await using _firewall = await firewall(to, "reject with tcp reset");
+    await expect.poll(() => moveOf(from, "shared"), waitOptions).toMatchObject({ phase: "failed" });
     expect(await endsOn(...fleet.hosts)).toBe(1);
   });
 });
@@ -305,23 +305,23 @@ describe("a migrating guest with a local disk", () => {
   });
 
   it("never boots from a partial disk copy when both hosts lose power and the destination returns first", async () => {
-    const { from, to, endsOn } = await underWay("local", "both die");
+    const { from, to, endsOn } = await startSlowMigration("local", "both die");
     await Promise.all([from.powerCut(), to.powerCut()]);
     await to.boot();
-    await expect.poll(() => whyNotOn(to), patient).toContain("local.img");
+    await expect.poll(() => whyNotOn(to), waitOptions).toContain("local.img");
     await from.boot();
     expect(await endsOn(from)).toBe(1);
     expect(localFiles(to)).not.toContain("local.img");
   });
 
   it("has its partial disk copy recognized even if the destination lost its record of the migration", async () => {
-    const { from, to, endsOn } = await underWay("local", "destination forgets the move");
+    const { from, to, endsOn } = await startSlowMigration("local", "destination forgets the move");
     await to.powerCut();
     rmSync(`${to.stateDir}/moves`, { recursive: true });
     await to.boot();
     expect(await endsOn(from)).toBe(0);
     await expect
-      .poll(() => agentOf(from).move(from.name, "plan", { guest: "local", to: to.name }), patient)
+      .poll(() => agentOf(from).move(from.name, "plan", { guest: "local", to: to.name }), waitOptions)
       .toMatchObject({ how: "stay", reason: expect.stringContaining("unfinished copy") });
     for (const name of ["local.img", "local.img.berth-unfinished"]) rmSync(to.disk(`${localFolder}/${name}`));
   });
@@ -330,7 +330,7 @@ describe("a migrating guest with a local disk", () => {
     const [from, to] = await route(fleet, "local");
     expect(await berth(from, `move local --to ${to.name}`)).toMatchObject({ code: 0 });
     const cutMs = await to.powerCut();
-    await expect.poll(() => whyNotOn(from), patient).toContain("local.img");
+    await expect.poll(() => whyNotOn(from), waitOptions).toContain("local.img");
     await to.boot();
     expect(await fleet.ownerOf("local")).toBe(to);
     expect((await fleet.recorder.look()).spans.filter(({ host, toMs }) => host !== to.name && toMs > cutMs)).toEqual(

@@ -8,8 +8,8 @@ export const rulesFile = fileURLToPath(new URL("../../../../deploy/prometheus/be
 const dashboardFile = fileURLToPath(new URL("../../../../deploy/grafana/berth.json", import.meta.url));
 
 export async function metricsText(): Promise<string> {
-  const moment = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", db1: null }, silent: { h3: 300 } };
-  return await createAgentMetrics(fakeAgent(() => buildSnapshot(moment))).text();
+  const fleetState = { hosts: ["h1", "h2", "h3"], guests: { web1: "h1", db1: null }, silent: { h3: 300 } };
+  return await createAgentMetrics(fakeAgent(() => buildSnapshot(fleetState))).text();
 }
 
 interface Panel {

@@ -11,9 +11,9 @@ describe("the alert rules", () => {
 describe("the dashboard", () => {
   it("queries only metrics that the agent exports", async () => {
     const text = await metricsText();
-    const there = new Set([...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name));
+    const exported = new Set([...text.matchAll(/^# TYPE (\S+)/gm)].map(([, name]) => name));
     const named = new Set(expressions.join(" ").match(/berth_[a-z_]+/g));
-    expect([...named].filter((name) => !there.has(name))).toEqual([]);
+    expect([...named].filter((name) => !exported.has(name))).toEqual([]);
     expect(named.size).toBeGreaterThan(10);
     expect(dashboard.uid).toBe("berth-fleet");
   });

@@ -11,9 +11,9 @@ import { fleetPolicy } from "../../../../packages/agent/test/dead-man/fleet-poli
 import type { Machine } from "../machine.ts";
 import { describeXen } from "./suite.ts";
 import { xenGuestXml } from "./xen-host.ts";
-import { besideAddress, hostMemory, XenLab } from "./xen-lab.ts";
+import { bridgeAddress, hostMemory, XenLab } from "./xen-lab.ts";
 
-const patient = { timeout: 600_000, interval: 2_000 };
+const waitOptions = { timeout: 600_000, interval: 2_000 };
 const launcher = join(import.meta.dirname, "../../../../packages/cli/bin/berth.js");
 const virsh = "virsh -c xen:///system";
 /** The guest needs more memory than dom0 has, so it is placed only if free memory is queried from Xen. */
@@ -23,7 +23,7 @@ const policy = fleetPolicy([{ name: "web1", type: "xen", state: "running", resou
 let lab: XenLab;
 let hosts: readonly [Machine, Machine];
 
-const witnessConfig = () => ["--config", join(lab.folder, "witness.yaml")] as const;
+const witnessConfig = () => ["--config", join(lab.directory, "witness.yaml")] as const;
 const ticksOf = (host: Machine) => host.ticks.get("web1") ?? [];
 const flagsOn = async (host: Machine) => /^web1 .* ([-a-z]{6}) /m.exec(await host.must("xl list"))?.[1] ?? "gone";
 
@@ -42,11 +42,11 @@ async function installed(name: string): Promise<Machine> {
 
 async function startWitness(token: string): Promise<void> {
   const [, config] = witnessConfig();
-  writeFileSync(config, JSON.stringify({ state_dir: join(lab.folder, "w"), run_dir: join(lab.folder, "w-run") }));
-  const own = ["--host", "w", "--listen", `/ip4/${besideAddress}/tcp/7946`, "--config", config];
+  writeFileSync(config, JSON.stringify({ state_dir: join(lab.directory, "w"), run_dir: join(lab.directory, "w-run") }));
+  const own = ["--host", "w", "--listen", `/ip4/${bridgeAddress}/tcp/7946`, "--config", config];
   // Retry, because the witness runs on a real clock and a busy emulated host may respond too late.
-  await vi.waitFor(() => lab.run(launcher, "fleet", "join", token, "--witness", ...own), patient);
-  lab.beside(launcher, "agent", "--config", config).stdout.resume();
+  await vi.waitFor(() => lab.run(launcher, "fleet", "join", token, "--witness", ...own), waitOptions);
+  lab.spawn(launcher, "agent", "--config", config).stdout.resume();
 }
 
 /** Waits for a tick from one of these hosts, and returns that host and the other one. */
@@ -56,14 +56,14 @@ function executing(among: readonly Machine[] = hosts): Promise<readonly [owner: 
     const owner = among.find((host) => (ticksOf(host).at(-1) ?? 0) > since);
     if (owner === undefined) throw new Error(`web1 does not execute on ${among.map(({ name }) => name).join(" or ")}`);
     return [owner, owner === hosts[0] ? hosts[1] : hosts[0]] as const;
-  }, patient);
+  }, waitOptions);
 }
 
 /**
  * Injects a fault into the owner and checks that the guest's first tick on the other host follows its last on the
  * owner. Returns the former owner.
  */
-async function takeover(fault: (owner: Machine) => Promise<unknown>): Promise<Machine> {
+async function expectFailover(fault: (owner: Machine) => Promise<unknown>): Promise<Machine> {
   const [owner, other] = await executing();
   const atMs = performance.now();
   await fault(owner);
@@ -77,7 +77,7 @@ async function takeover(fault: (owner: Machine) => Promise<unknown>): Promise<Ma
   return owner;
 }
 
-async function tellJournals(): Promise<void> {
+async function printJournals(): Promise<void> {
   for (const host of hosts) console.log((await host.run("xl list; journalctl -n 50 --no-pager -u 'berth-*'")).out);
 }
 
@@ -85,39 +85,39 @@ describeXen("a fleet of Xen hosts", () => {
   beforeAll(async () => {
     lab = await XenLab.open({ withPackage: true });
     hosts = await Promise.all([installed("h1"), installed("h2")]);
-    const founding = "berth fleet init --profile wan --tokens 2 --listen /ip4/10.79.0.1/tcp/7946 2> /dev/null";
-    const [first = "", second = ""] = (await hosts[0].must(founding)).trim().split("\n");
-    const joining = `berth fleet join ${second} --listen /ip4/10.79.0.2/tcp/7946`;
-    await vi.waitFor(() => hosts[1].must(joining), patient);
+    const initCommand = "berth fleet init --profile wan --tokens 2 --listen /ip4/10.79.0.1/tcp/7946 2> /dev/null";
+    const [first = "", second = ""] = (await hosts[0].must(initCommand)).trim().split("\n");
+    const joinCommand = `berth fleet join ${second} --listen /ip4/10.79.0.2/tcp/7946`;
+    await vi.waitFor(() => hosts[1].must(joinCommand), waitOptions);
     await startWitness(first);
   }, 1_800_000);
   afterAll(() => lab?.close());
-  beforeEach(({ onTestFailed }) => onTestFailed(tellJournals, 60_000));
+  beforeEach(({ onTestFailed }) => onTestFailed(printJournals, 60_000));
 
   it("runs its guest on one host, and the libvirt hook refuses a manual start on the other", async () => {
     const [owner, other] = await executing();
     const status = () => spawnSync(launcher, ["status", "-o", "json", ...witnessConfig()], { encoding: "utf8" }).stdout;
-    await vi.waitFor(() => expect(status()).toContain('"voters_total": 3'), patient);
+    await vi.waitFor(() => expect(status()).toContain('"voters_total": 3'), waitOptions);
     const xml = await owner.must(`${virsh} dumpxml --inactive web1`);
-    const byHand = await other.run(`${virsh} create /dev/stdin <<'END'\n${xml}\nEND`);
-    expect(byHand).toMatchObject({ status: 1, out: expect.stringContaining("berth: web1 ") });
+    const manualStart = await other.run(`${virsh} create /dev/stdin <<'END'\n${xml}\nEND`);
+    expect(manualStart).toMatchObject({ status: 1, out: expect.stringContaining("berth: web1 ") });
     expect(ticksOf(other)).toEqual([]);
   });
 
   it("pauses the guest by the dead-man when its host's agent and libvirtd hang, before the other host starts it", async () => {
     const signal = (host: Machine, name: string) => host.must(`systemctl kill -s ${name} berth-agent libvirtd`);
-    const hung = await takeover((owner) => signal(owner, "STOP"));
-    const told = await hung.must("journalctl -q --no-pager -u berth-dead-man");
-    expect(told).toContain("DISK_LET_GO web1");
+    const hung = await expectFailover((owner) => signal(owner, "STOP"));
+    const deadManLog = await hung.must("journalctl -q --no-pager -u berth-dead-man");
+    expect(deadManLog).toContain("DISK_LET_GO web1");
     expect(await flagsOn(hung)).toContain("p");
     const ticks = ticksOf(hung).length;
     await signal(hung, "CONT");
-    await vi.waitFor(async () => expect(await hung.must(`${virsh} domstate web1`)).toContain("shut off"), patient);
+    await vi.waitFor(async () => expect(await hung.must(`${virsh} domstate web1`)).toContain("shut off"), waitOptions);
     expect(await flagsOn(hung)).toBe("gone");
     expect(ticksOf(hung)).toHaveLength(ticks);
   });
 
   it("fails over the guest of a host that has lost power", async () => {
-    await takeover((owner) => owner.powerOff());
+    await expectFailover((owner) => owner.powerOff());
   });
 });

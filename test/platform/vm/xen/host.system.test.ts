@@ -9,7 +9,7 @@ import { Shells } from "./shells.ts";
 import { describeXen } from "./suite.ts";
 import { xenHost } from "./xen-host.ts";
 import { XenLab } from "./xen-lab.ts";
-import { describeXenWays } from "./xen-ways.ts";
+import { describeXenSpecifics } from "./xen-ways.ts";
 
 describeXen("a Xen host", () => {
   let lab: XenLab | undefined;
@@ -19,12 +19,12 @@ describeXen("a Xen host", () => {
   beforeAll(async () => {
     lab = await XenLab.open({ withPackage: false });
     const machine = await lab.host("h1");
-    shells = new Shells(await lab.leadOut(machine, 1, "EXEC:sh,nofork"));
-    uri = `xen+unix:///system?socket=${await lab.leadOut(machine, 2, "UNIX:/run/libvirt/libvirt-sock")}`;
+    shells = new Shells(await lab.forward(machine, 1, "EXEC:sh,nofork"));
+    uri = `xen+unix:///system?socket=${await lab.forward(machine, 2, "UNIX:/run/libvirt/libvirt-sock")}`;
   }, 1_800_000);
   afterAll(() => lab?.close());
 
-  describeXenWays(() => ({ shells, uri }));
+  describeXenSpecifics(() => ({ shells, uri }));
   describeStateMatrix("promised states of Xen guests", async () => xenHost(shells, uri));
   describeHypervisorContract("the hypervisor contract on Xen", async () => xenHost(shells, uri));
 });

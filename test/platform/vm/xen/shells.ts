@@ -1,5 +1,5 @@
 import { connect, type Socket } from "node:net";
-import type { Said } from "../machine.ts";
+import type { CommandResult } from "../machine.ts";
 
 /**
  * A pool of persistent shells on a machine, reached through a socket. Under emulated Xen, running a command through
@@ -14,13 +14,13 @@ export class Shells {
   }
 
   /** Runs a shell command as root. */
-  run(line: string): Promise<Said> {
+  run(line: string): Promise<CommandResult> {
     const shell =
       this.#idle.pop() ??
       connect(this.#path)
         .setEncoding("utf8")
         .on("error", () => {});
-    const { promise, resolve } = Promise.withResolvers<Said>();
+    const { promise, resolve } = Promise.withResolvers<CommandResult>();
     let text = "";
     const lost = () => resolve({ status: 255, out: "the machine is gone" });
     shell.on("close", lost).on("data", (chunk) => {

@@ -35,9 +35,9 @@ function networkXml(name: string): string {
 /** Returns an `xl` client that runs its commands on the machine. */
 export function xlOf(machine: Shells, isBroken = () => false): Xl {
   return new Xl({
-    run: async (words) => {
+    run: async (args) => {
       if (isBroken()) return { failed: true, out: "", complaints: "cannot init xl context" };
-      const { status, out } = await machine.run(`/usr/lib/xen-4.17/bin/xl ${words.join(" ")}`);
+      const { status, out } = await machine.run(`/usr/lib/xen-4.17/bin/xl ${args.join(" ")}`);
       return { failed: status !== 0, out, complaints: out };
     },
   });
@@ -51,8 +51,8 @@ export function xenHost(machine: Shells, uri: string): MatrixHost {
   let isXlBroken = false;
   const open = async () =>
     new XenHypervisor({ libvirt: await openLibvirtHypervisor(uri), xl: xlOf(machine, () => isXlBroken) });
-  const virsh = async (words: string, input = "") => {
-    await machine.must(`virsh -c xen:///system ${words} <<'END'\n${input}\nEND`);
+  const virsh = async (args: string, input = "") => {
+    await machine.must(`virsh -c xen:///system ${args} <<'END'\n${input}\nEND`);
   };
   return {
     ...{ open, openHypervisor: open, networkXml },

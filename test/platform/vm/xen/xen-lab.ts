@@ -13,12 +13,12 @@ import { Machine } from "../machine.ts";
 /** Path of the guests' kernel (`guest.c`) on every host. */
 export const guestKernel = "/var/tmp/guest";
 /** Address of the bridge, which programs started with `spawn` use. */
-export const besideAddress = "10.79.0.254";
+export const bridgeAddress = "10.79.0.254";
 /** Total memory of a host, and the share of dom0. */
 export const hostMemory = { memoryMib: 3072, dom0Mib: 1024 };
 
 export class XenLab {
-  readonly folder = mkdtempSync(join(tmpdir(), "berth-xen-"));
+  readonly directory = mkdtempSync(join(tmpdir(), "berth-xen-"));
   readonly #machines: Machine[] = [];
   readonly #processes: ChildProcess[] = [];
   #namespace = "";
@@ -26,8 +26,8 @@ export class XenLab {
   /** @param init.withPackage whether the hosts get Berth's package, as /var/tmp/berth.deb */
   static async open(init: { readonly withPackage: boolean }): Promise<XenLab> {
     const lab = new XenLab();
-    lab.#packLoad(init.withPackage);
-    const bridge = `ip link add wire up type bridge && ip address add ${besideAddress}/24 dev wire && ip link set lo up`;
+    lab.#packPayload(init.withPackage);
+    const bridge = `ip link add wire up type bridge && ip address add ${bridgeAddress}/24 dev wire && ip link set lo up`;
     const holder = lab.#start(["unshare", "--net", "sh", "-c", `${bridge}; echo; exec sleep infinity`]);
     await once(holder.stdout, "readable");
     lab.#namespace = `/proc/${holder.pid}/ns/net`;
@@ -39,18 +39,18 @@ export class XenLab {
    * @param guests the guests whose ticks are forwarded to the test
    */
   async host(name: string, guests: readonly string[] = []): Promise<Machine> {
-    const [image, directory] = [debianImage("xen"), join(this.folder, name)];
+    const [image, directory] = [debianImage("xen"), join(this.directory, name)];
     mkdirSync(directory);
     execFileSync("cp", ["--sparse=always", "--reflink=auto", join(image, "root.img"), join(directory, "disk.img")]);
     this.run("sh", "-c", `ip tuntap add ${name} mode tap && ip link set ${name} master wire up`);
     const number = this.#machines.length + 1;
-    const places = {
+    const options = {
       image,
       folder: directory,
-      load: join(this.folder, "load.tar"),
+      load: join(this.directory, "load.tar"),
       wire: { namespace: this.#namespace },
     };
-    const machine = new Machine({ name, number, watchdog: false, guests, ...hostMemory, ...places });
+    const machine = new Machine({ name, number, watchdog: false, guests, ...hostMemory, ...options });
     this.#machines.push(machine);
     await machine.powerOn();
     await machine.must(`set -e
@@ -67,40 +67,40 @@ export class XenLab {
    * Forwards a local Unix socket to an endpoint in a host, through a TCP port, and returns the socket's path.
    * @param what the endpoint, as a socat address
    */
-  async leadOut(host: Machine, port: number, what: string): Promise<string> {
-    const socket = join(this.folder, host.name, `${port}.sock`);
+  async forward(host: Machine, port: number, what: string): Promise<string> {
+    const socket = join(this.directory, host.name, `${port}.sock`);
     await host.must(`systemd-run -q socat TCP-LISTEN:${port},fork,nodelay,backlog=64 ${what}`);
-    const there = `TCP:10.79.0.${this.#machines.indexOf(host) + 1}:${port},nodelay,retry=60`;
+    const target = `TCP:10.79.0.${this.#machines.indexOf(host) + 1}:${port},nodelay,retry=60`;
     // socat's first log line shows that it is listening.
-    await once(this.beside("socat", "-d", "-d", `UNIX-LISTEN:${socket},fork,backlog=64`, there).stderr, "data");
+    await once(this.spawn("socat", "-d", "-d", `UNIX-LISTEN:${socket},fork,backlog=64`, target).stderr, "data");
     return socket;
   }
 
   /** Runs a local program to completion in the lab's network namespace. */
-  run(...words: readonly string[]): string {
-    return execFileSync("nsenter", [`--net=${this.#namespace}`, ...words], { encoding: "utf8" });
+  run(...command: readonly string[]): string {
+    return execFileSync("nsenter", [`--net=${this.#namespace}`, ...command], { encoding: "utf8" });
   }
 
   /** Starts a local program in the lab's network namespace. It is killed when the lab closes. */
-  beside(...words: readonly string[]) {
-    return this.#start(["nsenter", `--net=${this.#namespace}`, ...words]);
+  spawn(...command: readonly string[]) {
+    return this.#start(["nsenter", `--net=${this.#namespace}`, ...command]);
   }
 
   async close(): Promise<void> {
     await Promise.all(this.#machines.map((machine) => machine.powerOff()));
     for (const child of this.#processes) child.kill("SIGKILL");
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 3 });
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 
-  #start(words: readonly string[]) {
-    const child = spawn("setpriv", ["--pdeathsig", "KILL", ...words]);
+  #start(command: readonly string[]) {
+    const child = spawn("setpriv", ["--pdeathsig", "KILL", ...command]);
     this.#processes.push(child);
     child.stderr.resume();
     return child;
   }
 
-  #packLoad(withPackage: boolean): void {
-    const tree = join(this.folder, "load");
+  #packPayload(withPackage: boolean): void {
+    const tree = join(this.directory, "load");
     mkdirSync(tree);
     if (withPackage) renameSync(buildDebianPackage(tree), join(tree, "berth.deb"));
     const bare = "-O1 -ffreestanding -mgeneral-regs-only -fno-stack-protector -fno-pie -no-pie -nostdlib -static";

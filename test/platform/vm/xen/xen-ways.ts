@@ -15,23 +15,23 @@ import type { Shells } from "./shells.ts";
 import { xenGuestXml, xenHost, xlOf } from "./xen-host.ts";
 import { guestKernel, hostMemory } from "./xen-lab.ts";
 
-const patient = { timeout: 120_000, interval: 1_000 };
+const waitOptions = { timeout: 120_000, interval: 1_000 };
 
 /** @param booted returns the booted host; called only while the tests run */
-export function describeXenWays(booted: () => { readonly shells: Shells; readonly uri: string }): void {
+export function describeXenSpecifics(booted: () => { readonly shells: Shells; readonly uri: string }): void {
   describe("Xen-specific behavior", () => {
-    const ground = new ContractGround();
+    const fixture = new ContractGround();
     let directory: string;
     beforeAll(async () => {
       directory = mkdtempSync(join(tmpdir(), "berth-xen-ways-"));
-      await ground.open(async () => xenHost(booted().shells, booted().uri));
+      await fixture.open(async () => xenHost(booted().shells, booted().uri));
     });
     afterAll(async () => {
-      await ground.close();
+      await fixture.close();
       rmSync(directory, { recursive: true });
     });
     const inside = (line: string) => booted().shells.must(line);
-    const stateOf = async (name: string) => inWords(await ground.domainNamed(name));
+    const stateOf = async (name: string) => inWords(await fixture.domainNamed(name));
     const promised = (name: string, env_spec: string, type = "xen"): GuestLine => ({
       name,
       type,
@@ -41,7 +41,7 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
 
     async function converge(...lines: readonly GuestLine[]) {
       const config = { ...defaultConfig, stateDir: directory, uris: { xen: booted().uri } };
-      await using berth = new BerthHost({ config, openHypervisor: () => ground.host.open() });
+      await using berth = new BerthHost({ config, openHypervisor: () => fixture.host.open() });
       writeFileSync(join(directory, "policy.cf"), fleetPolicy(lines));
       const report = await berth.converge({ files: [join(directory, "policy.cf")], ignoreLocks: true });
       for (const { outcome, reason } of report.promises) expect(outcome, reason).not.toBe("failed");
@@ -50,16 +50,16 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
     }
 
     test("dom0 is not listed as a guest, and its memory does not count as available for guests", async () => {
-      const { domains, memory } = await ground.hypervisor.observe();
+      const { domains, memory } = await fixture.hypervisor.observe();
       expect(domains.map(({ name }) => name)).not.toContain("Domain-0");
       expect((memory?.totalKib ?? 0) / 1024 / (hostMemory.memoryMib - hostMemory.dom0Mib)).toBeCloseTo(1, 1);
     });
 
     test("a guest that handles shutdown requests powers off when asked", async () => {
       await converge(promised("hearing", xenGuestXml("hearing")));
-      await ground.perform({ kind: "shutdown-domain", domain: "hearing", timeoutMs: 120_000, askOnly: true });
+      await fixture.perform({ kind: "shutdown-domain", domain: "hearing", timeoutMs: 120_000, askOnly: true });
       expect(await stateOf("hearing")).toBe("off");
-      await ground.remove("hearing");
+      await fixture.remove("hearing");
     });
 
     test("the dead-man pauses and kills a guest while libvirtd hangs, and the guest resumes only with a lease", async () => {
@@ -74,28 +74,28 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
         await inside("kill -STOP $(cat /run/libvirtd.pid)");
         await work().finally(() => inside("kill -CONT $(cat /run/libvirtd.pid)"));
       };
-      await ground.arrange("0", "running");
+      await fixture.arrange("0", "running");
       expect(await seen()).toBe("running");
       await withoutLibvirt(async () => expect(await driver.suspend(named)).toBe("done"));
       expect([await seen(), await stateOf("0")]).toEqual(["paused", "paused"]);
       // Add the agent's own pause on top of the dead-man's.
-      await ground.perform({ kind: "suspend-domain", domain: "0" });
+      await fixture.perform({ kind: "suspend-domain", domain: "0" });
       const resume = stepOf({ kind: "resume-domain", domain: "0" });
-      let asked = 0;
+      let leaseChecks = 0;
       const leaseEnds = () => {
-        asked += 1;
-        if (asked > 1) throw new Error("the lease is over");
+        leaseChecks += 1;
+        if (leaseChecks > 1) throw new Error("the lease is over");
       };
-      await expect(ground.hypervisor.perform(resume, undefined, leaseEnds)).rejects.toThrow("the lease is over");
+      await expect(fixture.hypervisor.perform(resume, undefined, leaseEnds)).rejects.toThrow("the lease is over");
       expect(await seen()).toBe("paused");
-      await ground.hypervisor.perform(resume);
+      await fixture.hypervisor.perform(resume);
       expect(await seen()).toBe("running");
       await withoutLibvirt(async () => {
         driver.kill(named, undefined);
-        await expect.poll(seen, patient).toBe("off");
+        await expect.poll(seen, waitOptions).toBe("off");
       });
-      await expect.poll(() => stateOf("0"), patient).toBe("off");
-      await ground.remove("0");
+      await expect.poll(() => stateOf("0"), waitOptions).toBe("off");
+      await fixture.remove("0");
     });
 
     test("a guest created with xl is observed, is not started a second time, and can be paused and destroyed", async () => {
@@ -103,28 +103,28 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
       expect(await stateOf("stray")).toBe("running transient");
       const line = { ...promised("stray", xenGuestXml("stray")), state: "suspended" };
       await expect(converge(line)).rejects.toThrow("it was created with xl");
-      await ground.arrange("stray", "off");
+      await fixture.arrange("stray", "off");
       await converge(line);
       expect((await inside("xl list")).match(/^stray .*/gm)).toEqual([expect.stringContaining("p---")]);
-      await ground.remove("stray");
+      await fixture.remove("stray");
       expect(await stateOf("stray")).toBe("absent");
     });
 
     test("a changed definition is pending until the next start, and then takes effect", async () => {
-      await converge(promised("grown", ground.host.guestXml("grown")));
-      const larger = promised("grown", ground.host.guestXml("grown").replace(">32<", ">48<"));
+      await converge(promised("grown", fixture.host.guestXml("grown")));
+      const larger = promised("grown", fixture.host.guestXml("grown").replace(">32<", ">48<"));
       expect((await converge(larger)).promises[0]?.pending).not.toEqual([]);
-      await ground.perform({ kind: "destroy-domain", domain: "grown" });
+      await fixture.perform({ kind: "destroy-domain", domain: "grown" });
       await converge(larger);
       expect(await inside("xl list grown")).toMatch(/^grown +\d+ +48 /m);
       expectQuiet(await converge(larger));
-      await ground.remove("grown");
+      await fixture.remove("grown");
     });
 
     test("a guest without XML becomes an HVM guest with its disk and network", async () => {
       const sized = { resources: { env_memory: "65536", env_disk: "16" }, interface: { env_network: "wired" } };
       const lines = [
-        promised("wired", ground.host.networkXml("wired"), "xen_net"),
+        promised("wired", fixture.host.networkXml("wired"), "xen_net"),
         { name: "sized", type: "xen", state: "suspended", ...sized },
       ];
       // libvirt 9 needs this directory for every network, but creates it only for one with DNS or DHCP.
@@ -145,17 +145,17 @@ export function describeXenWays(booted: () => { readonly shells: Shells; readonl
         const hardening =
           text.slice(text.indexOf("NoNewPrivileges="), text.indexOf("[Install]")).match(/^\w+=.*/gm) ?? [];
         const disk = `<disk type='file'><driver name='qemu' type='raw'/><source file='/var/lib/${unit}.img'/><target dev='xvda'/></disk>`;
-        const line = promised(unit, ground.host.guestXml(unit).replace("<devices>", `<devices>${disk}`));
+        const line = promised(unit, fixture.host.guestXml(unit).replace("<devices>", `<devices>${disk}`));
         await inside(`truncate -s 1M /var/lib/${unit}.img`);
         await converge(line);
-        const orders = ["pause", "unpause", "destroy"].map((order) => `xl ${order} ${unit}`).join(" && ");
+        const commands = ["pause", "unpause", "destroy"].map((command) => `xl ${command} ${unit}`).join(" && ");
         expect(
-          await inside(`systemd-run -qP --wait ${hardening.map((one) => `-p '${one}'`).join(" ")} sh -c '${orders}'`),
+          await inside(`systemd-run -qP --wait ${hardening.map((one) => `-p '${one}'`).join(" ")} sh -c '${commands}'`),
         ).toBe("");
-        await expect.poll(() => stateOf(unit), patient).toBe("off");
+        await expect.poll(() => stateOf(unit), waitOptions).toBe("off");
         await converge(line);
         expectQuiet(await converge(line));
-        await ground.remove(unit);
+        await fixture.remove(unit);
       },
     );
   });

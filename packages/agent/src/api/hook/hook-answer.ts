@@ -27,7 +27,7 @@ export interface HookRequest {
 /**
  * Timeout for the agent's verdict, during which libvirt and the operator wait. Even a busy agent responds within 1 s.
  */
-const answerDeadlineMs = 3_000;
+const verdictDeadlineMs = 3_000;
 /**
  * Timeout for a guest that is neither owned nor promised. Such a guest is probably not managed by Berth, and starts
  * within a second even if the agent hangs.
@@ -35,10 +35,10 @@ const answerDeadlineMs = 3_000;
 const unnamedDeadlineMs = 600;
 
 /** Operations after which the guest would run on this host (libvirt.org/hooks.html). All others are allowed. */
-const asked: ReadonlySet<string> = new Set(["prepare", "start", "restore", "migrate"]);
+const startOperations: ReadonlySet<string> = new Set(["prepare", "start", "restore", "migrate"]);
 
 /** Returns the verdict. Never rejects, because the hook must decide even after an internal failure. */
-export async function hookAnswer({
+export async function requestHookVerdict({
   guest,
   operation,
   subOperation,
@@ -46,10 +46,10 @@ export async function hookAnswer({
   agent,
   stateDir,
 }: HookRequest): Promise<HookVerdict> {
-  if (!asked.has(operation) || subOperation === "end") return { kind: "allowed" };
+  if (!startOperations.has(operation) || subOperation === "end") return { kind: "allowed" };
   if (guest === doctorDomains.hook) return { kind: "refused", sentence: hookProof };
-  const isNamed = byFiles(guest, "", stateDir).kind === "refused";
-  const deadlineMs = isNamed ? answerDeadlineMs : unnamedDeadlineMs;
+  const isNamed = verdictFromFiles(guest, "", stateDir).kind === "refused";
+  const deadlineMs = isNamed ? verdictDeadlineMs : unnamedDeadlineMs;
   const client = agentClient({ socketPath: agent.socketPath, deadlineMs });
   try {
     return await client.hook(guest, operation, xml).catch((error: unknown) => {
@@ -58,12 +58,12 @@ export async function hookAnswer({
       return client.hook(guest, operation);
     });
   } catch (error) {
-    return byFiles(guest, reasonOf(error), stateDir);
+    return verdictFromFiles(guest, reasonOf(error), stateDir);
   }
 }
 
-function byFiles(guest: string, why: string, stateDir: string): HookVerdict {
-  const silent = `this host's agent is not responding (${why})`;
+function verdictFromFiles(guest: string, why: string, stateDir: string): HookVerdict {
+  const noResponse = `this host's agent is not responding (${why})`;
   const owned = readOwnedGuests(ownedGuestsPath(stateDir));
   const promised = readPromisedGuests(stateDir);
   for (const [list, what] of [
@@ -71,12 +71,12 @@ function byFiles(guest: string, why: string, stateDir: string): HookVerdict {
     [promised, "protects"],
   ] as const) {
     if (list.kind !== "damaged") continue;
-    return { kind: "refused", sentence: `${silent}, and the list of what it ${what} cannot be read: ${list.why}` };
+    return { kind: "refused", sentence: `${noResponse}, and the list of what it ${what} cannot be read: ${list.why}` };
   }
   const isOwned = owned.kind === "known" && owned.guests.includes(guest);
   const isPromised = promised.kind === "known" && promised.guests.includes(guest);
   if (!isOwned && !isPromised) return { kind: "allowed" };
   const what = isOwned ? "owned it" : "protects it";
-  const sentence = `${guest} may run on another host: this host ${what}, but ${silent}; start the agent first`;
+  const sentence = `${guest} may run on another host: this host ${what}, but ${noResponse}; start the agent first`;
   return { kind: "refused", sentence };
 }

@@ -15,7 +15,7 @@ export interface StartIdentity {
 }
 
 /** The input of the identity check. All of it comes from the agent's memory. */
-export interface IdentityQuestion extends StartIdentity {
+export interface IdentityCheck extends StartIdentity {
   readonly guest: GuestId;
   readonly self: HostId;
   /** Guests that policy names, wherever they may run. */
@@ -39,11 +39,11 @@ export function startIdentity(xml: string, host: DiskHost): StartIdentity {
 }
 
 /** Returns a one-sentence reason if the start would duplicate a guest that another host owns, otherwise undefined. */
-export function identityConflict(question: IdentityQuestion): string | undefined {
-  return conflictByPolicy(question) ?? conflictByGossip(question);
+export function identityConflict(check: IdentityCheck): string | undefined {
+  return conflictByPolicy(check) ?? conflictByGossip(check);
 }
 
-function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: IdentityQuestion): string | undefined {
+function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: IdentityCheck): string | undefined {
   const own = new Set(disks);
   for (const other of promised) {
     if (other.guest === guest) continue;
@@ -58,7 +58,7 @@ function conflictByPolicy({ guest, self, uuid, disks, promised, ownerOf }: Ident
  * Checks against advertised claims. Only each guest's newest claim counts, because a partitioned host may advertise an
  * older one.
  */
-function conflictByGossip({ guest, self, uuid, gossip }: IdentityQuestion): string | undefined {
+function conflictByGossip({ guest, self, uuid, gossip }: IdentityCheck): string | undefined {
   const newest = new Map<GuestId, Extract<GossipEntry["body"], { readonly kind: "guest" }>>();
   for (const { body } of gossip) {
     if (body?.kind !== "guest" || (body.guest !== guest && body.uuid !== uuid)) continue;

@@ -12,12 +12,12 @@ import type { HookVerdict } from "../running-agent.ts";
 import { identityConflict, startIdentity } from "./hook-identity.ts";
 import { hookVerdict } from "./hook-verdict.ts";
 
-interface HookKnowledge extends Pick<HostContext, "home" | "policy" | "ownership"> {
+interface HookContext extends Pick<HostContext, "home" | "policy" | "ownership"> {
   readonly startCheck: StartCheck;
   readonly diskAccess: Pick<DiskAccess, "use">;
   readonly replicas: Pick<ReplicaController, "guard">;
   readonly ownStarts: Pick<OwnStarts, "has">;
-  readonly moves: Pick<MigrationService, "arrivals" | "doubtsDisks">;
+  readonly moves: Pick<MigrationService, "arrivals" | "hasUnresolvedDisks">;
   /** The guests that policy promised in the previous agent run. */
   readonly promisedBefore: ReadonlySet<GuestId>;
 }
@@ -30,31 +30,31 @@ const acquireMs = 2_000;
  * owner is consulted, and its consent also covers the following `prepare`.
  */
 export async function judgeHook(
-  knowledge: HookKnowledge,
+  context: HookContext,
   guest: GuestId,
   operation: string,
   xml: string,
 ): Promise<HookVerdict> {
-  const { ownership, home, diskAccess } = knowledge;
-  const { arrivals } = knowledge.moves;
+  const { ownership, home, diskAccess } = context;
+  const { arrivals } = context.moves;
   if (operation === "prepare" && arrivals.takeStart(guest)) return { kind: "allowed" };
-  const verdict = judgeStart(knowledge, guest, xml);
+  const verdict = judgeStart(context, guest, xml);
   const owner = ownership.guest(guest)?.claim?.owner ?? home.self;
-  const isByHand = verdict.kind === "allowed" && ownership.owns(guest) && !knowledge.ownStarts.has(guest);
-  if (isByHand && (operation === "prepare" || operation === "restore"))
+  const isManual = verdict.kind === "allowed" && ownership.owns(guest) && !context.ownStarts.has(guest);
+  if (isManual && (operation === "prepare" || operation === "restore"))
     return diskAccess.use(guest, "start", (acquire) =>
-      judgeData(knowledge, guest, xml, inTime(knowledge.replicas.guard(guest, acquire))),
+      judgeData(context, guest, xml, withTimeout(context.replicas.guard(guest, acquire))),
     );
   if (operation !== "migrate" || verdict.kind === "allowed" || owner === home.self) return verdict;
   try {
-    await arrivals.byHand(guest, owner, () => diskAccess.use(guest, "migration", (acquire) => inTime(acquire)(xml)));
+    await arrivals.admitManual(guest, owner, () => diskAccess.use(guest, "migration", (acquire) => withTimeout(acquire)(xml)));
     return { kind: "allowed" };
   } catch (error) {
     return { kind: "refused", sentence: `${guest} stays on ${owner}: ${reasonOf(error)}` };
   }
 }
 
-function inTime(acquire: AcquireDisks): AcquireDisks {
+function withTimeout(acquire: AcquireDisks): AcquireDisks {
   const late = delay(acquireMs, undefined, { ref: false });
   const refuse = () => {
     const remedy = "let Berth start or move it (`berth hold --end`, `berth move`)";
@@ -67,7 +67,7 @@ function inTime(acquire: AcquireDisks): AcquireDisks {
 }
 
 async function judgeData(
-  { startCheck, ownership, policy }: HookKnowledge,
+  { startCheck, ownership, policy }: HookContext,
   guest: GuestId,
   xml: string,
   acquire: AcquireDisks,
@@ -96,8 +96,8 @@ async function judgeData(
  * Checks a start by the guest's name, then by its UUID and disks: a domain with a different name may still be a guest
  * that another host owns.
  */
-function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): HookVerdict {
-  const { home, policy, ownership, ownStarts, moves, promisedBefore } = knowledge;
+function judgeStart(context: HookContext, guest: GuestId, xml: string): HookVerdict {
+  const { home, policy, ownership, ownStarts, moves, promisedBefore } = context;
   const isOwnStart = ownStarts.has(guest);
   const verdict = hookVerdict({
     guest,
@@ -111,7 +111,7 @@ function judgeStart(knowledge: HookKnowledge, guest: GuestId, xml: string): Hook
     promisedBefore: promisedBefore.has(guest),
   });
   if (isOwnStart || verdict.kind === "refused") return verdict;
-  if (moves.doubtsDisks(guest))
+  if (moves.hasUnresolvedDisks(guest))
     return {
       kind: "refused",
       sentence: `a migration of ${guest} is unresolved: its disks here may be incomplete or stale`,

@@ -10,7 +10,7 @@ import { guestWord } from "@berth/model";
 import { startCommand } from "../../membership/stops.ts";
 import type { HookVerdict } from "../running-agent.ts";
 
-export interface HookQuestion {
+export interface HookInput {
   readonly guest: GuestId;
   readonly self: HostId;
   /** Absent if the policy in force does not promise the guest. */
@@ -29,15 +29,15 @@ export interface HookQuestion {
 
 const allowed: HookVerdict = { kind: "allowed" };
 
-export function hookVerdict(question: HookQuestion): HookVerdict {
-  const { promise, isGuarded, view, isOwnStart, leased, policyKnown, promisedBefore } = question;
+export function hookVerdict(input: HookInput): HookVerdict {
+  const { promise, isGuarded, view, isOwnStart, leased, policyKnown, promisedBefore } = input;
   if (isOwnStart && leased) return allowed;
   const isPromised = promise !== undefined && promise.action.policy === "fix";
   const isProtected = isPromised || isGuarded || view?.owned === true || (!policyKnown && promisedBefore);
-  return isProtected ? protectedVerdict(question) : allowed;
+  return isProtected ? protectedVerdict(input) : allowed;
 }
 
-function protectedVerdict({ guest, self, promise, isGuarded, view, leased, policyKnown }: HookQuestion): HookVerdict {
+function protectedVerdict({ guest, self, promise, isGuarded, view, leased, policyKnown }: HookInput): HookVerdict {
   if (view?.stoppedBy !== undefined)
     return refused(`${guest} is stopped by ${view.stoppedBy}: start it with \`${startCommand(guest)}\``);
   const owner = view?.claim?.owner ?? undefined;

@@ -5,7 +5,7 @@
 
 import { isStarting } from "../../status/findings/guest-findings.ts";
 import type { GuestItem, HostItem } from "../../status/items/status-items.ts";
-import { counted, html, type Markup, span } from "./markup.ts";
+import { counted, html, type Markup, formatDuration } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
 /**
@@ -17,7 +17,7 @@ const sizes = { large: 60, small: 400 };
 export const explainedMax = 20;
 
 /** Returns the CSS class and label of a guest's copy. A running copy has no label, because that is the normal state. */
-function shown(copy: GuestItem): readonly [kind: string, word: string] {
+function appearance(copy: GuestItem): readonly [kind: string, word: string] {
   if (copy.duplicate) return ["twice", "split brain"];
   if (copy.condition !== undefined && copy.state !== "unknown")
     return [copy.state === "paused" ? "paused" : "off", copy.condition];
@@ -40,37 +40,37 @@ export function guestMap(facts: PageFacts): Markup {
   const isLong = status.hosts.some(({ name }) => name.length > 6);
   const byHost = Map.groupBy(copies, ({ host }) => host);
   const nowhere = byHost.get(null) ?? [];
-  const boats = (moored: readonly GuestItem[]) => {
-    return (size === "l" ? moored : [...moored].sort(byName)).map((copy) => boat(copy, facts, size === "l"));
+  const renderGuests = (hostCopies: readonly GuestItem[]) => {
+    return (size === "l" ? hostCopies : [...hostCopies].sort(byName)).map((copy) => renderGuest(copy, facts, size === "l"));
   };
   const hosts = status.hosts.filter(({ hypervisor }) => hypervisor).sort(byName);
   const rows = hosts.map((host) => {
-    const mine = byHost.get(host.name) ?? [];
+    const hostGuests = byHost.get(host.name) ?? [];
     const isUp = host.state === "up";
-    return html`<tr class="${isUp ? "up" : "silent"}" role="row"><th scope="row" role="rowheader">${host.name}${host.self && html` <small>this page</small>`}<td role="cell" class="how">${standing(host, facts, mine.length)}<td role="cell"><ul class="quay">${boats(mine)}${!isUp && mine.length === 0 && html`<li class="none">what runs here is unknown`}</ul>`;
+    return html`<tr class="${isUp ? "up" : "silent"}" role="row"><th scope="row" role="rowheader">${host.name}${host.self && html` <small>this page</small>`}<td role="cell" class="how">${hostState(host, facts, hostGuests.length)}<td role="cell"><ul class="quay">${renderGuests(hostGuests)}${!isUp && hostGuests.length === 0 && html`<li class="none">what runs here is unknown`}</ul>`;
   });
   return html`<div class="harbour"><form role="search"><label>Find a guest <input name="guest" type="search" autocomplete="off" spellcheck="false"></label></form>
-<section id="map" data-part><div class="head"><h2>Where guests run</h2>${key(copies)}</div>
+<section id="map" data-part><div class="head"><h2>Where guests run</h2>${renderLegend(copies)}</div>
 <table class="map ${size}${isLong && " long"}" role="table" aria-label="Guests by host"><thead role="rowgroup"><tr role="row"><th scope="col" role="columnheader">Host<th scope="col" role="columnheader">State<th scope="col" role="columnheader">Guests<tbody role="rowgroup">${
     nowhere.length > 0 &&
-    html`<tr class="nowhere" role="row"><th scope="row" role="rowheader">no host<td role="cell" class="how">${counted(nowhere.length, "guest")}<td role="cell"><ul class="quay">${boats(nowhere)}</ul>`
+    html`<tr class="nowhere" role="row"><th scope="row" role="rowheader">no host<td role="cell" class="how">${counted(nowhere.length, "guest")}<td role="cell"><ul class="quay">${renderGuests(nowhere)}</ul>`
   }${rows}</table></section></div>`;
 }
 
-function boat(copy: GuestItem, { names }: PageFacts, areMarks: boolean): Markup {
-  const [kind, word] = shown(copy);
-  const note = word || (names.size <= sizes.large && copy.addresses?.[0]) || "";
+function renderGuest(copy: GuestItem, { names }: PageFacts, isCompact: boolean): Markup {
+  const [kind, label] = appearance(copy);
+  const note = label || (names.size <= sizes.large && copy.addresses?.[0]) || "";
   const text = html`${copy.name}${note !== "" && html` <small>${note}</small>`}`;
   // Running guests get minimal markup: with thousands of guests, every byte counts on a slow connection.
-  if (areMarks && kind === "runs") return html`<li>${text}`;
+  if (isCompact && kind === "runs") return html`<li>${text}`;
   const target = names.size <= explainedMax ? `#why-${copy.name}` : `?guest=${encodeURIComponent(copy.name)}`;
   return html`<li${kind !== "runs" && html` class="${kind}"`}><a href="${target}">${text}</a>`;
 }
 
 const legend: Readonly<Record<string, string>> = { runs: "running", starts: "starting", twice: "in split brain" };
 
-function key(copies: readonly GuestItem[]): Markup {
-  const kinds = Map.groupBy(copies, (copy) => shown(copy)[0]);
+function renderLegend(copies: readonly GuestItem[]): Markup {
+  const kinds = Map.groupBy(copies, (copy) => appearance(copy)[0]);
   return html`<ul class="key">${[...kinds].map(([kind, group]) => {
     const count = new Set(group.map(({ name }) => name)).size;
     return html`<li class="${kind}"><b>${count.toLocaleString("en")}</b> ${legend[kind] ?? kind}`;
@@ -78,8 +78,8 @@ function key(copies: readonly GuestItem[]): Markup {
 }
 
 /** Renders a host's state. Leases are renewed every second, so a countdown is shown only for an unreachable host. */
-function standing(host: HostItem, { status }: PageFacts, count: number): Markup {
-  if (host.state !== "up") return silence(host, status);
+function hostState(host: HostItem, { status }: PageFacts, count: number): Markup {
+  if (host.state !== "up") return unreachableState(host, status);
   const notes = [
     ...(host.held_until === undefined ? [] : ["held"]),
     ...(host.leased === false ? ["no lease"] : []),
@@ -90,13 +90,13 @@ function standing(host: HostItem, { status }: PageFacts, count: number): Markup 
   return html`${counted(count, "guest")}${notes.map((note) => html` <em>${note}</em>`)}`;
 }
 
-function silence(host: HostItem, status: PageFacts["status"]): Markup {
+function unreachableState(host: HostItem, status: PageFacts["status"]): Markup {
   const age = host.age_seconds;
   if (age === null) return html`never reached`;
-  if (host.held_until !== undefined) return html`<em>unreachable ${span(age)}</em> held`;
+  if (host.held_until !== undefined) return html`<em>unreachable ${formatDuration(age)}</em> held`;
   const { paused_after_seconds: pausedS = 0, free_after_seconds: freeS = 0, held } = status.lease;
   const stage = age < pausedS ? `lease expires in ${Math.ceil(pausedS - age)} s` : age < freeS ? "lease expired" : "";
   // A host on the minority side of a partition knows nothing about the other hosts' leases.
   const isCounted = stage !== "" && (held || !status.hypervisor_host);
-  return html`<em>unreachable ${span(age)}</em>${isCounted && html` <meter min="0" max="${freeS}" value="${age}">${age} of ${freeS} s</meter> ${stage}`}`;
+  return html`<em>unreachable ${formatDuration(age)}</em>${isCounted && html` <meter min="0" max="${freeS}" value="${age}">${age} of ${freeS} s</meter> ${stage}`}`;
 }

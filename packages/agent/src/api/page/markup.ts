@@ -31,7 +31,7 @@ const escapes: Readonly<Record<string, string>> = {
 /** Redacts secrets and escapes text for use in element content or a quoted attribute. */
 export function escaped(raw: string): string {
   const text = redact(raw);
-  return /[&<>"']/.test(text) ? text.replace(/[&<>"']/g, (sign) => escapes[sign] ?? "") : text;
+  return /[&<>"']/.test(text) ? text.replace(/[&<>"']/g, (character) => escapes[character] ?? "") : text;
 }
 
 function textOf(part: Part): string {
@@ -67,7 +67,7 @@ export const sprite = html`<svg class="sprite" width="0" height="0" aria-hidden=
 </svg>`;
 
 /** Formats a duration in a single unit, such as `2 min`. */
-export function span(seconds: number): string {
+export function formatDuration(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds));
   if (whole < 60) return `${whole} s`;
   if (whole < 3600) return `${Math.floor(whole / 60)} min`;

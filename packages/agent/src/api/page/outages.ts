@@ -4,7 +4,7 @@ import { listed, verb } from "../../status/findings/finding.ts";
 import type { EventItem } from "../../status/items/status-items.ts";
 
 /** An event. `by` is the host that logged it. */
-export interface StoryEntry extends Pick<EventItem, "level" | "code"> {
+export interface TimelineEntry extends Pick<EventItem, "level" | "code"> {
   readonly guest?: string | undefined;
   readonly host?: string | undefined;
   readonly by: string;
@@ -13,7 +13,7 @@ export interface StoryEntry extends Pick<EventItem, "level" | "code"> {
 }
 
 /** One step in the timeline of an outage. */
-export interface Beat {
+export interface TimelineStep {
   readonly text: string;
   readonly level: EventItem["level"];
   readonly ms: number;
@@ -23,7 +23,7 @@ export interface Beat {
 export interface Outage {
   readonly startMs: number;
   readonly endMs: number;
-  readonly beats: readonly Beat[];
+  readonly steps: readonly TimelineStep[];
   /** The headline: the first step above the `info` level, or else the first step. */
   readonly main: string;
   /** Number of guests that changed hosts. */
@@ -40,18 +40,18 @@ interface Group {
   readonly about: Set<string>;
 }
 
-type Told = Readonly<Record<"names" | "who" | "about", readonly string[]>>;
+type StepSubjects = Readonly<Record<"names" | "who" | "about", readonly string[]>>;
 
 const quietMs = 60_000;
 /** Events with the same code within this interval are merged into one step. */
-const togetherMs = 5_000;
+const mergeWindowMs = 5_000;
 /** If more hosts than this take the same action, their steps are merged into one. */
-const singlyMax = 3;
+const separateHostsMax = 3;
 
 const guestsText = (names: readonly string[]) => (names.length > 6 ? `${names.length} guests` : listed(names, 6));
 
 /** The step text for each event code. Events with other codes are left out of timelines. */
-const tellings: Readonly<Record<string, (told: Told) => string>> = {
+const stepTexts: Readonly<Record<string, (selected: StepSubjects) => string>> = {
   LIFE_BEGINS: ({ who }) => `The ${verb(who, "agent", "agents")} of ${listed(who)} started`,
   PEER_DOWN: ({ about }) => `${listed(about)} became unreachable`,
   LEASE_LOST: ({ who }) => `${listed(who)} lost the lease`,
@@ -69,7 +69,7 @@ const tellings: Readonly<Record<string, (told: Told) => string>> = {
   POLICY_IN_FORCE: () => "A new policy came into force",
 };
 /** Codes of actions that a host takes on its own guests. These get one step per host. */
-const ownActs: ReadonlySet<string> = new Set([
+const perHostCodes: ReadonlySet<string> = new Set([
   "CLAIMED",
   "GUEST_RESUMED",
   "GUEST_SUSPENDED",
@@ -78,50 +78,50 @@ const ownActs: ReadonlySet<string> = new Set([
 ]);
 
 /** The event codes that appear in timelines. Hosts share these events with their peers. */
-export const storyCodes: ReadonlySet<string> = new Set(Object.keys(tellings));
+export const timelineCodes: ReadonlySet<string> = new Set(Object.keys(stepTexts));
 
 /** Returns at most `limit` outages, newest first. */
-export function outages(entries: readonly StoryEntry[], most = Number.POSITIVE_INFINITY): readonly Outage[] {
-  const told = entries.filter(({ code }) => storyCodes.has(code)).sort((a, b) => a.ms - b.ms);
-  const stories: StoryEntry[][] = [];
-  let isCalm = true;
-  for (const entry of told) {
-    const story = stories.at(-1) ?? [];
+export function outages(entries: readonly TimelineEntry[], limit = Number.POSITIVE_INFINITY): readonly Outage[] {
+  const selected = entries.filter(({ code }) => timelineCodes.has(code)).sort((a, b) => a.ms - b.ms);
+  const timelines: TimelineEntry[][] = [];
+  let isRoutine = true;
+  for (const entry of selected) {
+    const timeline = timelines.at(-1) ?? [];
     // A new outage begins after a quiet minute, or at the first warning or error in a sequence of routine events.
-    if (entry.ms - (story.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs || (isCalm && entry.level !== "info")) {
-      stories.push([entry]);
-      isCalm = entry.level === "info";
-    } else story.push(entry);
+    if (entry.ms - (timeline.at(-1)?.ms ?? Number.NEGATIVE_INFINITY) > quietMs || (isRoutine && entry.level !== "info")) {
+      timelines.push([entry]);
+      isRoutine = entry.level === "info";
+    } else timeline.push(entry);
   }
-  return stories.reverse().slice(0, most).map(outage);
+  return timelines.reverse().slice(0, limit).map(outage);
 }
 
-function outage(entries: readonly StoryEntry[]): Outage {
-  const groups = together(grouped(entries));
-  const beats = groups.map(({ code, level, ms, names, who, about }) => {
+function outage(entries: readonly TimelineEntry[]): Outage {
+  const groups = mergeHosts(grouped(entries));
+  const steps = groups.map(({ code, level, ms, names, who, about }) => {
     const sorted = { names: [...names].sort(), who: [...who].sort(), about: [...about].sort() };
-    return { text: tellings[code]?.(sorted) ?? code, level, ms };
+    return { text: stepTexts[code]?.(sorted) ?? code, level, ms };
   });
-  const main = beats.find(({ level }) => level !== "info") ?? beats[0];
+  const main = steps.find(({ level }) => level !== "info") ?? steps[0];
   const startMs = entries[0]?.ms ?? 0;
   // Claims after an ordinary agent start are initial placements and do not count as moves.
   const isStart = main?.level === "info" && groups[0]?.code === "LIFE_BEGINS";
   return {
     startMs,
     endMs: entries.at(-1)?.ms ?? startMs,
-    beats,
+    steps,
     main: main?.text ?? "",
     moved: isStart ? 0 : new Set(groups.flatMap(({ code, names }) => (code === "CLAIMED" ? [...names] : []))).size,
   };
 }
 
-function grouped(entries: readonly StoryEntry[]): readonly Group[] {
+function grouped(entries: readonly TimelineEntry[]): readonly Group[] {
   const groups: Group[] = [];
-  const newest = new Map([...storyCodes].map((code) => [code, new Map<string, Group>()]));
+  const newest = new Map([...timelineCodes].map((code) => [code, new Map<string, Group>()]));
   for (const { code, by, ms, level, guest, host } of entries) {
-    const byHost = ownActs.has(code) ? by : "";
+    const byHost = perHostCodes.has(code) ? by : "";
     let group = newest.get(code)?.get(byHost);
-    if (group === undefined || ms - group.ms >= togetherMs) {
+    if (group === undefined || ms - group.ms >= mergeWindowMs) {
       group = { code, byHost, level, ms, names: new Set(), who: new Set(), about: new Set() };
       groups.push(group);
       newest.get(code)?.set(byHost, group);
@@ -134,11 +134,11 @@ function grouped(entries: readonly StoryEntry[]): readonly Group[] {
   return groups;
 }
 
-function together(groups: readonly Group[]): readonly Group[] {
+function mergeHosts(groups: readonly Group[]): readonly Group[] {
   return [...Map.groupBy(groups, ({ code }) => code).values()]
     .flatMap((same) => {
       const [first] = same;
-      if (first === undefined || same.length <= singlyMax || first.byHost === "") return same;
+      if (first === undefined || same.length <= separateHostsMax || first.byHost === "") return same;
       const all = (key: "names" | "who" | "about") => new Set(same.flatMap((group) => [...group[key]]));
       return [{ ...first, names: all("names"), who: all("who"), about: all("about") }];
     })

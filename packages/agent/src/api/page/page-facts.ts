@@ -2,7 +2,7 @@
 import type { DeferredChange } from "@berth/p2p/agent-notice";
 import type { ExplanationItem, FindingItem, GuestItem, PeerItem } from "../../status/items/status-items.ts";
 import type { JudgedStatus } from "../../status/views/status-item.ts";
-import type { StoryEntry } from "./outages.ts";
+import type { TimelineEntry } from "./outages.ts";
 
 /** Data from one snapshot of one agent. */
 export interface PageInput {
@@ -11,11 +11,11 @@ export interface PageInput {
   readonly peers: readonly PeerItem[];
   readonly pending: readonly DeferredChange[];
   /** Events from this host's event log and from those that peers shared. */
-  readonly entries: readonly StoryEntry[];
+  readonly entries: readonly TimelineEntry[];
   /** Explains why a guest does or does not run on its host. */
   readonly explain: (guest: string) => ExplanationItem | undefined;
   /** The guest named in the request's query. */
-  readonly asked?: string;
+  readonly requestedGuest?: string;
 }
 
 /** The page input with the values derived from it. */
@@ -25,7 +25,7 @@ export interface PageFacts extends PageInput {
   readonly names: ReadonlySet<string>;
   readonly running: ReadonlySet<string>;
   /** The findings, most urgent first. */
-  readonly found: readonly FindingItem[];
+  readonly findings: readonly FindingItem[];
   /** The finding shown in the banner. Undefined if all is well. */
   readonly first: FindingItem | undefined;
 }
@@ -34,12 +34,12 @@ const order: readonly FindingItem["level"][] = ["now", "itself", "today", "note"
 
 export function pageFacts(input: PageInput): PageFacts {
   const copies = input.guests.filter((copy) => copy.protected || copy.duplicate);
-  const found = [...input.status.findings].sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
-  const [first] = found;
+  const findings = [...input.status.findings].sort((a, b) => order.indexOf(a.level) - order.indexOf(b.level));
+  const [first] = findings;
   return {
     ...input,
     copies,
-    found,
+    findings,
     // Notes describe lasting conditions. They must not hide new problems or keep the banner amber.
     first: first?.level === "note" ? undefined : first,
     names: new Set(copies.map(({ name }) => name)),

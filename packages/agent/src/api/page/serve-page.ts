@@ -8,7 +8,7 @@ import { peerItems } from "../../status/views/fleet-hosts.ts";
 import { changesElsewhere } from "../../status/views/waiting-changes.ts";
 import { agentStatus } from "../agent-status.ts";
 import type { RunningAgent } from "../running-agent.ts";
-import { type StoryEntry, storyCodes } from "./outages.ts";
+import { type TimelineEntry, timelineCodes } from "./outages.ts";
 import { pageScript, pageStyle } from "./page-assets.ts";
 import type { PageInput } from "./page-facts.ts";
 import { statusPage } from "./status-page.ts";
@@ -19,7 +19,7 @@ import { statusPage } from "./status-page.ts";
 const contentPolicy =
   "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 /** How far back events are shown, so that an outage during the night is still visible in the morning. */
-const entriesMs = 24 * 3_600_000;
+const historyMs = 24 * 3_600_000;
 
 interface Asset {
   readonly type: string;
@@ -57,7 +57,7 @@ export function sendPage(name: string, query: URLSearchParams, response: ServerR
 
 function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
   const snapshot = agent.snapshot();
-  const asked = query.get("guest") ?? "";
+  const requestedGuest = query.get("guest") ?? "";
   return {
     status: agentStatus(agent, snapshot),
     guests: guestItems(snapshot),
@@ -68,9 +68,9 @@ function pageInput(agent: RunningAgent, query: URLSearchParams): PageInput {
       ),
       ...[...changesElsewhere(snapshot).values()].flat(),
     ],
-    entries: storyEntries(agent, snapshot),
+    entries: timelineEntries(agent, snapshot),
     explain: (guest) => explainWhereItIs(snapshot, guest),
-    ...(asked !== "" && { asked }),
+    ...(requestedGuest !== "" && { requestedGuest }),
   };
 }
 
@@ -81,14 +81,14 @@ function explainWhereItIs(snapshot: AgentSnapshot, guest: string) {
   return explainGuest(snapshot, guest, host) ?? explainGuest(snapshot, guest);
 }
 
-function storyEntries(agent: RunningAgent, { self, wallClockMs, journals }: AgentSnapshot): readonly StoryEntry[] {
-  const sinceMs = wallClockMs - entriesMs;
-  const entries: StoryEntry[] = [];
+function timelineEntries(agent: RunningAgent, { self, wallClockMs, journals }: AgentSnapshot): readonly TimelineEntry[] {
+  const sinceMs = wallClockMs - historyMs;
+  const entries: TimelineEntry[] = [];
   // Copy the fields explicitly: spreading 15,000 events of many shapes takes longer than the rest of the page.
-  const add = ({ level, code, guest, host }: Omit<StoryEntry, "by" | "ms">, by: string, ms: number) => {
+  const add = ({ level, code, guest, host }: Omit<TimelineEntry, "by" | "ms">, by: string, ms: number) => {
     entries.push({ level, code, guest, host, by, ms });
   };
-  for (const event of agent.events(0, sinceMs)) if (storyCodes.has(event.code)) add(event, self, Date.parse(event.at));
+  for (const event of agent.events(0, sinceMs)) if (timelineCodes.has(event.code)) add(event, self, Date.parse(event.at));
   for (const [by, events] of journals ?? []) {
     for (const event of events) if (event.atMs >= sinceMs) add(event, by, event.atMs);
   }

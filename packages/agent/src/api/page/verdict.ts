@@ -1,16 +1,16 @@
 /** The banner that shows whether the operator must act, and the list of further findings below it. */
 import type { FindingItem } from "../../status/items/status-items.ts";
-import { counted, html, icon, type Markup, prose, span } from "./markup.ts";
+import { counted, html, icon, type Markup, prose, formatDuration } from "./markup.ts";
 import type { PageFacts } from "./page-facts.ts";
 
-const words: Readonly<Record<FindingItem["level"] | "well", string>> = {
+const levelLabels: Readonly<Record<FindingItem["level"] | "well", string>> = {
   now: "Action required",
   itself: "Recovering automatically",
   today: "Needs attention",
   note: "Information",
   well: "All is well",
 };
-const marks: Readonly<Record<FindingItem["level"] | "well", string>> = {
+const levelSigns: Readonly<Record<FindingItem["level"] | "well", string>> = {
   ...{ now: "✕", itself: "◐", today: "▲", note: "✓", well: "✓" },
 };
 /** Number of further findings that are visible without expanding the list. */
@@ -21,8 +21,8 @@ const linesMax = 3;
 /** Returns the tab title, with the most important part first because browsers truncate it. */
 export function pageTitle({ first, status: { fleet } }: PageFacts): string {
   return first === undefined
-    ? `${marks.well} ${words.well}, ${fleet}`
-    : `${marks[first.level]} ${first.headline}, ${fleet}`;
+    ? `${levelSigns.well} ${levelLabels.well}, ${fleet}`
+    : `${levelSigns[first.level]} ${first.headline}, ${fleet}`;
 }
 
 /** Renders the banner at the top of the page. */
@@ -35,11 +35,11 @@ export function verdict(facts: PageFacts): Markup {
   const title = first === undefined ? `${runs}${areAll ? ", each on one host" : ""}` : first.headline;
   const beside =
     first === undefined
-      ? html`<p class="quiet"><b>${span(quietSeconds(facts))}</b> without an outage</p>`
+      ? html`<p class="quiet"><b>${formatDuration(quietSeconds(facts))}</b> without an outage</p>`
       : html`<p>${runs}.</p>`;
   return html`<section id="verdict" class="verdict ${level}" data-part>${icon(level)}
-<div><div role="status"><p class="level">${words[level]}</p><h1>${title}</h1></div>${first === undefined ? html`<p>${votersText(facts)}</p>` : reasons(first)}</div>
-<div class="act">${first !== undefined && act(first)}${beside}</div></section>`;
+<div><div role="status"><p class="level">${levelLabels[level]}</p><h1>${title}</h1></div>${first === undefined ? html`<p>${votersText(facts)}</p>` : reasons(first)}</div>
+<div class="act">${first !== undefined && commandBox(first)}${beside}</div></section>`;
 }
 
 function votersText({ status: { hosts, lease } }: PageFacts): string {
@@ -57,10 +57,10 @@ function reasons({ lines, guests, what_to_do: remedy }: FindingItem): Markup {
 }
 
 /** Renders the findings other than the one in the banner, one row each. */
-export function furtherFindings({ found, first }: PageFacts): Markup {
-  const rest = found.filter((one) => one !== first);
-  const row = (one: FindingItem) =>
-    html`<li class="${one.level}">${icon(one.level)}<div><h2>${one.headline}</h2><p><b>${words[one.level]}.</b> ${one.lines.slice(0, 1)}</p><p>${prose(one.what_to_do)}</p></div>${act(one)}`;
+export function furtherFindings({ findings, first }: PageFacts): Markup {
+  const rest = findings.filter((finding) => finding !== first);
+  const row = (finding: FindingItem) =>
+    html`<li class="${finding.level}">${icon(finding.level)}<div><h2>${finding.headline}</h2><p><b>${levelLabels[finding.level]}.</b> ${finding.lines.slice(0, 1)}</p><p>${prose(finding.what_to_do)}</p></div>${commandBox(finding)}`;
   const more = rest.slice(shownMax);
   return html`<section id="more" data-part>${rest.length > 0 && html`<ul class="finds">${rest.slice(0, shownMax).map(row)}</ul>`}${
     more.length > 0 &&
@@ -69,7 +69,7 @@ export function furtherFindings({ found, first }: PageFacts): Markup {
 }
 
 /** Renders a command with a copy button and the host on which to run it. */
-export function act({ command, on }: Pick<FindingItem, "command" | "on">): Markup | undefined {
+export function commandBox({ command, on }: Pick<FindingItem, "command" | "on">): Markup | undefined {
   if (command === undefined) return undefined;
   return html`<p class="do">${on !== undefined && html`<span>on ${on}</span> `}<code>${command}</code><button type="button" class="copy" data-copy="${command}">Copy</button></p>`;
 }
@@ -78,6 +78,6 @@ export function act({ command, on }: Pick<FindingItem, "command" | "on">): Marku
 function quietSeconds({ entries, status }: PageFacts): number {
   const nowMs = Date.parse(status.at);
   const firstMs = entries.reduce((least, { ms }) => Math.min(least, ms), nowMs - status.up_seconds * 1000);
-  const lastMs = entries.reduce((most, { ms, level }) => (level === "info" ? most : Math.max(most, ms)), firstMs);
+  const lastMs = entries.reduce((latest, { ms, level }) => (level === "info" ? latest : Math.max(latest, ms)), firstMs);
   return (nowMs - lastMs) / 1000;
 }

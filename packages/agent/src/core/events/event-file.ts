@@ -22,20 +22,20 @@ export interface AgentEvent extends LogEvent {
 /** Size at which the file is rotated. @default 1 MiB: about 5,000 entries, which take about 10 ms to read */
 const fileBytes = 1_048_576;
 /** Limit on lines queued while the disk is stalled. Further lines are dropped and counted. */
-const waitingMax = 2_000;
+const queuedMax = 2_000;
 /** Number of bytes read from the end of the file at startup to find the newest entry. */
 const tailBytes = 65_536;
 
 /** An event as stored on disk. It adds the boot time, which unlike the wall clock cannot be set. */
-export interface KeptEvent extends AgentEvent {
+export interface StoredEvent extends AgentEvent {
   /** The kernel's boot id. */
   readonly boot: string;
   /** Boot time at which the event was written. */
   readonly bootMs: number;
 }
 
-export interface KeptEvents {
-  readonly events: readonly KeptEvent[];
+export interface StoredEvents {
+  readonly events: readonly StoredEvent[];
   /** Number of lines with a wrong checksum. */
   readonly damaged: number;
 }
@@ -52,7 +52,7 @@ export class EventFile {
   readonly #path: string;
   readonly #onProblem: (error: unknown, dropped: number) => void;
   readonly #fileBytes: number;
-  #waiting: string[] = [];
+  #queue: string[] = [];
   #dropped = 0;
   #failing = false;
   /** Whether the last write failed and may have left a partial line, as happens on a full disk. */
@@ -61,29 +61,29 @@ export class EventFile {
   #writing: Promise<void> | undefined;
 
   /** @param options.onProblem called once when writes begin to fail */
-  constructor(components: {
+  constructor(options: {
     readonly path: string;
     readonly onProblem: (error: unknown, dropped: number) => void;
     readonly fileBytes?: number;
   }) {
-    this.#path = components.path;
-    this.#onProblem = components.onProblem;
-    this.#fileBytes = components.fileBytes ?? fileBytes;
+    this.#path = options.path;
+    this.#onProblem = options.onProblem;
+    this.#fileBytes = options.fileBytes ?? fileBytes;
   }
 
   /** Inspects the end of the log. A torn line is lost, and the next entry starts on a new line. */
   end(): EventFileEnd {
     const text = readTail(this.#path);
     const isTorn = text !== "" && !text.endsWith("\n");
-    if (isTorn) this.#waiting.push("\n");
-    const newest = parse(text).events.at(-1) ?? parse(readTail(older(this.#path))).events.at(-1);
+    if (isTorn) this.#queue.push("\n");
+    const newest = parse(text).events.at(-1) ?? parse(readTail(rotatedPath(this.#path))).events.at(-1);
     return { lastId: newest?.id ?? 0, lastLife: newest?.life ?? 0, isTorn };
   }
 
   /** Reads the stored events from disk, oldest first, up to twice the nominal size of each file. */
-  read(): KeptEvents {
+  read(): StoredEvents {
     // A file that could not be rotated, or that others wrote to, may be of any size, so read only its end.
-    const files = [older(this.#path), this.#path].map((path) => parse(readTail(path, 2 * this.#fileBytes)));
+    const files = [rotatedPath(this.#path), this.#path].map((path) => parse(readTail(path, 2 * this.#fileBytes)));
     return {
       events: files.flatMap(({ events }) => events),
       damaged: files.reduce((sum, { damaged }) => sum + damaged, 0),
@@ -91,9 +91,9 @@ export class EventFile {
   }
 
   /** Queues an entry without waiting for the write. */
-  append(event: KeptEvent): void {
-    if (this.#waiting.length >= waitingMax) this.#dropped += 1;
-    else this.#waiting.push(`${checksummedLine(JSON.stringify(event))}\n`);
+  append(event: StoredEvent): void {
+    if (this.#queue.length >= queuedMax) this.#dropped += 1;
+    else this.#queue.push(`${checksummedLine(JSON.stringify(event))}\n`);
     this.#writing ??= this.#write();
   }
 
@@ -106,9 +106,9 @@ export class EventFile {
   async #write(): Promise<void> {
     // Yield first, so that the caller has assigned `#writing` before this method clears it.
     await undefined;
-    while (this.#waiting.length > 0) {
-      const lines = this.#waiting;
-      this.#waiting = [];
+    while (this.#queue.length > 0) {
+      const lines = this.#queue;
+      this.#queue = [];
       try {
         await this.#append(lines.join(""));
         this.#failing = false;
@@ -127,23 +127,23 @@ export class EventFile {
   async #append(text: string): Promise<void> {
     this.#bytes ??= await sizeOf(this.#path);
     if (this.#bytes >= this.#fileBytes) {
-      await rename(this.#path, older(this.#path));
+      await rename(this.#path, rotatedPath(this.#path));
       this.#bytes = 0;
     }
-    const whole = this.#mayBeTorn ? `\n${text}` : text;
-    await appendFile(this.#path, whole, { mode: 0o600 });
+    const data = this.#mayBeTorn ? `\n${text}` : text;
+    await appendFile(this.#path, data, { mode: 0o600 });
     this.#mayBeTorn = false;
-    this.#bytes += Buffer.byteLength(whole);
+    this.#bytes += Buffer.byteLength(data);
   }
 }
 
-function older(path: string): string {
+function rotatedPath(path: string): string {
   return `${path}.1`;
 }
 
 /** Parses the valid lines and counts the others as damaged. */
-function parse(text: string): KeptEvents {
-  const events: KeptEvent[] = [];
+function parse(text: string): StoredEvents {
+  const events: StoredEvent[] = [];
   let damaged = 0;
   for (const line of text.split("\n")) {
     const event = line === "" ? undefined : eventOf(readChecksummedLine(line));
@@ -156,12 +156,12 @@ function parse(text: string): KeptEvents {
 /**
  * Parses one entry. The checksum proves that an agent wrote it, so only fields that an older format lacks are checked.
  */
-function eventOf(text: string | undefined): KeptEvent | undefined {
+function eventOf(text: string | undefined): StoredEvent | undefined {
   if (text === undefined) return undefined;
-  const value = JSON.parse(text) as Partial<KeptEvent>;
+  const value = JSON.parse(text) as Partial<StoredEvent>;
   const { id, life, at, level, code } = value;
-  const isWhole = [id, life].every(Number.isInteger) && [at, level, code].every((one) => typeof one === "string");
-  return isWhole ? (value as KeptEvent) : undefined;
+  const isValid = [id, life].every(Number.isInteger) && [at, level, code].every((field) => typeof field === "string");
+  return isValid ? (value as StoredEvent) : undefined;
 }
 
 /** Reads up to `bytesMax` bytes from the end of a file, without a partial first line. */

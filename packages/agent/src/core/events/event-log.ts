@@ -2,11 +2,11 @@ import type { LogEvent } from "@berth/claims";
 import { redact } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import type { AgentEvent } from "./event-file.ts";
-import { EventFile, type KeptEvent } from "./event-file.ts";
+import { EventFile, type StoredEvent } from "./event-file.ts";
 import type { Logger } from "./logger.ts";
 
 /** Number of events kept in memory. @default 10,000: several days of a typical fleet, about 3 MB */
-const keptMax = 10_000;
+const eventsMax = 10_000;
 /**
  * Each agent run starts its IDs at the next multiple of this step, because a reader may have seen the IDs of events
  * lost in a crash.
@@ -62,11 +62,11 @@ export class EventLog {
     this.#lastId += 1;
     const { bootId: boot, log } = this.#init;
     const at = new Date(this.#init.wallMs()).toISOString();
-    const event: KeptEvent = { ...note, id: this.#lastId, life: this.#run, at, boot, bootMs: this.#init.bootMs() };
+    const event: StoredEvent = { ...note, id: this.#lastId, life: this.#run, at, boot, bootMs: this.#init.bootMs() };
     const entry = this.#entryOf(event);
     this.#events.push(entry);
     // Trim in blocks, so that the array is copied only once per hundred events.
-    if (this.#events.length > keptMax + 100) this.#events = this.#events.slice(-keptMax);
+    if (this.#events.length > eventsMax + 100) this.#events = this.#events.slice(-eventsMax);
     this.#file.append(event);
     const { level, code, text, guest, host } = note;
     const fields = { ...(guest === undefined ? {} : { guest }), ...(host === undefined ? {} : { host }) };
@@ -86,7 +86,7 @@ export class EventLog {
     const bootedMs = wallMs() - bootMs();
     return earlier
       .concat(this.#events)
-      .slice(-keptMax)
+      .slice(-eventsMax)
       .filter(({ event, ms, isOfThisBoot }) => event.id > id && (isOfThisBoot ? bootedMs + ms : ms) >= sinceMs)
       .map(({ event }) => event);
   }
@@ -101,7 +101,7 @@ export class EventLog {
     await this.#file.flush();
   }
 
-  #entryOf({ boot, bootMs, ...event }: KeptEvent): Entry {
+  #entryOf({ boot, bootMs, ...event }: StoredEvent): Entry {
     const isOfThisBoot = boot === this.#init.bootId;
     return { event, isOfThisBoot, ms: isOfThisBoot ? bootMs : Date.parse(event.at) };
   }

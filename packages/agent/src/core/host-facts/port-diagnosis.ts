@@ -52,7 +52,7 @@ export function diagnosePort(host: string, port: FleetPort, evidence: PortEviden
   const { outcome, isHostUp, isListening } = evidence;
   const subject = `port ${portName(port)} (${port.purpose}) of ${host}`;
   const firewall = (how: string) => ({ isFirewall: true, text: `a firewall blocks ${subject}: ${how}` });
-  const open = (what: string) => ({ isFirewall: false, text: `${subject} ${what}` });
+  const otherCause = (what: string) => ({ isFirewall: false, text: `${subject} ${what}` });
   switch (outcome) {
     case "open":
     case "unknown":
@@ -64,17 +64,17 @@ export function diagnosePort(host: string, port: FleetPort, evidence: PortEviden
         return firewall(
           "connections are refused although its agent runs (unless `listen` there omits its listed address)",
         );
-      return open(`refuses connections: ${idleCause(port, isHostUp)}, or a firewall rejects them`);
+      return otherCause(`refuses connections: ${idleCause(port, isHostUp)}, or a firewall rejects them`);
     case "unreachable":
       if (isHostUp) return firewall("connections are rejected");
-      return open("is unreachable: a router cannot reach the host, or a firewall rejects connections");
+      return otherCause("is unreachable: a router cannot reach the host, or a firewall rejects connections");
     case "silent":
       if (isHostUp) return firewall("packets are dropped, while the host answers otherwise");
-      return open("does not answer: the host or its network is down, or a firewall drops the packets");
+      return otherCause("does not answer: the host or its network is down, or a firewall drops the packets");
     case "absent":
       if (isHostUp)
-        return open("does not answer, nor does ARP: its listed address is out of date, or that network is down");
-      return open("does not answer, nor does ARP: the host is down or disconnected");
+        return otherCause("does not answer, nor does ARP: its listed address is out of date, or that network is down");
+      return otherCause("does not answer, nor does ARP: the host is down or disconnected");
   }
 }
 

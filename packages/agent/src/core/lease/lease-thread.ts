@@ -12,42 +12,42 @@ import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-message
 
 const { identity, leasePath, port } = workerData as ThreadData;
 const notify = (event: ChannelEvent) => parentPort?.postMessage(event);
-let orders: ExtenderCommand[] = [];
+let commands: ExtenderCommand[] = [];
 let timer: NodeJS.Timeout | undefined;
 
-const keeper = new LeaseExtender({
+const extender = new LeaseExtender({
   now: () => ({ bootMs: kernelReadings.bootMs(), monoMs: kernelReadings.monoMs() }),
   wakeAt: (bootMs, now) => {
     clearTimeout(timer);
     // Boot time advances in ticks of 10 ms.
-    timer = setTimeout(() => keeper.wake(), bootMs - now.bootMs + 10);
+    timer = setTimeout(() => extender.wake(), bootMs - now.bootMs + 10);
   },
-  takeOrders: () => {
-    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) orders.push(next.message);
-    const taken = orders;
-    orders = [];
+  takeCommands: () => {
+    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) commands.push(next.message);
+    const taken = commands;
+    commands = [];
     return taken;
   },
   report: (report) => port.postMessage(report),
   publish: (lease) => replaceTmpfsFile(leasePath, lease),
   send: (to, request) =>
-    to === identity.self ? void setImmediate(askOwnVoter, to, request) : channel.send(to, request),
+    to === identity.self ? void setImmediate(sendToOwnVoter, to, request) : channel.send(to, request),
 });
 
 const channel = new LeaseChannel(identity, {
-  receive: (from, message) => keeper.receive(from, message),
+  receive: (from, message) => extender.receive(from, message),
   onProbed: (host) => notify({ kind: "probed", host }),
   onListenFailed: (endpoint, code) => notify({ kind: "listen-failed", endpoint, code }),
 });
 
-function askOwnVoter(self: HostId, request: Extension): void {
-  const reply = keeper.receive(self, request);
-  if (reply !== undefined) keeper.receive(self, reply);
+function sendToOwnVoter(self: HostId, request: Extension): void {
+  const reply = extender.receive(self, request);
+  if (reply !== undefined) extender.receive(self, reply);
 }
 
-port.on("message", (order: ExtenderCommand) => {
-  orders.push(order);
-  keeper.wake();
+port.on("message", (command: ExtenderCommand) => {
+  commands.push(command);
+  extender.wake();
 });
 
 parentPort?.on("message", ({ peers, listen, probe }: ChannelSettings) => {

@@ -5,7 +5,7 @@ import type { ChannelIdentity } from "@berth/p2p/lease-channel/lease-channel";
 import { applyWorkerLimits } from "@berth/runtime/process/memory-saver";
 import type { ChannelEvent, ChannelSettings, ThreadData } from "./thread-messages.ts";
 
-interface KeeperEvents {
+interface LeaseWorkerEvents {
   /** Reports are ready for `takeReports`. */
   report: [];
   /** This host's own lease was extended. */
@@ -16,7 +16,7 @@ interface KeeperEvents {
 }
 
 /** The main thread's handle on the lease thread. */
-export class LeaseWorker extends EventEmitter<KeeperEvents> {
+export class LeaseWorker extends EventEmitter<LeaseWorkerEvents> {
   readonly #worker: Worker;
   readonly #port;
   #reports: ExtenderReport[] = [];
@@ -44,8 +44,8 @@ export class LeaseWorker extends EventEmitter<KeeperEvents> {
     port1.unref();
   }
 
-  order(order: ExtenderCommand): void {
-    this.#port.postMessage(order);
+  send(command: ExtenderCommand): void {
+    this.#port.postMessage(command);
   }
 
   takeReports(): readonly ExtenderReport[] {

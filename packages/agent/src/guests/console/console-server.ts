@@ -27,7 +27,7 @@ interface Entry extends DeviceRequest {
   expiry?: NodeJS.Timeout;
 }
 
-export function attachAct({ guest, device, force }: Omit<ConsoleRequest<"open">, "operator">): string {
+export function attachAction({ guest, device, force }: Omit<ConsoleRequest<"open">, "operator">): string {
   if (device === "vnc") return `attach to the display of ${guest}`;
   return `${force ? "take over" : "attach to"} the console of ${guest}`;
 }
@@ -44,7 +44,7 @@ export class ConsoleServer {
   async open(from: HostId, request: ConsoleRequest<"open">): Promise<ConsoleReply<"open">> {
     const { self, remoteOrders, audit, idleMs = consoleLimits.idleMs } = this.#deps;
     const { guest, operator, device = "serial", force = false, replaces = "" } = request;
-    const [act, reason] = [attachAct(request), `requested on ${from}`];
+    const [act, reason] = [attachAction(request), `requested on ${from}`];
     const refused = (error: unknown) => {
       audit({ operator, act: `refused: ${act}`, reason: `${reason}: ${reasonOf(error)}` }).catch(() => {});
       return error;
@@ -55,12 +55,12 @@ export class ConsoleServer {
     }
     this.close(from, { session: replaces });
     const entry: Entry = { guest, device, force, from, operator };
-    const rival = this.#admit(entry);
+    const existing = this.#admit(entry);
     const id = randomId();
     this.#entries.set(id, entry);
     try {
       await audit({ operator, act, reason });
-      rival?.session?.end({ reason: "taken", by: `${operator} on ${from}` });
+      existing?.session?.end({ reason: "taken", by: `${operator} on ${from}` });
       entry.session = new ConsoleSession(await this.#deps.open({ guest, device, force }));
     } catch (error) {
       this.#entries.delete(id);
@@ -106,16 +106,16 @@ export class ConsoleServer {
     if (!owns(guest)) throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);
     if (!isActive(guest)) throw notRunning(guest);
     const open = [...this.#entries.values()].filter(({ session }) => session?.isOpen !== false);
-    const rival = open.find((other) => device === "serial" && other.device === device && other.guest === guest);
-    if (rival !== undefined && !(force && rival.session))
-      throw consoleInUse(guest, `${rival.operator} on ${rival.from}`);
-    if (rival === undefined && open.length >= consoleLimits.sessions) {
+    const existing = open.find((other) => device === "serial" && other.device === device && other.guest === guest);
+    if (existing !== undefined && !(force && existing.session))
+      throw consoleInUse(guest, `${existing.operator} on ${existing.from}`);
+    if (existing === undefined && open.length >= consoleLimits.sessions) {
       const message = `${self} already serves ${consoleLimits.sessions} consoles and displays`;
       throw new AgentError("OPERATION_INVALID", message, {
         remedy: "close one; `berth audit` there shows who has them",
       });
     }
-    return rival;
+    return existing;
   }
 
   /** A session serves only the host that opened it, and only while this host owns the guest. */

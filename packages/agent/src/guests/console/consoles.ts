@@ -18,7 +18,7 @@ import {
   consoleCalls,
   consoleLimits,
 } from "./console-calls.ts";
-import { attachAct, ConsoleServer } from "./console-server.ts";
+import { attachAction, ConsoleServer } from "./console-server.ts";
 import { Pacer } from "./pacer.ts";
 
 interface Dependencies
@@ -32,7 +32,7 @@ const callsMax = 3 * consoleLimits.sessions;
 const timeoutMs = 15_000;
 /** Cost of an `open` for rate limiting, since it requires a synced audit entry. */
 const openBytes = 64 * 1024;
-const passedOn: readonly AgentErrorCode[] = ["NOT_AUTHORISED", "OPERATION_INVALID", "REFUSED"];
+const forwardedCodes: readonly AgentErrorCode[] = ["NOT_AUTHORISED", "OPERATION_INVALID", "REFUSED"];
 
 export class Consoles implements Service {
   readonly handlers: NoticeHandlers = {
@@ -67,13 +67,13 @@ export class Consoles implements Service {
   /** @param findOwner called after this host has been authorized */
   async attach(request: ConsoleRequest<"open">, findOwner: () => HostId): Promise<Attachment> {
     const { self } = this.#deps.home;
-    this.#authorise(self);
+    this.#authorize(self);
     const host = findOwner();
     const { session } = await this.call(host, "open", request);
     if (host === self) return { host, session };
     // If the audit write fails, the session's ID is never returned and the session expires.
     const { operator } = request;
-    await this.#audit({ operator, act: `ask ${host} to ${attachAct(request)}`, reason: `requested on ${self}` });
+    await this.#audit({ operator, act: `ask ${host} to ${attachAction(request)}`, reason: `requested on ${self}` });
     return { host, session };
   }
 
@@ -87,7 +87,7 @@ export class Consoles implements Service {
     body: ConsoleRequest<Call>,
   ): Promise<ConsoleReply<Call>> {
     const { self } = this.#deps.home;
-    this.#authorise(self);
+    this.#authorize(self);
     const reply = await (host === self
       ? this.#serve(self, call, body)
       : this.#counted("sent", () => this.#send(host, call, body)));
@@ -98,14 +98,14 @@ export class Consoles implements Service {
 
   async #send(host: HostId, call: ConsoleCall, body: object): Promise<unknown> {
     const { network, home } = this.#deps;
-    await this.#pacer.pass(0);
+    await this.#pacer.wait(0);
     const isUp = network.members().some(({ member, state }) => member.hostId === host && state === "up");
     const notice = (id: string) => ({ kind: "console-call", id, call, body }) as const;
     const outcome = isUp ? await this.#requests.send(host, notice, { timeoutMs, endOnPeerDown: network }) : undefined;
     if (outcome?.kind === "response") {
       const { failure, body: reply } = outcome.response;
       if (failure === undefined) return reply;
-      const code = passedOn.find((known) => known === failure.code) ?? "OPERATION_FAILED";
+      const code = forwardedCodes.find((known) => known === failure.code) ?? "OPERATION_FAILED";
       throw new AgentError(code, failure.message, failure.remedy === undefined ? {} : { remedy: failure.remedy });
     }
     if (outcome?.reason === "unsupported") {
@@ -130,12 +130,12 @@ export class Consoles implements Service {
   /** Serves a call. Local clients are rate-limited too, because they load the same event loop. */
   #serve(from: HostId, call: ConsoleCall, body: unknown): Promise<object> {
     return this.#counted("served", async () => {
-      if (call !== "read") await this.#pacer.pass(call === "open" ? openBytes : 0);
-      this.#authorise(from);
+      if (call !== "read") await this.#pacer.wait(call === "open" ? openBytes : 0);
+      this.#authorize(from);
       const parsed = consoleCalls[call][0].safeParse(body);
       if (!parsed.success) throw new AgentError("OPERATION_INVALID", `invalid console request (${call})`);
       const reply = await this.#server[call](from, parsed.data as never);
-      if ("data" in reply) await this.#pacer.pass(Buffer.byteLength(reply.data, "base64"));
+      if ("data" in reply) await this.#pacer.wait(Buffer.byteLength(reply.data, "base64"));
       return reply;
     });
   }
@@ -151,7 +151,7 @@ export class Consoles implements Service {
     }
   }
 
-  #authorise(host: HostId): void {
+  #authorize(host: HostId): void {
     const role = this.#deps.membership.members.members.find(({ hostId }) => hostId === host)?.role;
     if (role !== undefined && role !== "observer") return;
     throw new AgentError("NOT_AUTHORISED", `${host} is an observer or no longer a member: it cannot use consoles`, {

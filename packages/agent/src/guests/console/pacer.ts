@@ -12,7 +12,7 @@ export class Pacer {
     this.#bytesPerMs = bytesPerSecond / 1_000;
   }
 
-  async pass(bytes: number): Promise<void> {
+  async wait(bytes: number): Promise<void> {
     const nowMs = performance.now();
     const startMs = Math.max(nowMs, this.#freeAtMs);
     this.#freeAtMs = startMs + Math.max(bytes, messageBytes) / this.#bytesPerMs;

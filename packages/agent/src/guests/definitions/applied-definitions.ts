@@ -7,7 +7,7 @@ import { AgentError, reasonOf } from "@berth/runtime/agent-error";
 import { checksummedLine, readChecksummedLine } from "@berth/runtime/state/checksummed-line";
 import { readBytesAsync, readUtf8 } from "@berth/runtime/state/read-file";
 
-interface QuietDefinition {
+interface CachedDefinition {
   readonly record: AppliedDefinition;
   /** Whether the record shares its strings with the policy and the hypervisor's cache, and so uses no extra memory. */
   readonly isShared: boolean;
@@ -20,38 +20,38 @@ interface QuietDefinition {
  */
 export class AppliedDefinitions {
   readonly #directory: string;
-  readonly #quiet = new Map<string, QuietDefinition>();
+  readonly #cache = new Map<string, CachedDefinition>();
 
-  constructor(components: { readonly stateDir: string }) {
-    this.#directory = join(components.stateDir, "applied");
+  constructor(options: { readonly stateDir: string }) {
+    this.#directory = join(options.stateDir, "applied");
   }
 
   /**
    * Returns the record if it matches both strings exactly and no change is pending for the next start. In that case
    * nothing else needs to be read.
    */
-  quiet(uuid: string, stated: string, inactive: string): AppliedDefinition | undefined {
+  unchanged(uuid: string, stated: string, inactive: string): AppliedDefinition | undefined {
     this.readAhead(uuid, stated);
-    const known = this.#quiet.get(uuid);
+    const known = this.#cache.get(uuid);
     const isSame = known?.record.stated === stated && known.record.applied === inactive;
     if (known?.isShared === false) {
-      if (isSame) this.#quiet.set(uuid, { record: { ...known.record, stated, applied: inactive }, isShared: true });
-      else this.#quiet.delete(uuid);
+      if (isSame) this.#cache.set(uuid, { record: { ...known.record, stated, applied: inactive }, isShared: true });
+      else this.#cache.delete(uuid);
     }
-    return isSame ? this.#quiet.get(uuid)?.record : undefined;
+    return isSame ? this.#cache.get(uuid)?.record : undefined;
   }
 
   /** Caches the record that {@link unchanged} will need. @returns whether a file was read */
   readAhead(uuid: string, stated: string): boolean {
-    if (this.#quiet.has(uuid)) return false;
+    if (this.#cache.has(uuid)) return false;
     const record = this.get(uuid);
-    if (record?.stated === stated && record.running === undefined) this.#quiet.set(uuid, { record, isShared: false });
+    if (record?.stated === stated && record.running === undefined) this.#cache.set(uuid, { record, isShared: false });
     return true;
   }
 
   /** Whether the persistent definition already matches policy. The running guest may still need a restart to match. */
   isInForce(uuid: string, stated: string, inactive: string): boolean {
-    if (this.quiet(uuid, stated, inactive) !== undefined) return true;
+    if (this.unchanged(uuid, stated, inactive) !== undefined) return true;
     const found = this.get(uuid);
     return found?.stated === stated && found.applied === inactive;
   }
@@ -68,7 +68,7 @@ export class AppliedDefinitions {
   /** @throws AgentError STATE_FILE_UNAVAILABLE */
   put(uuid: string, applied: AppliedDefinition): void {
     const file = this.#fileOf(uuid);
-    this.#quiet.delete(uuid);
+    this.#cache.delete(uuid);
     try {
       mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
       writeFileSync(`${file}.new`, `${checksummedLine(JSON.stringify(applied))}\n`, { mode: 0o600 });
@@ -80,13 +80,13 @@ export class AppliedDefinitions {
 
   /** Deletes the record of a guest or network that no longer exists. */
   forget(uuid: string): void {
-    this.#quiet.delete(uuid);
+    this.#cache.delete(uuid);
     rmSync(this.#fileOf(uuid), { force: true });
   }
 
   /** Evicts all cached records except those with the given UUIDs. */
   retain(uuids: ReadonlySet<string>): void {
-    for (const uuid of this.#quiet.keys()) if (!uuids.has(uuid)) this.#quiet.delete(uuid);
+    for (const uuid of this.#cache.keys()) if (!uuids.has(uuid)) this.#cache.delete(uuid);
   }
 
   async uuids(): Promise<readonly string[]> {

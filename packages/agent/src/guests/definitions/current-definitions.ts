@@ -9,7 +9,7 @@ import type { EnvironmentPromise, Observation } from "@berth/model";
 import { statedText } from "@berth/planner";
 import type { AppliedDefinitions } from "./applied-definitions.ts";
 
-export interface DefinitionPlaces {
+export interface DefinitionSources {
   readonly hypervisor: Hypervisor;
   readonly applied: AppliedDefinitions;
   readonly promises: readonly EnvironmentPromise[];
@@ -23,7 +23,7 @@ export interface CurrentDefinitions extends XmlResults {
 
 /** @throws AgentError if the hypervisor connection is lost */
 export async function readDefinitions(
-  { hypervisor, applied, promises, observation }: DefinitionPlaces,
+  { hypervisor, applied, promises, observation }: DefinitionSources,
   kind: EnvironmentPromise["kind"],
   names: readonly string[],
 ): Promise<CurrentDefinitions> {
@@ -31,17 +31,17 @@ export async function readDefinitions(
     kind === "guest" ? hypervisor.domainXml(...request) : hypervisor.networkXml(...request);
   const seen = kind === "guest" ? observation.domains : observation.networks;
   const uuids = new Map(seen.map(({ name, uuid }) => [name, uuid]));
-  const asked = new Set(names);
-  const compared = promises.filter((promise) => promise.kind === kind && asked.has(promise.name));
-  const [kept] = await Promise.all([read(names, "inactive"), readAhead(applied, compared, uuids)]);
+  const requested = new Set(names);
+  const compared = promises.filter((promise) => promise.kind === kind && requested.has(promise.name));
+  const [cached] = await Promise.all([read(names, "inactive"), readAhead(applied, compared, uuids)]);
   const changing = new Set(
     compared.flatMap((promise) => {
-      const [uuid, text] = [uuids.get(promise.name), kept.texts.get(promise.name)];
+      const [uuid, text] = [uuids.get(promise.name), cached.texts.get(promise.name)];
       if (uuid === undefined || text === undefined) return [];
       return applied.isInForce(uuid, statedText(promise), text) ? [] : [promise.name];
     }),
   );
-  return { ...(changing.size === 0 ? kept : await read(names, "inactive", { fresh: changing })), changing };
+  return { ...(changing.size === 0 ? cached : await read(names, "inactive", { fresh: changing })), changing };
 }
 
 /** Files read per turn of the event loop; few enough that the hypervisor never runs out of requests. */

@@ -3,13 +3,13 @@
  * definitions that are new in the policy. Only new definitions are sent to the hypervisor, so a convergence run without
  * changes sends none.
  */
-import { parseXml, withChosenParts, withGuestIdentity, withStopOnError, writeXml } from "@berth/domain-xml";
+import { parseXml, withGeneratedValues, withGuestIdentity, withStopOnError, writeXml } from "@berth/domain-xml";
 import type { Hypervisor } from "@berth/drivers/hypervisor";
 import type { EnvironmentPromise, Observation } from "@berth/model";
 import {
   type AppliedDefinition,
-  type DefinitionKnowledge,
-  type DefinitionReading,
+  type DefinitionRecords,
+  type NormalizedDefinition,
   specRoot,
   statedText,
 } from "@berth/planner";
@@ -27,14 +27,14 @@ export interface KnowledgeRequest {
    * Whether the hypervisor may be asked to normalize a definition. False in a dry run, because normalizing briefly
    * changes its state.
    */
-  readonly mayAsk: boolean;
+  readonly mayNormalize: boolean;
 }
 
 /** The collected knowledge. `unchanged` lists the guests whose definitions need no further comparison. */
 export interface FoundKnowledge {
-  readonly domains: DefinitionKnowledge;
-  readonly networks: DefinitionKnowledge;
-  readonly quiet: ReadonlySet<string>;
+  readonly domains: DefinitionRecords;
+  readonly networks: DefinitionRecords;
+  readonly unchanged: ReadonlySet<string>;
 }
 
 /** @throws AgentError if the hypervisor connection is lost */
@@ -44,32 +44,32 @@ export async function findKnowledge(request: KnowledgeRequest): Promise<FoundKno
     network: new Map(request.observation.networks.map(({ name, uuid }) => [name, uuid])),
   };
   const found = { guest: new Found(), network: new Found() };
-  const quiet = new Set<string>();
-  const asked: Promise<void>[] = [];
+  const unchangedGuests = new Set<string>();
+  const queries: Promise<void>[] = [];
   for (const promise of request.promises) {
     const { kind, name } = promise;
     const [uuid, inactive] = [uuids[kind].get(name), request.inactive[kind].get(name)];
     if (uuid === undefined || inactive === undefined) continue;
     const stated = statedText(promise);
-    const unchanged = request.applied.quiet(uuid, stated, inactive);
+    const unchanged = request.applied.unchanged(uuid, stated, inactive);
     if (unchanged !== undefined) {
       found[kind].applied.set(name, unchanged);
-      if (kind === "guest") quiet.add(name);
+      if (kind === "guest") unchangedGuests.add(name);
       continue;
     }
     const applied = request.applied.get(uuid);
     if (applied !== undefined) found[kind].applied.set(name, applied);
-    if (!request.mayAsk || promise.resources.spec === undefined || applied?.stated === stated) continue;
+    if (!request.mayNormalize || promise.resources.spec === undefined || applied?.stated === stated) continue;
     const reading = readingOf(request, promise, inactive, applied);
-    asked.push(reading.then((read) => void (read !== undefined && found[kind].readings.set(name, read))));
+    queries.push(reading.then((read) => void (read !== undefined && found[kind].readings.set(name, read))));
   }
-  await Promise.all(asked);
-  return { domains: found.guest, networks: found.network, quiet };
+  await Promise.all(queries);
+  return { domains: found.guest, networks: found.network, unchanged: unchangedGuests };
 }
 
-class Found implements DefinitionKnowledge {
+class Found implements DefinitionRecords {
   readonly applied = new Map<string, AppliedDefinition>();
-  readonly readings = new Map<string, DefinitionReading>();
+  readonly readings = new Map<string, NormalizedDefinition>();
 }
 
 async function readingOf(
@@ -77,18 +77,18 @@ async function readingOf(
   promise: EnvironmentPromise,
   inactive: string,
   applied: AppliedDefinition | undefined,
-): Promise<DefinitionReading | undefined> {
+): Promise<NormalizedDefinition | undefined> {
   const wanted = specRoot(promise);
   const observed = parseXml(inactive);
   if ("code" in wanted || !observed.ok) return undefined;
   const earlier = applied === undefined ? undefined : parseXml(applied.stated);
   const before = earlier?.ok === true && earlier.root.name === wanted.name ? earlier.root : undefined;
-  const chosen = withChosenParts(wanted, observed.root, before);
+  const chosen = withGeneratedValues(wanted, observed.root, before);
   const named =
     wanted.name === "domain" ? withStopOnError(withGuestIdentity(chosen, promise.name, identitySeed)) : chosen;
   const [now, then] = await Promise.all([
     hypervisor.readDefinition(writeXml(named)),
-    before === undefined ? undefined : hypervisor.readDefinition(writeXml(withChosenParts(before, observed.root))),
+    before === undefined ? undefined : hypervisor.readDefinition(writeXml(withGeneratedValues(before, observed.root))),
   ]);
   if ("refused" in now) return now;
   return { now: now.xml, ...(then !== undefined && "xml" in then && { before: then.xml }) };

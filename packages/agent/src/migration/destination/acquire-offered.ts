@@ -3,7 +3,7 @@ import { classifyDisk, diskHost } from "@berth/storage";
 import type { AcquireDisks } from "../../storage/disk-access.ts";
 import type { CallRequest, OfferedDisk } from "../calls.ts";
 import { imageAt } from "../disks/disk-images.ts";
-import { diskWay } from "../disks/disk-way.ts";
+import { diskTransfer } from "../disks/disk-way.ts";
 
 /** Whether a disk is a shared device that may not exist on this host until it is acquired. */
 export function awaitsAcquire({ access, path, top }: OfferedDisk): boolean {
@@ -18,7 +18,7 @@ export async function acquireOffered({ xml, disks }: CallRequest<"prepare">, acq
   for (const disk of unchecked) {
     const paths = [disk.top, ...disk.below].map(({ path }) => path);
     const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
-    const way = diskWay(disk, (path) => here.get(path));
-    if (typeof way !== "string") throw new AgentError("OPERATION_INVALID", `${way.why}; ${way.remedy}`);
+    const method = diskTransfer(disk, (path) => here.get(path));
+    if (typeof method !== "string") throw new AgentError("OPERATION_INVALID", `${method.why}; ${method.remedy}`);
   }
 }

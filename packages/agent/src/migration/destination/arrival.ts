@@ -58,10 +58,10 @@ export class Arrival {
     return this.#postCopy !== undefined && this.cookie === undefined && !this.#isOver;
   }
 
-  prepare(question: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
+  prepare(request: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
     const preparing = this.#context.diskAccess.use(this.guest, "migration", async (acquire) => {
-      await acquireOffered(question, acquire);
-      return this.#prepare(question);
+      await acquireOffered(request, acquire);
+      return this.#prepare(request);
     });
     this.#preparing = preparing.catch(() => void this.end(true));
     return preparing;
@@ -70,7 +70,7 @@ export class Arrival {
   async finish({ cookie, postCopy }: CallRequest<"finish">): Promise<CallResponse<"finish">> {
     if (postCopy) this.#postCopy = { cookie };
     else await this.#finish(cookie, false);
-    this.#tellOver(false);
+    this.#reportEnded(false);
     return { cookie: this.cookie ?? "" };
   }
 
@@ -88,7 +88,7 @@ export class Arrival {
    * Ends the arrival if it is no longer wanted or the source has finished. Called about once a second, because the
    * source's last call may be lost or its agent may have restarted.
    */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { ownership, links, exchange } = this.#context;
     const view = ownership.guest(this.guest);
     const isWanted = view?.arrival?.ticket === this.ticket || (this.isPostCopy && view?.owned === true);
@@ -99,7 +99,7 @@ export class Arrival {
 
   /** Ends the arrival and cleans up. Never rejects. @param failed whether the source is known to keep the guest */
   end(failed: boolean): Promise<void> {
-    if (failed) this.#tellOver(true);
+    if (failed) this.#reportEnded(true);
     this.#ending ??= this.#end()
       .catch((error: unknown) =>
         this.#warn(`the incoming copy of ${this.guest} could not be removed: ${reasonOf(error)}`),
@@ -118,7 +118,7 @@ export class Arrival {
       mover,
       disks.filter(({ target }) => terms.copied.includes(target)),
     );
-    const door = await links.admit(this.id, this.from, await mover.sockets());
+    const endpoint = await links.admit(this.id, this.from, await mover.sockets());
     const direct = terms.direct && (await links.direct.reserve(this.id));
     this.#requireOpen();
     // Forget the definition applied during the guest's last stay here. It would make a policy change that the source
@@ -126,7 +126,7 @@ export class Arrival {
     const [, uuid] = /<uuid>\s*([^<\s]+)/.exec(offer.definition ?? "") ?? [];
     if (uuid !== undefined) new AppliedDefinitions(config).forget(uuid);
     this.#receiving = await ownStarts.during(this.guest, () => mover.prepare(terms, offer, direct));
-    return { ticket: this.ticket, cookie: this.#receiving.cookie, door, direct };
+    return { ticket: this.ticket, cookie: this.#receiving.cookie, door: endpoint, direct };
   }
 
   async #makeDisks(mover: MigrationDriver, disks: readonly OfferedDisk[]): Promise<void> {
@@ -138,7 +138,7 @@ export class Arrival {
     await this.#context.ledger.put({ id, guest, peer, ticket, paths, side: "arriving", at: new Date().toISOString() });
     for (const disk of disks) {
       await markUnfinished(disk.path, `Unfinished copy of a disk of ${guest}. The original is on ${peer}.`);
-      await mover.makeDisk({ ...disk, backing: [] });
+      await mover.createDisk({ ...disk, backing: [] });
       this.#made.push(disk.path);
       await syncDirectoryOf(disk.path);
     }
@@ -160,7 +160,7 @@ export class Arrival {
     await links.close(this.id);
     const isBroken = this.#mover !== undefined && this.cookie === undefined;
     if (this.isPostCopy) this.#warn(`${this.guest} lost the rest of its memory in post-copy, and restarts`);
-    this.#tellOver(isBroken);
+    this.#reportEnded(isBroken);
     try {
       if (isBroken && this.#receiving !== undefined) await this.#mover?.destroy();
     } finally {
@@ -173,7 +173,7 @@ export class Arrival {
     if (this.#ending !== undefined) throw new AgentError("ABORTED", "the guest is no longer expected");
   }
 
-  #tellOver(failed: boolean): void {
+  #reportEnded(failed: boolean): void {
     this.#context.protocol.handle({ kind: "arrival-over", guest: this.guest, ticket: this.ticket, failed });
   }
 

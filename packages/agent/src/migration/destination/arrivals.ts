@@ -28,14 +28,14 @@ export class Arrivals {
     return arrival?.isOver === false ? arrival : undefined;
   }
 
-  async prepare(from: HostId, question: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
-    return (await this.#expect(question.id, question.guest, from, question.pausedByHand)).prepare(question);
+  async prepare(from: HostId, request: CallRequest<"prepare">): Promise<CallResponse<"prepare">> {
+    return (await this.#expect(request.id, request.guest, from, request.pausedByHand)).prepare(request);
   }
 
-  finish(from: HostId, question: CallRequest<"finish">): Promise<CallResponse<"finish">> {
-    const arrival = this.#find(from, question.id);
+  finish(from: HostId, request: CallRequest<"finish">): Promise<CallResponse<"finish">> {
+    const arrival = this.#find(from, request.id);
     if (arrival === undefined) throw new AgentError("NOT_FOUND", "the guest is no longer expected");
-    return arrival.finish(question);
+    return arrival.finish(request);
   }
 
   landed(from: HostId, id: string): CallResponse<"landed"> {
@@ -67,7 +67,7 @@ export class Arrivals {
    * Admits a manual migration, which libvirt's hook reports and no agent has initiated. Throws the reason for a
    * refusal.
    */
-  async byHand(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
+  async admitManual(guest: GuestId, owner: HostId, acquireDisks: () => Promise<void>): Promise<void> {
     const arrival = await this.#expect(randomId(), guest, owner);
     try {
       await this.#context.exchange.ask(owner, "follow", { id: arrival.id, guest, ticket: arrival.ticket });
@@ -86,7 +86,7 @@ export class Arrivals {
   }
 
   tick(): void {
-    for (const arrival of this.#last.values()) if (!arrival.isOver) void arrival.look();
+    for (const arrival of this.#last.values()) if (!arrival.isOver) void arrival.poll();
   }
 
   async stop(): Promise<void> {
@@ -94,7 +94,7 @@ export class Arrivals {
   }
 
   async #expect(id: string, guest: GuestId, from: HostId, pausedByHand = false): Promise<Arrival> {
-    await this.of(guest)?.look();
+    await this.of(guest)?.poll();
     const arrival = new Arrival(this.#context, { id, guest, from }, pausedByHand);
     this.#last.delete(guest);
     for (const [name, { isOver }] of this.#last) if (isOver && this.#last.size >= keptMax) this.#last.delete(name);

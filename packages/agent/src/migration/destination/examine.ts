@@ -5,8 +5,8 @@ import { isSeedPath } from "@berth/domain-xml";
 import { unfinishedMarkPath } from "@berth/storage";
 import type { CallRequest, CallResponse } from "../calls.ts";
 import { type MigrationContext, withMover } from "../context.ts";
-import { directoryObstacle, imageAt, roomObstacle } from "../disks/disk-images.ts";
-import { diskWay } from "../disks/disk-way.ts";
+import { directoryObstacle, imageAt, spaceObstacle } from "../disks/disk-images.ts";
+import { diskTransfer } from "../disks/disk-way.ts";
 import { directOffer } from "../link/transport.ts";
 import { awaitsAcquire } from "./acquire-offered.ts";
 
@@ -28,23 +28,23 @@ export async function examine(
   const here = new Map(await Promise.all(paths.map(async (path) => [path, await imageAt(path)] as const)));
   for (const disk of disks)
     if (!here.get(disk.path) && (awaitsAcquire(disk) || isSeedPath(disk.path))) here.set(disk.path, disk.top);
-  const ways = disks.map((disk) => diskWay(disk, (path) => here.get(path)));
+  const methods = disks.map((disk) => diskTransfer(disk, (path) => here.get(path)));
   for (const [index, { path }] of disks.entries()) {
     // A shared file that the guest runs from is complete, even if its "unfinished" marker still exists.
-    if (ways[index] === "there" || !here.get(path) || !(await imageAt(unfinishedMarkPath(path)))) continue;
+    if (methods[index] === "there" || !here.get(path) || !(await imageAt(unfinishedMarkPath(path)))) continue;
     const remedy = `remove it and ${unfinishedMarkPath(path)} there`;
     const obstacle = { why: `${path} is an unfinished copy from an earlier migration`, remedy };
     return { obstacle, copied: [], lacksDisk: true, hasImages: false };
   }
-  const copied = disks.filter((_, index) => ways[index] === "copy");
+  const copied = disks.filter((_, index) => methods[index] === "copy");
   const obstacle =
-    ways.find((way) => typeof way !== "string") ??
+    methods.find((method) => typeof method !== "string") ??
     (await directoryObstacle(copied)) ??
-    (await roomObstacle(copied)) ??
+    (await spaceObstacle(copied)) ??
     (xml === undefined ? undefined : await withMover(context, guest, (mover) => mover.destinationObstacle(xml)));
   // A local file of the same name is not the guest's disk.
   const lacksDisk = disks.some(
-    ({ access, top }, index) => access !== "read" && ways[index] !== "there" && (top.local || !here.get(top.path)),
+    ({ access, top }, index) => access !== "read" && methods[index] !== "there" && (top.local || !here.get(top.path)),
   );
   const hasImages = disks.every(({ access, top }) => access === "read" || here.get(top.path) !== undefined);
   const direct = xml === undefined ? undefined : await incomingOffer(context, guest);

@@ -79,7 +79,7 @@ export async function directoryObstacle(disks: readonly OfferedDisk[]): Promise<
 }
 
 /** Checks for enough free space. The needs of disks on the same file system are added up. */
-export async function roomObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
+export async function spaceObstacle(disks: readonly OfferedDisk[]): Promise<Obstacle | undefined> {
   const needed = new Map<number, number>();
   for (const disk of disks) {
     const directory = dirname(disk.path);

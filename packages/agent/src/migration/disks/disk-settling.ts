@@ -28,12 +28,12 @@ async function settleCopies(
   const { guest, peer, id, ticket } = entry;
   // Remove the markers first: after a crash, only the ledger entry leads the agent back to them.
   const close = async () => {
-    const marks = await existing(entry.paths.map(unfinishedMarkPath));
-    for (const path of entry.paths) if (marks.has(unfinishedMarkPath(path))) await unmarkUnfinished(path);
+    const markers = await existing(entry.paths.map(unfinishedMarkPath));
+    for (const path of entry.paths) if (markers.has(unfinishedMarkPath(path))) await unmarkUnfinished(path);
     await ledger.remove(id);
   };
-  const isVouched = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
-  if (isVouched || (await existing(entry.paths)).size === 0) return close();
+  const isConfirmed = ticket !== undefined && ownership.guest(guest)?.claim?.runId.startsWith(ticket);
+  if (isConfirmed || (await existing(entry.paths)).size === 0) return close();
   const outcome = await exchange.ask(peer, "outcome", { id });
   if (outcome.guest === "moving") throw new AgentError("OPERATION_INVALID", `${peer} is still sending them`);
   const unfinished = outcome.guest === "stayed" ? await setAside(entry) : [];

@@ -20,7 +20,7 @@ export class DirectStreams {
   readonly #incoming = new Map<string, MigrationEndpoint>();
   readonly #outgoing = new Map<string, string>();
   readonly #trials = new Map<string, Server>();
-  #turn = 0;
+  #nextPort = 0;
   #canCut = false;
 
   constructor(settings: MoveSettings, runDir: string) {
@@ -37,9 +37,9 @@ export class DirectStreams {
 
   /** At the destination: reserves a port for the hypervisor until `close`. @throws AgentError */
   async reserve(id: string): Promise<MigrationEndpoint> {
-    const door = await this.admitTrial(id);
+    const target = await this.admitTrial(id);
     await this.#endTrial(id);
-    return door;
+    return target;
   }
 
   /** Like `reserve`, but keeps a test listener on the port, which accepts connections and reads nothing. */
@@ -50,14 +50,14 @@ export class DirectStreams {
     let failure = "all are in use";
     for (const _attempt of ports) {
       // Ports are used in rotation, so that a late connection of a canceled migration does not reach the next guest.
-      const door = { address, port: ports[this.#turn++ % ports.length] ?? 0 };
-      if ([...this.#incoming.values()].some(({ port }) => port === door.port)) continue;
+      const target = { address, port: ports[this.#nextPort++ % ports.length] ?? 0 };
+      if ([...this.#incoming.values()].some(({ port }) => port === target.port)) continue;
       const server = createServer((socket) => socket.on("error", () => {}).destroy());
-      this.#incoming.set(id, door);
+      this.#incoming.set(id, target);
       try {
-        await once(server.listen({ host: address, port: door.port }), "listening");
+        await once(server.listen({ host: address, port: target.port }), "listening");
         this.#trials.set(id, server);
-        return door;
+        return target;
       } catch (error) {
         this.#incoming.delete(id);
         failure = reasonOf(error);
@@ -74,8 +74,8 @@ export class DirectStreams {
   }
 
   /** At the source: records an outgoing stream before the hypervisor connects. */
-  track(id: string, door: MigrationEndpoint): void {
-    const endpoint = endpointOf(door);
+  track(id: string, target: MigrationEndpoint): void {
+    const endpoint = endpointOf(target);
     // The destination has reused the port, so closing the earlier migration must not cut this one.
     for (const [earlier, its] of this.#outgoing) if (its === endpoint) this.#outgoing.delete(earlier);
     mkdirSync(this.#directory, { recursive: true });

@@ -11,7 +11,7 @@ import { openingAdvice } from "../../core/host-facts/port-diagnosis.ts";
 import type { MigrationEndpoint } from "../calls.ts";
 import type { MigrationRpc } from "../migration-rpc.ts";
 import { DirectStreams } from "./direct-streams.ts";
-import type { Passage } from "./link-ends.ts";
+import type { Tunnel } from "./link-ends.ts";
 import { MoveLink } from "./move-link.ts";
 
 export interface FleetLinksInit {
@@ -44,17 +44,17 @@ export class FleetLinks {
     return this.#peer(host)?.state === "up";
   }
 
-  knowsMoves(host: HostId): boolean {
+  supportsMigration(host: HostId): boolean {
     return this.#peer(host)?.features.includes("moves") === true;
   }
 
-  async admit(id: string, from: HostId, sockets: Passage["sockets"]): Promise<MigrationEndpoint> {
+  async admit(id: string, from: HostId, sockets: Tunnel["sockets"]): Promise<MigrationEndpoint> {
     const { address, port } = this.#init.settings;
     const addresses = address === "" ? hostsOf(await usableAddresses(this.#init.listen)) : [address];
     return { address, port: await this.#link.admit({ id, key: this.#keyOf(from), sockets }, { addresses, port }) };
   }
 
-  dial(id: string, to: HostId, { address, port }: MigrationEndpoint, sockets: Passage["sockets"]): Promise<void> {
+  dial(id: string, to: HostId, { address, port }: MigrationEndpoint, sockets: Tunnel["sockets"]): Promise<void> {
     const addresses = address === "" ? hostsOf(this.#peer(to)?.member.addresses ?? []) : [address];
     return this.#link.dial({ id, key: this.#keyOf(to), sockets }, { addresses, port });
   }
@@ -71,13 +71,13 @@ export class FleetLinks {
   }
 
   /** Tests the link to a host, to detect a firewall before any guest is affected. */
-  tryOut(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
-    return remembered(this.#trials, to, () => this.#try(to, exchange));
+  testLink(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
+    return cachedTrial(this.#trials, to, () => this.#try(to, exchange));
   }
 
   /** Tests the direct transport to a host. @returns the reason, if any, why it cannot be used */
   tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
-    return remembered(this.#directTrials, to, () => this.#tryDirect(to, exchange));
+    return cachedTrial(this.#directTrials, to, () => this.#tryDirect(to, exchange));
   }
 
   /**
@@ -99,27 +99,27 @@ export class FleetLinks {
 
   async #tryDirect(to: HostId, exchange: MigrationRpc): Promise<string | undefined> {
     const id = randomId();
-    const door = await exchange.ask(to, "knockDirect", { id }).catch(reasonOf);
-    if (typeof door === "string") return door;
-    const failure = await this.direct.probe(door).then(() => undefined, reasonOf);
+    const endpoint = await exchange.ask(to, "knockDirect", { id }).catch(reasonOf);
+    if (typeof endpoint === "string") return endpoint;
+    const failure = await this.direct.probe(endpoint).then(() => undefined, reasonOf);
     await exchange.ask(to, "drop", { id });
     return (
-      failure && `port ${door.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
+      failure && `port ${endpoint.port} of ${to} is unreachable (${failure}): allow the firewall service berth-direct there`
     );
   }
 
   async #try(to: HostId, exchange: MigrationRpc): Promise<Obstacle | undefined> {
     const id = randomId();
-    const door = await exchange.ask(to, "knock", { id });
-    const failure = await this.dial(id, to, door, {}).then(() => undefined, reasonOf);
+    const endpoint = await exchange.ask(to, "knock", { id });
+    const failure = await this.dial(id, to, endpoint, {}).then(() => undefined, reasonOf);
     await this.close(id);
     // This call throws if the whole host is unreachable, so that an outage is not taken for a firewall and does not
     // restart the guest.
     await exchange.ask(to, "drop", { id });
     if (failure === undefined) return undefined;
     return {
-      why: `port ${door.port} of ${to} is unreachable (${failure})`,
-      remedy: `allow TCP port ${door.port} between the hosts: ${openingAdvice(to, { purpose: "migration", port: door.port })}`,
+      why: `port ${endpoint.port} of ${to} is unreachable (${failure})`,
+      remedy: `allow TCP port ${endpoint.port} between the hosts: ${openingAdvice(to, { purpose: "migration", port: endpoint.port })}`,
     };
   }
 
@@ -135,7 +135,7 @@ export class FleetLinks {
   }
 }
 
-function remembered<Result>(
+function cachedTrial<Result>(
   trials: Map<HostId, Promise<Result>>,
   to: HostId,
   run: () => Promise<Result>,

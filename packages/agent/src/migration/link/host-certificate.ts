@@ -38,6 +38,6 @@ export function hostCertificate(key: KeyObject): { readonly key: string; readonl
 
 /** Whether the peer proved in the handshake that it holds this key. */
 export function holdsKey(socket: TLSSocket, key: KeyObject): boolean {
-  const shown = socket.getPeerX509Certificate()?.publicKey;
-  return shown?.asymmetricKeyType === "ed25519" && shown.equals(key);
+  const presented = socket.getPeerX509Certificate()?.publicKey;
+  return presented?.asymmetricKeyType === "ed25519" && presented.equals(key);
 }

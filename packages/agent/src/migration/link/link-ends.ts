@@ -13,7 +13,7 @@ import { holdsKey, hostCertificate } from "./host-certificate.ts";
 import { pump } from "./pump.ts";
 
 /** One end of a migration's tunnel. */
-export interface Passage {
+export interface Tunnel {
   readonly id: string;
   /** The public key of the other host. */
   readonly key: KeyObject;
@@ -22,7 +22,7 @@ export interface Passage {
 }
 
 /** The addresses and port on which a host listens or is reached. */
-export interface LinkPlace {
+export interface LinkAddress {
   readonly addresses: readonly string[];
   readonly port: number;
 }
@@ -35,7 +35,7 @@ const flow = { allowHalfOpen: true, noDelay: true, highWaterMark: 256 * 1024 };
 /** All migration links of one host. Calls other than `dial` must not overlap. */
 export class LinkEnds {
   readonly #tls: tls.SecureContextOptions & tls.CommonConnectionOptions;
-  readonly #admitted = new Map<string, Passage>();
+  readonly #admitted = new Map<string, Tunnel>();
   readonly #closers = new Map<string, (() => void)[]>();
   #servers: Server[] = [];
 
@@ -49,10 +49,10 @@ export class LinkEnds {
    * At the destination: accepts connections for a migration. @returns the listening port; any free port if the
    * requested one is in use, as with several agents on one machine
    */
-  async admit(passage: Passage, { addresses, port }: LinkPlace): Promise<number> {
-    this.#admitted.set(passage.id, passage);
-    this.#closers.set(passage.id, []);
-    for (const path of Object.values(passage.sockets)) rmSync(path, { force: true });
+  async admit(tunnel: Tunnel, { addresses, port }: LinkAddress): Promise<number> {
+    this.#admitted.set(tunnel.id, tunnel);
+    this.#closers.set(tunnel.id, []);
+    for (const path of Object.values(tunnel.sockets)) rmSync(path, { force: true });
     for (const address of addresses.slice(this.#servers.length)) {
       const listening = this.#listen(address, this.#port ?? port);
       this.#servers.push(await listening.catch(() => this.#listen(address, this.#port ?? 0)));
@@ -64,17 +64,17 @@ export class LinkEnds {
    * At the source: verifies the link and listens on the local sockets. @throws AgentError OPERATION_FAILED if the host
    * is unreachable at all its addresses
    */
-  async dial(passage: Passage, { addresses, port }: LinkPlace): Promise<void> {
-    this.#closers.set(passage.id, []);
-    const host = await Promise.any(addresses.map((each) => this.#probe(passage, each, port))).catch(
+  async dial(tunnel: Tunnel, { addresses, port }: LinkAddress): Promise<void> {
+    this.#closers.set(tunnel.id, []);
+    const host = await Promise.any(addresses.map((each) => this.#probe(tunnel, each, port))).catch(
       (all: AggregateError) => {
         throw new AgentError("OPERATION_FAILED", all.errors.map(reasonOf).join("; ") || "it has no address");
       },
     );
-    for (const [name, path] of Object.entries(passage.sockets)) {
+    for (const [name, path] of Object.entries(tunnel.sockets)) {
       const server = createServer(flow, (near) => {
-        this.#keep(passage, near);
-        this.#connect(passage, name, host, port).then(
+        this.#keep(tunnel, near);
+        this.#connect(tunnel, name, host, port).then(
           (far) => join(near, far),
           () => near.destroy(),
         );
@@ -83,7 +83,7 @@ export class LinkEnds {
       await once(server.listen(path), "listening");
       // The permissions of the socket's directory control access.
       chmodSync(path, 0o666);
-      this.#onClose(passage, () => server.close());
+      this.#onClose(tunnel, () => server.close());
     }
   }
 
@@ -110,54 +110,54 @@ export class LinkEnds {
 
   #accept(far: tls.TLSSocket): void {
     const [id = "", name = ""] = (far.alpnProtocol || "").split("/");
-    const passage = this.#admitted.get(id);
-    if (passage === undefined || !holdsKey(far, passage.key)) {
+    const tunnel = this.#admitted.get(id);
+    if (tunnel === undefined || !holdsKey(far, tunnel.key)) {
       far.destroy();
       return;
     }
-    this.#keep(passage, far);
-    const path = Object.hasOwn(passage.sockets, name) ? passage.sockets[name] : undefined;
+    this.#keep(tunnel, far);
+    const path = Object.hasOwn(tunnel.sockets, name) ? tunnel.sockets[name] : undefined;
     if (name === probe) far.end("y");
     else if (path === undefined || !takeSocket(path)) far.destroy();
-    else join(this.#keep(passage, connect({ ...flow, path })), far);
+    else join(this.#keep(tunnel, connect({ ...flow, path })), far);
   }
 
   /**
    * Tests one address. In TLS 1.3 the client's handshake completes before the server has checked its key, so the server
    * confirms with one byte.
    */
-  async #probe(passage: Passage, host: string, port: number): Promise<string> {
-    const far = await this.#connect(passage, probe, host, port);
+  async #probe(tunnel: Tunnel, host: string, port: number): Promise<string> {
+    const far = await this.#connect(tunnel, probe, host, port);
     far.setTimeout(handshakeMs);
     if ((await far.toArray()).length > 0) return host;
     throw new AgentError("NOT_AUTHORISED", `${host} refused the connection`);
   }
 
-  async #connect(passage: Passage, name: string, host: string, port: number): Promise<Socket> {
+  async #connect(tunnel: Tunnel, name: string, host: string, port: number): Promise<Socket> {
     const options = {
       ...this.#tls,
       ...flow,
       host,
       port,
-      ALPNProtocols: [`${passage.id}/${name}`],
+      ALPNProtocols: [`${tunnel.id}/${name}`],
       timeout: handshakeMs,
     };
-    const far = this.#keep(passage, tls.connect(options));
+    const far = this.#keep(tunnel, tls.connect(options));
     far.on("timeout", () => far.destroy(new AgentError("OPERATION_FAILED", `no response from ${host}`)));
     await once(far, "secureConnect");
-    if (holdsKey(far, passage.key)) return far.setTimeout(0).setNoDelay();
+    if (holdsKey(far, tunnel.key)) return far.setTimeout(0).setNoDelay();
     far.destroy();
     throw new AgentError("NOT_AUTHORISED", `the key of ${host} does not match the member list`);
   }
 
-  #keep<Kept extends Socket>(passage: Passage, socket: Kept): Kept {
+  #keep<Kept extends Socket>(tunnel: Tunnel, socket: Kept): Kept {
     // Errors need no handling: the hypervisor sees its socket close and fails the migration.
     socket.on("error", () => {});
-    this.#onClose(passage, () => socket.destroy(new AgentError("ABORTED", "the link was closed")));
+    this.#onClose(tunnel, () => socket.destroy(new AgentError("ABORTED", "the link was closed")));
     return socket;
   }
 
-  #onClose({ id }: Passage, close: () => void): void {
+  #onClose({ id }: Tunnel, close: () => void): void {
     const closers = this.#closers.get(id);
     if (closers === undefined) close();
     else closers.push(close);

@@ -3,11 +3,11 @@ import type { KeyObject } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
-import { LinkEnds, type LinkPlace, type Passage } from "./link-ends.ts";
+import { LinkEnds, type LinkAddress, type Tunnel } from "./link-ends.ts";
 
 /** A call of a {@link LinkEnds} method, as a message to the thread. */
-export type LinkOrder =
-  | { readonly kind: "admit" | "dial"; readonly passage: Passage; readonly place: LinkPlace }
+export type LinkCommand =
+  | { readonly kind: "admit" | "dial"; readonly passage: Tunnel; readonly place: LinkAddress }
   | { readonly kind: "close"; readonly id: string };
 
 /** The thread's reply to the command with the same `number`. */
@@ -18,16 +18,16 @@ export interface LinkReply {
 }
 
 const ends = new LinkEnds(workerData as KeyObject);
-const turn = new Semaphore(1);
+const mutex = new Semaphore(1);
 
-function obey(order: LinkOrder): Promise<unknown> {
-  if (order.kind === "close") return turn.run(async () => ends.close(order.id));
+function execute(order: LinkCommand): Promise<unknown> {
+  if (order.kind === "close") return mutex.run(async () => ends.close(order.id));
   const { kind, passage, place } = order;
-  return kind === "dial" ? ends.dial(passage, place) : turn.run(() => ends.admit(passage, place));
+  return kind === "dial" ? ends.dial(passage, place) : mutex.run(() => ends.admit(passage, place));
 }
 
-parentPort?.on("message", ({ number, order }: { number: number; order: LinkOrder }) => {
-  obey(order).then(
+parentPort?.on("message", ({ number, order }: { number: number; order: LinkCommand }) => {
+  execute(order).then(
     (port) => parentPort?.postMessage({ number, port }),
     (error: unknown) => parentPort?.postMessage({ number, failure: reasonOf(error) }),
   );

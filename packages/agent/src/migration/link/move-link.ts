@@ -1,8 +1,8 @@
 import type { KeyObject } from "node:crypto";
 import { Worker } from "node:worker_threads";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
-import type { LinkPlace, Passage } from "./link-ends.ts";
-import type { LinkOrder, LinkReply } from "./link-thread.ts";
+import type { LinkAddress, Tunnel } from "./link-ends.ts";
+import type { LinkCommand, LinkReply } from "./link-thread.ts";
 
 /** How long the thread stays alive after its last migration, so that the next migration of a drain can reuse it. */
 const lingerMs = 10_000;
@@ -14,28 +14,28 @@ export class MoveLink {
   readonly #waiting = new Map<number, (reply: LinkReply) => void>();
   #thread: Worker | undefined;
   #linger: NodeJS.Timeout | undefined;
-  #orders = 0;
+  #nextNumber = 0;
 
   constructor(key: KeyObject) {
     this.#key = key;
   }
 
   /** Call `close` afterwards, even on failure. @returns the listening port */
-  admit(passage: Passage, place: LinkPlace): Promise<number> {
-    this.#open.add(passage.id);
-    return this.#order({ kind: "admit", passage, place });
+  admit(tunnel: Tunnel, address: LinkAddress): Promise<number> {
+    this.#open.add(tunnel.id);
+    return this.#send({ kind: "admit", passage: tunnel, place: address });
   }
 
   /** Call `close` afterwards, even on failure. */
-  async dial(passage: Passage, place: LinkPlace): Promise<void> {
-    this.#open.add(passage.id);
-    await this.#order({ kind: "dial", passage, place });
+  async dial(tunnel: Tunnel, address: LinkAddress): Promise<void> {
+    this.#open.add(tunnel.id);
+    await this.#send({ kind: "dial", passage: tunnel, place: address });
   }
 
   /** Never rejects. */
   async close(id: string): Promise<void> {
     if (!this.#open.delete(id)) return;
-    const closed = this.#order({ kind: "close", id });
+    const closed = this.#send({ kind: "close", id });
     if (this.#open.size === 0) this.#linger = setTimeout(() => this.stop(), lingerMs).unref();
     await closed.catch(() => {});
   }
@@ -45,13 +45,13 @@ export class MoveLink {
     void this.#thread?.terminate();
     this.#thread = undefined;
     this.#open.clear();
-    for (const [number, tell] of this.#waiting) tell({ number, failure });
+    for (const [number, settle] of this.#waiting) settle({ number, failure });
   }
 
-  async #order(order: LinkOrder): Promise<number> {
+  async #send(order: LinkCommand): Promise<number> {
     clearTimeout(this.#linger);
     this.#thread ??= this.#start();
-    const number = this.#orders++;
+    const number = this.#nextNumber++;
     this.#thread.postMessage({ number, order });
     const { port = 0, failure } = await new Promise<LinkReply>((resolve) => this.#waiting.set(number, resolve));
     this.#waiting.delete(number);

@@ -12,12 +12,12 @@ import type { Departure } from "./departure.ts";
  * @returns a function that transfers the checkpoints once the guest has left
  */
 export async function readCheckpoints(
-  { parts, id, guest, to }: Pick<Departure, "parts" | "id" | "guest" | "to">,
+  { context, id, guest, to }: Pick<Departure, "context" | "id" | "guest" | "to">,
   { checkpoints }: Pick<MigrationDriver, "checkpoints">,
   validate: boolean,
 ): Promise<() => Promise<void>> {
   if (checkpoints === undefined) return async () => {};
-  const warn = (text: string) => parts.eventLog.write({ level: "warning", code: "CHECKPOINTS_LOST", guest, text });
+  const warn = (text: string) => context.eventLog.write({ level: "warning", code: "CHECKPOINTS_LOST", guest, text });
   const notCarried = (error: unknown) =>
     warn(
       `the backup checkpoints of ${guest} were not transferred to ${to} (${reasonOf(error)}): make the next backup a full one`,
@@ -32,9 +32,9 @@ export async function readCheckpoints(
     let broken = 0;
     try {
       // Needed even if the guest has no checkpoints: those from its last stay there may have been deleted since.
-      await parts.exchange.ask(to, "forgetCheckpoints", { id });
+      await context.exchange.ask(to, "forgetCheckpoints", { id });
       for (const xml of texts)
-        if (!(await parts.exchange.ask(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
+        if (!(await context.exchange.ask(to, "defineCheckpoint", { id, xml, validate })).intact) broken += 1;
     } catch (error) {
       // The checkpoints stay on this host, so that an operator can redefine them manually.
       if (texts.length > 0) notCarried(error);

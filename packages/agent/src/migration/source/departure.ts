@@ -12,14 +12,14 @@ import { settleDisks } from "../disks/disk-settling.ts";
 export const watchMs = 250;
 
 /** Migrates the guest and calls {@link Departure.handOver} along the way, or throws. */
-export type Journey = (departure: Departure, mover: MigrationDriver) => Promise<void>;
+export type MigrationProcedure = (departure: Departure, mover: MigrationDriver) => Promise<void>;
 
 /** A migration failure that a retry cannot fix: the guest must be shut down here and started on the destination. */
 export class MustBoot extends AgentError {}
 
 /** One outgoing migration, with the logic common to migrations by the agent and manual ones with `virsh`. */
 export class Departure {
-  readonly parts: MigrationContext;
+  readonly context: MigrationContext;
   readonly id: string;
   readonly guest: GuestId;
   readonly to: HostId;
@@ -30,13 +30,13 @@ export class Departure {
   #disks: DiskEntry | undefined;
   #hasLeft = false;
 
-  constructor(context: MigrationContext, { id, guest, to }: Pick<Departure, "id" | "guest" | "to">, journey: Journey) {
-    this.parts = context;
+  constructor(context: MigrationContext, { id, guest, to }: Pick<Departure, "id" | "guest" | "to">, procedure: MigrationProcedure) {
+    this.context = context;
     this.id = id;
     this.guest = guest;
     this.to = to;
     context.board.begin(guest, to, "preparing");
-    this.over = this.#run(journey);
+    this.over = this.#run(procedure);
   }
 
   /** The result for the protocol. After a handover it resolves before the local process has ended. */
@@ -57,12 +57,12 @@ export class Departure {
     if (!this.#hasLeft) this.#cancel.abort(new AgentError("ABORTED", why));
   }
 
-  show(change: Partial<MoveItem>): void {
-    this.parts.board.change(this.guest, change);
+  updateStatus(change: Partial<MoveItem>): void {
+    this.context.board.change(this.guest, change);
   }
 
   /** Records the disks to be copied in the ledger. Must be called before any of their data is sent. */
-  async noteDisks(disks: readonly OfferedDisk[]): Promise<void> {
+  async recordDisks(disks: readonly OfferedDisk[]): Promise<void> {
     if (disks.length === 0) return;
     const { id, guest, to: peer } = this;
     this.#disks = {
@@ -73,7 +73,7 @@ export class Departure {
       paths: disks.map(({ path }) => path),
       at: new Date().toISOString(),
     };
-    await this.parts.ledger.put(this.#disks);
+    await this.context.ledger.put(this.#disks);
   }
 
   /** Commits the migration: the point of no return. Throws only if that point was not reached. */
@@ -87,7 +87,7 @@ export class Departure {
         // A rename that reports an error may still have taken effect.
         if (!isRenamed && !(await isDecided(disks))) throw error;
       });
-      this.show({ stale_disks: disks.paths.map((path) => asidePath(disks, path)) });
+      this.updateStatus({ stale_disks: disks.paths.map((path) => asidePath(disks, path)) });
     }
     this.#hasLeft = true;
     this.#end.resolve({ outcome: "done", ticket });
@@ -95,17 +95,17 @@ export class Departure {
 
   /** Whether this host's lease is valid, or becomes valid within a few seconds. */
   async isLeased(): Promise<boolean> {
-    const { ownership } = this.parts;
-    for (let looks = 0; looks < 20; looks += 1) {
+    const { ownership } = this.context;
+    for (let polls = 0; polls < 20; polls += 1) {
       if (ownership.standing().leaseRemainingMs > 0) return true;
       await delay(watchMs);
     }
     return false;
   }
 
-  async #run(journey: Journey): Promise<void> {
-    const { parts: context, id, guest, to } = this;
-    const failure = await withMover(context, guest, (mover) => journey(this, mover)).then(
+  async #run(procedure: MigrationProcedure): Promise<void> {
+    const { context, id, guest, to } = this;
+    const failure = await withMover(context, guest, (mover) => procedure(this, mover)).then(
       () => undefined,
       (error: unknown) => this.signal.reason ?? error,
     );
@@ -113,9 +113,9 @@ export class Departure {
     // Either step may fail: the destination also polls for the outcome, and the next tick settles the disks.
     if (!this.#hasLeft) context.exchange.ask(to, "drop", { id }).catch(() => {});
     if (this.#disks !== undefined) await settleDisks(context, this.#disks).catch(() => {});
-    if (failure === undefined) return this.show({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });
+    if (failure === undefined) return this.updateStatus({ phase: "arrived", memory_left_bytes: 0, disk_left_bytes: 0 });
     const [reason, boots] = [reasonOf(failure), failure instanceof MustBoot];
-    if (context.board.get(guest)?.phase !== "boot") this.show({ phase: boots ? "boot" : "failed", reason });
+    if (context.board.get(guest)?.phase !== "boot") this.updateStatus({ phase: boots ? "boot" : "failed", reason });
     this.#end.resolve({ outcome: "failed", reason, ...(boots && { boots }) });
   }
 }

@@ -10,12 +10,12 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { offeredDisks } from "../disks/disk-images.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
-import { Pace } from "./pace.ts";
+import { ProgressTracker } from "./pace.ts";
 
 /**
  * The poll interval is short because the guest may stay paused until the source notices that the migration has ended.
  */
-const lookMs = 40;
+const pollMs = 40;
 
 /** @param ready called once the migration may proceed */
 export async function followManualMigration(
@@ -24,19 +24,19 @@ export async function followManualMigration(
   ticket: string,
   ready: () => void,
 ): Promise<void> {
-  const { parts, guest, to, signal } = departure;
+  const { context, guest, to, signal } = departure;
   const disks = await offeredDisks((await mover.describe()).disks);
   // Refuse unshared disks: after a failure, no host could tell which of the two files is the guest's disk.
-  if ((await parts.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
+  if ((await context.exchange.ask(to, "examine", { guest, disks }, signal)).lacksDisk)
     throw new AgentError(
       "OPERATION_INVALID",
       `its disks are not shared: \`berth move ${guestWord(guest)} --to ${to}\` copies them`,
     );
   const carryCheckpoints = await readCheckpoints(departure, mover, false);
   ready();
-  const pace = new Pace();
-  for (let progress = await mover.progress(); progress !== undefined; await delay(lookMs)) {
-    departure.show(pace.read(progress, performance.now()).item);
+  const tracker = new ProgressTracker();
+  for (let progress = await mover.progress(); progress !== undefined; await delay(pollMs)) {
+    departure.updateStatus(tracker.read(progress, performance.now()).item);
     if (signal.aborted) await mover.abort();
     // QEMU may exit during the query, so retry once.
     progress = await mover.progress().catch(() => mover.progress());

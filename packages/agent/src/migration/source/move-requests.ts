@@ -46,7 +46,7 @@ export class MoveRequests {
       const isStranded = anyway && boots && to === undefined;
       const seconds = isStranded ? 0 : (bootAfter ?? Number.POSITIVE_INFINITY);
       this.#requests.set(guest, { tuning, boots, drain, anyway, bootAtMs: nowMs + 1000 * seconds });
-      if (board.underWay(guest) !== undefined) continue;
+      if (board.inProgress(guest) !== undefined) continue;
       board.begin(guest, to, boots ? "boot" : "waiting");
       if (seconds !== 0) this.#submit({ kind: "move", guest, boots, ...(to !== undefined && { to }) });
     }
@@ -70,7 +70,7 @@ export class MoveRequests {
     const { board, self } = this.#context;
     if (this.of(guest)?.drain === true)
       throw new AgentError("OPERATION_INVALID", `${self} is being drained: \`berth undrain ${self}\` keeps its guests`);
-    if (this.of(guest) === undefined && board.underWay(guest) === undefined)
+    if (this.of(guest) === undefined && board.inProgress(guest) === undefined)
       throw new AgentError("OPERATION_INVALID", `${guest} is not migrating`);
     this.#withdraw(guest);
   }
@@ -87,8 +87,8 @@ export class MoveRequests {
     if (!request.drain) this.#requests.delete(guest);
     if (["waiting", "boot"].includes(board.get(guest)?.phase ?? "")) board.change(guest, { phase: "failed", reason });
     if (!request.drain) return;
-    const ways = `\`berth release ${guestWord(guest)}\` restarts it elsewhere, \`berth undrain ${self}\` keeps it`;
-    board.change(guest, { reason: `${board.get(guest)?.reason}. The drain will retry; ${ways}` });
+    const alternatives = `\`berth release ${guestWord(guest)}\` restarts it elsewhere, \`berth undrain ${self}\` keeps it`;
+    board.change(guest, { reason: `${board.get(guest)?.reason}. The drain will retry; ${alternatives}` });
   }
 
   tick(): void {
@@ -122,7 +122,7 @@ export class MoveRequests {
   #withdraw(guest: GuestId): void {
     const { board, ownership } = this.#context;
     this.#requests.delete(guest);
-    if (board.underWay(guest) === undefined && ownership.guest(guest)?.owned === true)
+    if (board.inProgress(guest) === undefined && ownership.guest(guest)?.owned === true)
       board.change(guest, { phase: "failed", reason: "the migration is no longer needed" });
     this.#submit({ kind: "stay", guest });
   }

@@ -13,7 +13,7 @@ const roundsMax = 30;
 const windowMs = 5_000;
 
 /** Tracks the progress readings of one migration. */
-export class Pace {
+export class ProgressTracker {
   #readings: { readonly atMs: number; readonly sent: number }[] = [];
   #movedMs = 0;
   #memorySinceMs: number | undefined;
@@ -37,11 +37,11 @@ export class Pace {
     return {
       item,
       memorySeconds: (atMs - (this.#memorySinceMs ?? atMs)) / 1000,
-      hopeless: this.#hopeless(memory, atMs),
+      hopeless: this.#abortReason(memory, atMs),
     };
   }
 
-  #hopeless({ sent, total }: MigrationProgress["memory"], atMs: number): string | undefined {
+  #abortReason({ sent, total }: MigrationProgress["memory"], atMs: number): string | undefined {
     if (atMs - this.#movedMs >= stalledMs) return `no data was transferred for ${stalledMs / 1000} s`;
     if (sent <= roundsMax * total) return undefined;
     return "it changes its memory faster than the network can copy it: raise --max-pause, or use --post-copy-after";

@@ -21,28 +21,28 @@ export async function planMove(
   context: MigrationContext,
   { guest, to, among = [] }: CallRequest<"plan">,
 ): Promise<MovePlan> {
-  const underWay = context.board.underWay(guest);
-  if (underWay !== undefined && (to ?? underWay.to) === underWay.to) return { ...underWay, how: "live", remedy: null };
+  const current = context.board.inProgress(guest);
+  if (current !== undefined && (to ?? current.to) === current.to) return { ...current, how: "live", remedy: null };
   const blank = { guest, from: context.self, reason: null, remedy: null, memory_bytes: 0, disk_bytes: 0 };
-  const reason = underWay === undefined ? whyHeld(context, guest) : `it is migrating to ${underWay.to}`;
+  const reason = current === undefined ? whyHeld(context, guest) : `it is migrating to ${current.to}`;
   if (reason !== undefined) return { ...blank, to: null, how: "stay", reason };
   if (to !== undefined) return { ...blank, to, ...(await planTo(context, guest, to)) };
   const all = context.ownership.placement();
-  const books = whyNeverLive(context, guest) === undefined ? { ...all, guests: all.guests.map(migratingLive) } : all;
+  const snapshot = whyNeverLive(context, guest) === undefined ? { ...all, guests: all.guests.map(migratingLive) } : all;
   const plans: MovePlan[] = [];
   for (;;) {
-    const hosts = books.hosts.filter(({ host }) => plans.every((plan) => plan.to !== host));
-    const place = planLeaving({ ...books, hosts }, [guest, ...among]).get(guest);
-    if (!place?.host || plans.length === triedMax) {
+    const hosts = snapshot.hosts.filter(({ host }) => plans.every((plan) => plan.to !== host));
+    const placement = planLeaving({ ...snapshot, hosts }, [guest, ...among]).get(guest);
+    if (!placement?.host || plans.length === triedMax) {
       const nowhere = {
         ...blank,
         to: null,
         how: "stay",
-        reason: place?.why ?? "policy does not want it to run",
+        reason: placement?.why ?? "policy does not want it to run",
       } as const;
       return plans.find(({ how }) => how === "boot") ?? plans[0] ?? nowhere;
     }
-    const plan = { ...blank, to: place.host, ...(await planTo(context, guest, place.host)) };
+    const plan = { ...blank, to: placement.host, ...(await planTo(context, guest, placement.host)) };
     if (plan.how === "live") return plan;
     plans.push(plan);
   }
@@ -58,12 +58,12 @@ async function planTo(
   if (unfit !== undefined) return { how: "stay", reason: `${boots?.reason}, and ${unfit.why}` };
   if (boots !== undefined) return { how: "boot", ...boots };
   try {
-    const way = await withMover(context, guest, (mover) => preflight(context, mover, guest, to));
-    if (way.how !== "live") return { how: way.how, reason: way.why, remedy: way.remedy };
-    const disk_bytes = way.copied.reduce((sum, disk) => sum + copyBytes(disk), 0);
-    const { transport } = way;
+    const method = await withMover(context, guest, (mover) => preflight(context, mover, guest, to));
+    if (method.how !== "live") return { how: method.how, reason: method.why, remedy: method.remedy };
+    const disk_bytes = method.copied.reduce((sum, disk) => sum + copyBytes(disk), 0);
+    const { transport } = method;
     const reason = transport.kind === "relay" ? (transport.why ?? null) : null;
-    return { how: "live", memory_bytes: way.running.memoryBytes, disk_bytes, transport: transport.kind, reason };
+    return { how: "live", memory_bytes: method.running.memoryBytes, disk_bytes, transport: transport.kind, reason };
   } catch (error) {
     return { how: "stay", reason: reasonOf(error) };
   }

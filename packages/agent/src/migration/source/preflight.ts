@@ -13,7 +13,7 @@ import { chooseTransport, directOffer, type Transport } from "../link/transport.
 import { bootObstacle, reportedObstacle } from "./boot-obstacle.ts";
 
 /** The preflight result for a live migration. */
-export interface LiveWay {
+export interface LiveMethod {
   readonly how: "live";
   readonly running: RunningGuest;
   readonly disks: OfferedDisk[];
@@ -22,7 +22,7 @@ export interface LiveWay {
 }
 
 /** `boot`: the guest must restart on the destination. `stay`: it could not start there either. */
-export type MigrationMethod = LiveWay | ({ readonly how: "boot" | "stay" } & Obstacle);
+export type MigrationMethod = LiveMethod | ({ readonly how: "boot" | "stay" } & Obstacle);
 
 /** Throws if the destination cannot accept the guest at this time. */
 export async function preflight(
@@ -33,7 +33,7 @@ export async function preflight(
 ): Promise<MigrationMethod> {
   const { links, exchange, self } = context;
   if (!links.isUp(to)) throw new AgentError("AGENT_UNREACHABLE", `${to} is unreachable`);
-  const isOlder = !links.knowsMoves(to);
+  const isOlder = !links.supportsMigration(to);
   // Do not access storage again that is known to hang at the destination.
   const known = isOlder || kindOn(context, guest, to) === "unknown" ? bootObstacle(context, guest, to) : undefined;
   if (known !== undefined) return { how: "stay", ...known };
@@ -57,15 +57,15 @@ export async function preflight(
     (await mover.sourceObstacle()) ??
     on(to, there.obstacle) ??
     on(self, await directoryObstacle(copied)) ??
-    (await links.tryOut(to, exchange));
+    (await links.testLink(to, exchange));
   if (obstacle === undefined) {
     const offers = { here: await directOffer(context, mover), there: there.direct };
     return { how: "live", running, disks, copied, transport: await chooseTransport(context, to, offers) };
   }
   const lacksData = there.lacksDisk && context.startCheck.waiver(guest) === undefined;
   // An older release does not distinguish obstacles to a live migration from those that also prevent a restart.
-  const isDoubtful = !context.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
-  return { how: reported !== undefined || lacksData || isDoubtful ? "stay" : "boot", ...obstacle };
+  const isUncertain = !context.readiness.hasReported(to) && (there.obstacle !== undefined || there.lacksDisk);
+  return { how: reported !== undefined || lacksData || isUncertain ? "stay" : "boot", ...obstacle };
 }
 
 function kindOn({ readiness }: MigrationContext, guest: GuestId, to: HostId) {

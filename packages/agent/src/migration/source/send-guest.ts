@@ -8,15 +8,15 @@ import type { CallRequest } from "../calls.ts";
 import { channelCount } from "../link/transport.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
-import { Pace, stalledMs } from "./pace.ts";
-import { type LiveWay, preflight } from "./preflight.ts";
+import { ProgressTracker, stalledMs } from "./pace.ts";
+import { type LiveMethod, preflight } from "./preflight.ts";
 
 /**
  * Delay before the local process is ended, so that the handover has the machine's resources while the guest is paused.
  */
 const handOverMs = 100;
 
-interface Orders {
+interface SendOptions {
   readonly tuning: MoveTuning;
   /**
    * Whether the operator allows a restart. If undefined, a guest that cannot migrate live is restarted where possible.
@@ -29,50 +29,50 @@ interface Orders {
 export async function sendGuest(
   departure: Departure,
   mover: MigrationDriver,
-  { tuning, boots, pausedByHand }: Orders,
+  { tuning, boots, pausedByHand }: SendOptions,
 ): Promise<void> {
-  const { parts, id, guest, to, signal } = departure;
-  const way = await preflight(parts, mover, guest, to);
-  if (way.how !== "live") {
-    const Failure = way.how === "boot" && boots !== false ? MustBoot : AgentError;
-    throw new Failure("OPERATION_INVALID", `${way.why}; to migrate it live, ${way.remedy}`);
+  const { context, id, guest, to, signal } = departure;
+  const method = await preflight(context, mover, guest, to);
+  if (method.how !== "live") {
+    const Failure = method.how === "boot" && boots !== false ? MustBoot : AgentError;
+    throw new Failure("OPERATION_INVALID", `${method.why}; to migrate it live, ${method.remedy}`);
   }
-  const { definition, memoryBytes } = way.running;
-  const terms = termsOf(departure, way, tuning);
-  departure.show({ memory_bytes: memoryBytes, memory_left_bytes: memoryBytes, transport: way.transport.kind });
-  await departure.noteDisks(way.copied);
+  const { definition, memoryBytes } = method.running;
+  const terms = termsOf(departure, method, tuning);
+  departure.updateStatus({ memory_bytes: memoryBytes, memory_left_bytes: memoryBytes, transport: method.transport.kind });
+  await departure.recordDisks(method.copied);
   signal.throwIfAborted();
   const sending = await mover.begin(terms);
-  const copiesAll = way.disks.every((disk) => disk.access === "read" || way.copied.includes(disk));
-  const carryCheckpoints = await readCheckpoints(departure, mover, copiesAll && way.copied.length > 0);
+  const copiesAll = method.disks.every((disk) => disk.access === "read" || method.copied.includes(disk));
+  const carryCheckpoints = await readCheckpoints(departure, mover, copiesAll && method.copied.length > 0);
   const offer = {
     id,
     guest,
     pausedByHand,
     terms,
     definition,
-    disks: way.disks,
+    disks: method.disks,
     xml: sending.xml,
     cookie: sending.cookie,
   };
-  const { ticket, cookie, door, direct } = await parts.exchange.ask(to, "prepare", offer, signal);
+  const { ticket, cookie, door: endpoint, direct } = await context.exchange.ask(to, "prepare", offer, signal);
   if ((direct === undefined) !== (terms.direct === undefined))
-    throw new AgentError("OPERATION_FAILED", `${to} did not accept the ${way.transport.kind} transport: try again`);
-  if (direct !== undefined) parts.links.direct.track(id, direct);
+    throw new AgentError("OPERATION_FAILED", `${to} did not accept the ${method.transport.kind} transport: try again`);
+  if (direct !== undefined) context.links.direct.track(id, direct);
   // Closing the link fails a migration immediately, even one that hangs where libvirt cannot abort it.
-  signal.addEventListener("abort", () => void parts.links.cut(id));
-  await parts.links.dial(id, to, door, await mover.sockets());
+  signal.addEventListener("abort", () => void context.links.cut(id));
+  await context.links.dial(id, to, endpoint, await mover.sockets());
   signal.throwIfAborted();
   const watch = new AbortController();
   const postCopyAfter = terms.postCopy ? tuning.postCopyAfter : undefined;
-  void steer(departure, { mover, sending, postCopyAfter, maxPauseMs: terms.maxPauseMs }, watch.signal);
+  void supervise(departure, { mover, sending, postCopyAfter, maxPauseMs: terms.maxPauseMs }, watch.signal);
   const sent = await sending.send(cookie, direct).finally(() => watch.abort());
   try {
-    const last = await parts.exchange.ask(to, "finish", { id, ...sent }, signal);
+    const last = await context.exchange.ask(to, "finish", { id, ...sent }, signal);
     await departure.handOver(ticket);
     await delay(handOverMs);
     await sending
-      .confirm(sent.postCopy ? await landed(departure, mover, sending) : last.cookie)
+      .confirm(sent.postCopy ? await awaitPostCopy(departure, mover, sending) : last.cookie)
       .catch(() => mover.destroy());
   } catch (error) {
     const goesOn = !sent.postCopy && !departure.hasLeft && (await departure.isLeased());
@@ -83,13 +83,13 @@ export async function sendGuest(
 }
 
 function termsOf(
-  { parts, guest }: Departure,
-  { disks, copied, transport }: LiveWay,
+  { context, guest }: Departure,
+  { disks, copied, transport }: LiveMethod,
   tuning: MoveTuning,
 ): CallRequest<"prepare">["terms"] {
   const { bandwidth, maxPauseMs, autoConverge, postCopyAfter } = tuning;
   // No post-copy if disks are copied: they are handed over only once the destination has the whole guest.
-  const postCopy = postCopyAfter > 0 && copied.length === 0 && parts.domains.byName.get(guest)?.state === "running";
+  const postCopy = postCopyAfter > 0 && copied.length === 0 && context.domains.byName.get(guest)?.state === "running";
   return {
     ...{ bandwidth, maxPauseMs, autoConverge },
     copied: copied.map(({ target }) => target),
@@ -103,7 +103,7 @@ function termsOf(
   };
 }
 
-interface Course {
+interface Transfer {
   readonly mover: MigrationDriver;
   readonly sending: OutgoingMigration;
   readonly postCopyAfter: number | undefined;
@@ -115,18 +115,18 @@ interface Course {
  * query: QEMU does not respond while it sends the last of a paused guest's memory, so a stream that stalls then would
  * keep the guest paused until TCP times out.
  */
-async function steer(departure: Departure, course: Course, until: AbortSignal): Promise<void> {
-  const abort = () => course.mover.abort().catch(() => {});
+async function supervise(departure: Departure, transfer: Transfer, until: AbortSignal): Promise<void> {
+  const abort = () => transfer.mover.abort().catch(() => {});
   departure.signal.addEventListener("abort", abort, { signal: until });
-  let answeredMs = performance.now();
-  void followProgress(departure, course, until, () => {
-    answeredMs = performance.now();
+  let respondedMs = performance.now();
+  void followProgress(departure, transfer, until, () => {
+    respondedMs = performance.now();
   });
   for (await delay(watchMs); !until.aborted; await delay(watchMs)) {
-    if (!departure.parts.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
-    if (performance.now() - answeredMs >= stalledMs + course.maxPauseMs)
+    if (!departure.context.links.isUp(departure.to)) departure.cancel(`${departure.to} became unreachable`);
+    if (performance.now() - respondedMs >= stalledMs + transfer.maxPauseMs)
       departure.cancel(`the hypervisor reported no progress for more than ${stalledMs / 1000} s`);
-    if (departure.signal.aborted) await Promise.all([departure.parts.links.cut(departure.id), abort()]);
+    if (departure.signal.aborted) await Promise.all([departure.context.links.cut(departure.id), abort()]);
   }
 }
 
@@ -136,17 +136,17 @@ async function steer(departure: Departure, course: Course, until: AbortSignal): 
  */
 async function followProgress(
   departure: Departure,
-  { mover, sending, postCopyAfter }: Course,
+  { mover, sending, postCopyAfter }: Transfer,
   until: AbortSignal,
-  onAnswer: () => void,
+  onProgress: () => void,
 ): Promise<void> {
-  const pace = new Pace();
+  const tracker = new ProgressTracker();
   for (await delay(watchMs); !until.aborted && !departure.signal.aborted; await delay(watchMs)) {
     const progress = await mover.progress().catch(() => undefined);
     if (progress === undefined || until.aborted || departure.signal.aborted) continue;
-    onAnswer();
-    const { item, memorySeconds, hopeless } = pace.read(progress, performance.now());
-    departure.show(item);
+    onProgress();
+    const { item, memorySeconds, hopeless } = tracker.read(progress, performance.now());
+    departure.updateStatus(item);
     if (hopeless !== undefined) departure.cancel(hopeless);
     else if (postCopyAfter !== undefined && memorySeconds >= postCopyAfter)
       await sending.startPostCopy().catch(() => {});
@@ -157,16 +157,16 @@ async function followProgress(
  * Waits in post-copy, while the local process serves memory, until the destination has all of it. @returns the
  * destination's final cookie
  */
-async function landed(departure: Departure, mover: MigrationDriver, sending: OutgoingMigration): Promise<string> {
-  const { parts, id, to } = departure;
-  const pace = new Pace();
-  for (; parts.links.isUp(to); await delay(watchMs)) {
+async function awaitPostCopy(departure: Departure, mover: MigrationDriver, sending: OutgoingMigration): Promise<string> {
+  const { context, id, to } = departure;
+  const tracker = new ProgressTracker();
+  for (; context.links.isUp(to); await delay(watchMs)) {
     const progress = await mover.progress().catch(() => undefined);
-    const reading = progress && pace.read(progress, performance.now());
-    departure.show({ ...reading?.item, phase: "post-copy" });
-    const answer = await parts.exchange.ask(to, "landed", { id }).catch(() => undefined);
-    if (answer?.cookie !== undefined) return answer.cookie;
-    if (answer?.over === true || reading?.hopeless !== undefined || (await sending.isPostCopyBroken())) break;
+    const reading = progress && tracker.read(progress, performance.now());
+    departure.updateStatus({ ...reading?.item, phase: "post-copy" });
+    const response = await context.exchange.ask(to, "landed", { id }).catch(() => undefined);
+    if (response?.cookie !== undefined) return response.cookie;
+    if (response?.over === true || reading?.hopeless !== undefined || (await sending.isPostCopyBroken())) break;
   }
   throw new AgentError("OPERATION_FAILED", `the rest of its memory did not reach ${to} in post-copy: it restarts`);
 }

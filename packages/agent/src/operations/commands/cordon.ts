@@ -35,15 +35,15 @@ export const uncordon = operation({
 });
 
 function relyingOn(host: HostId, snapshot: AgentSnapshot): GuestId[] {
-  const rooms = new Map([...reachabilityByHost(snapshot)].map(([name, on]) => [name, freeMemory(on)]));
+  const freeByHost = new Map([...reachabilityByHost(snapshot)].map(([name, on]) => [name, freeMemory(on)]));
   return [...knownGuests(snapshot).values()].flatMap((known) => {
     const needsKib = (known.promise?.kind === "guest" ? promisedMemoryKib(known.promise) : undefined) ?? 0;
-    const hasRoom = (candidate: HostId) => {
-      const free = rooms.get(candidate);
+    const hasCapacity = (candidate: HostId) => {
+      const free = freeByHost.get(candidate);
       return free?.kind !== "known" || needsKib <= free.kib;
     };
     const { ready = [], unknown = [] } = failoverOf(known, snapshot) ?? {};
-    const [first, ...others] = [...ready, ...unknown].filter(hasRoom);
+    const [first, ...others] = [...ready, ...unknown].filter(hasCapacity);
     return first === host && others.length === 0 ? [known.guest] : [];
   });
 }

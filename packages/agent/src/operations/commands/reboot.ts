@@ -28,10 +28,10 @@ export const reboot = operation({
       );
     refuseHeld(guestHold(snapshot.claims, guest));
     const remedy = `\`berth explain ${guestWord(guest)}\` has the details.`;
-    const heard = reachabilityByHost(snapshot);
-    const state = itemsOf(known, snapshot, heard).find((copy) => copy.host === host)?.state ?? "off";
+    const reachability = reachabilityByHost(snapshot);
+    const state = itemsOf(known, snapshot, reachability).find((copy) => copy.host === host)?.state ?? "off";
     // An unreachable owner is reported later, when the command is sent.
-    if (state !== "running" && heard.get(host)?.heard === true)
+    if (state !== "running" && reachability.get(host)?.heard === true)
       throw refusal(`${guest} is not running on ${host}: its state is ${state}`, remedy);
     if (host === snapshot.self) {
       requireOwnedHere(guest, undefined, snapshot);

@@ -37,7 +37,7 @@ export const resetQuorum = operation({
         `${self} has a quorum (${votersHeard} voters reachable, ${votersNeeded} needed): there is nothing to reset`,
         "To change the voters safely, use `berth fleet voters`.",
       );
-    return { steps: [{ kind, voters: voters ?? [foundingVoter(deadHosts, snapshot)], deadHosts, operator, reason }] };
+    return { steps: [{ kind, voters: voters ?? [bootstrapVoter(deadHosts, snapshot)], deadHosts, operator, reason }] };
   },
 });
 
@@ -45,7 +45,7 @@ export const resetQuorum = operation({
  * Picks the single voter of the new set. The voters store the claims, so it must be a surviving voter; any host
  * qualifies only if all voters are lost.
  */
-function foundingVoter(dead: readonly HostId[], { self, members, claims: { config } }: AgentSnapshot): Voter {
+function bootstrapVoter(dead: readonly HostId[], { self, members, claims: { config } }: AgentSnapshot): Voter {
   const disk = members.members.find(({ hostId }) => hostId === self)?.disk;
   const own = config.voters.find(({ host }) => host === self);
   if (own !== undefined && (disk === undefined || disk === own.voter)) return own;

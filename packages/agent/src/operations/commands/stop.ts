@@ -61,17 +61,17 @@ function requireStoppable(guest: GuestId, snapshot: AgentSnapshot): void {
     throw refusal(`${guest} is in gossip mode, so a host that missed the stop would start it again`, inPolicy);
 }
 
-function requireVoters(act: "stop" | "start", snapshot: AgentSnapshot): void {
+function requireVoters(action: "stop" | "start", snapshot: AgentSnapshot): void {
   const { self } = snapshot;
   const own = reachabilityByHost(snapshot).get(self)?.member;
   if (own === undefined || own.role === "observer")
-    throw new AgentError("NOT_AUTHORISED", `${self} is an observer or no longer a member: it cannot ${act} guests`, {
+    throw new AgentError("NOT_AUTHORISED", `${self} is an observer or no longer a member: it cannot ${action} guests`, {
       remedy: "run it on a host whose role is voter or member",
     });
   if (!own.hypervisor && !snapshot.claims.config.voters.some(({ host }) => host === self))
     throw refusal(`${self} is a witness without a vote, and does not learn of stops`, "run it on another host");
   if (!hasQuorum(snapshot))
-    throw refusal(`${self} has no quorum, which has to record the ${act}`, "see `berth status`, or try another host");
+    throw refusal(`${self} has no quorum, which has to record the ${action}`, "see `berth status`, or try another host");
 }
 
 /**

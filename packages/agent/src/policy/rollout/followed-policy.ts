@@ -19,7 +19,7 @@ export interface FollowedPolicy {
 /** Returns undefined if this host has never followed a pushed policy, or if this user cannot read the record. */
 export function readFollowed(stateDir: string): FollowedPolicy | undefined {
   try {
-    const { format, number, digest, path } = JSON.parse(readUtf8(markOf(stateDir), "state"));
+    const { format, number, digest, path } = JSON.parse(readUtf8(followedPathOf(stateDir), "state"));
     const isKnown = format === 1 && typeof number === "number" && typeof digest === "string";
     if (!isKnown || (path !== null && typeof path !== "string")) return undefined;
     return { number, digest, path: path === null ? null : relocated(path, stateDir, digest) };
@@ -33,8 +33,8 @@ export function readFollowed(stateDir: string): FollowedPolicy | undefined {
  * propagate.
  */
 export function follow(stateDir: string, followed: FollowedPolicy | undefined): void {
-  if (followed === undefined) rmSync(markOf(stateDir), { force: true });
-  else writeFileAtomically(markOf(stateDir), `${JSON.stringify({ format: 1, ...followed })}\n`);
+  if (followed === undefined) rmSync(followedPathOf(stateDir), { force: true });
+  else writeFileAtomically(followedPathOf(stateDir), `${JSON.stringify({ format: 1, ...followed })}\n`);
 }
 
 export function withFollowedPolicy(config: BerthConfig): BerthConfig {
@@ -60,6 +60,6 @@ function relocated(path: string, stateDir: string, digest: string): string {
   return at < 0 ? path : join(treesPath(stateDir), path.slice(at));
 }
 
-function markOf(stateDir: string): string {
+function followedPathOf(stateDir: string): string {
   return join(pushedPolicyPath(stateDir), "followed.json");
 }

@@ -33,7 +33,7 @@ export function packPolicy(entry: string, paths: readonly string[]): PolicyConte
   const texts = files.map(({ name, bytes }) => [name, bytes.toString("latin1")]);
   const executables = files.filter(({ isExecutable }) => isExecutable).map(({ name }) => name);
   if (executables.length > 0) texts.push([executablesEntry, Buffer.from(executables.join("\0")).toString("latin1")]);
-  return sealed(relative(directory, entry), texts, directory, files);
+  return buildBundle(relative(directory, entry), texts, directory, files);
 }
 
 /**
@@ -47,10 +47,10 @@ export async function withAppended({ entry, bundle }: PolicyContent, addition: s
   files.set(name, Buffer.concat([...(before ? [before, Buffer.from("\n")] : []), Buffer.from(addition)]));
   const texts = [...files].map(([path, bytes]) => [path, bytes.toString("latin1")]);
   const sizes = [...files].map(([path, bytes]) => ({ name: path, size: bytes.length }));
-  return sealed(name, texts, "the fleet's policy", sizes);
+  return buildBundle(name, texts, "the fleet's policy", sizes);
 }
 
-function sealed(
+function buildBundle(
   entry: string,
   texts: readonly string[][],
   directory: string,

@@ -9,7 +9,7 @@ import { pushedPolicyPath } from "../../membership/pushed-policy-path.ts";
 import { readFollowed, treeName, treesPath } from "./followed-policy.ts";
 import { type PolicyContent, unpackPolicy } from "./policy-bundle.ts";
 
-const keptMax = 20;
+const historyMax = 20;
 
 /** The directory with one file per pushed policy. Its modification time changes with every push. */
 export function documentsPath(stateDir: string): string {
@@ -17,7 +17,7 @@ export function documentsPath(stateDir: string): string {
 }
 
 /** Returns the numbers of the stored policies, newest first. */
-export function keptNumbers(stateDir: string): readonly number[] {
+export function storedNumbers(stateDir: string): readonly number[] {
   const numbers = namesIn(documentsPath(stateDir)).flatMap((name) => /^(\d+)\.json$/.exec(name)?.[1] ?? []);
   return numbers.map(Number).sort((a, b) => b - a);
 }
@@ -29,7 +29,7 @@ export function readDocument(stateDir: string, number: number): PolicyDocument |
 
 /** @throws the same errors as `readDocument` */
 export function newestDocument(stateDir: string): PolicyDocument | undefined {
-  const [newest] = keptNumbers(stateDir);
+  const [newest] = storedNumbers(stateDir);
   return newest === undefined ? undefined : readDocument(stateDir, newest);
 }
 
@@ -38,7 +38,7 @@ export function newestDocument(stateDir: string): PolicyDocument | undefined {
  * file comes first.
  */
 export function newestForAll(stateDir: string): PolicyDocument | undefined {
-  for (const number of keptNumbers(stateDir)) {
+  for (const number of storedNumbers(stateDir)) {
     const document = intactDocument(stateDir, number);
     if (document?.first === undefined) return document;
   }
@@ -55,9 +55,9 @@ export function intactDocument(stateDir: string, number: number): PolicyDocument
 }
 
 /** Stores a policy and deletes the oldest ones, except the newest for all hosts. File system errors propagate. */
-export function keepDocument(stateDir: string, document: PolicyDocument): void {
+export function storeDocument(stateDir: string, document: PolicyDocument): void {
   writeJson(join(documentsPath(stateDir), `${document.number}.json`), document);
-  for (const number of keptNumbers(stateDir).slice(keptMax)) {
+  for (const number of storedNumbers(stateDir).slice(historyMax)) {
     if (number === newestForAll(stateDir)?.number) continue;
     rmSync(join(documentsPath(stateDir), `${number}.json`), { force: true });
   }
@@ -68,12 +68,12 @@ export function keepDocument(stateDir: string, document: PolicyDocument): void {
  * @returns the path of the entry file
  * @throws the same errors as `unpackPolicy`
  */
-export function layOut(stateDir: string, document: PolicyContent & { readonly entry: string }): Promise<string> {
+export function unpackDocument(stateDir: string, document: PolicyContent & { readonly entry: string }): Promise<string> {
   return unpackPolicy(document, join(treesPath(stateDir), treeName(document.digest)));
 }
 
 /** Removes the unpacked files of all policies except the one that this host follows. */
-export async function tidyTrees(stateDir: string): Promise<void> {
+export async function removeUnusedTrees(stateDir: string): Promise<void> {
   const followed = treeName(readFollowed(stateDir)?.digest ?? "");
   for (const name of namesIn(treesPath(stateDir))) {
     if (name !== followed) await rm(join(treesPath(stateDir), name), { recursive: true, force: true });

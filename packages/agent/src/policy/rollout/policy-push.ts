@@ -8,14 +8,14 @@ import { openFleetHome } from "../../membership/fleet-home.ts";
 import { type FleetKey, isSignedBy, signText } from "../../membership/fleet-key.ts";
 import { fleetKeyOf } from "../../membership/fleet-ledger.ts";
 import { ownFiles, type PolicyContent } from "./policy-bundle.ts";
-import { intactDocument, keepDocument, keptNumbers, newestDocument, readDocument } from "./policy-history.ts";
+import { intactDocument, storeDocument, storedNumbers, newestDocument, readDocument } from "./policy-history.ts";
 
 export interface Pusher {
   readonly by: string;
   readonly nowMs: number;
 }
 
-export type PolicyWish = (newest: PolicyDocument | undefined) => PolicyContent & {
+export type PolicySelector = (newest: PolicyDocument | undefined) => PolicyContent & {
   readonly first?: HostId | undefined;
   /** @default the newest policy's number plus one */
   readonly number?: number;
@@ -26,17 +26,17 @@ export type PolicyWish = (newest: PolicyDocument | undefined) => PolicyContent &
  *
  * @throws AgentError NOT_AUTHORISED without the fleet key; FLEET_ABSENT, FLEET_INVALID, STATE_FILE_LOCKED
  */
-export async function pushPolicy(stateDir: string, { by, nowMs }: Pusher, wish: PolicyWish): Promise<PolicyDocument> {
+export async function pushPolicy(stateDir: string, { by, nowMs }: Pusher, select: PolicySelector): Promise<PolicyDocument> {
   const lock = await lockFleetFiles(stateDir);
   try {
     const { fleet, self, members } = openFleetHome(stateDir);
     const key = fleetKeyOf(stateDir, members);
     const newest = newestDocument(stateDir);
-    const { entry, bundle, digest, first, number = (newest?.number ?? 0) + 1 } = wish(newest);
+    const { entry, bundle, digest, first, number = (newest?.number ?? 0) + 1 } = select(newest);
     const head = { format: 1, fleet, number, ...(first === undefined ? {} : { first }) } as const;
     const at = new Date(nowMs).toISOString();
     const document = signPolicy({ ...head, entry, bundle, digest, by, at, from: self, fleetKey: key.publicKey }, key);
-    keepDocument(stateDir, document);
+    storeDocument(stateDir, document);
     return document;
   } finally {
     lock.release();
@@ -55,7 +55,7 @@ export function requirePusher(stateDir: string): void {
 
 /** Returns the push that rolled this content back after its last use, if any. */
 export function withdrawalOf(stateDir: string, { digest }: PolicyContent): PolicyDocument | undefined {
-  const history = keptNumbers(stateDir).flatMap((number) => intactDocument(stateDir, number) ?? []);
+  const history = storedNumbers(stateDir).flatMap((number) => intactDocument(stateDir, number) ?? []);
   const lastUse = history.findIndex((document) => document.digest === digest);
   const successor = history[lastUse - 1];
   if (successor === undefined) return undefined;
@@ -70,18 +70,18 @@ export function withdrawalOf(stateDir: string, { digest }: PolicyContent): Polic
  * @throws AgentError NOT_FOUND
  */
 export function earlierPolicy(stateDir: string, to?: number): PolicyContent & { readonly number: number } {
-  const kept = keptNumbers(stateDir);
+  const stored = storedNumbers(stateDir);
   if (to === undefined) {
     const newest = newestDocument(stateDir);
     if (newest === undefined) throw new AgentError("NOT_FOUND", "no policy was ever pushed to this fleet");
-    const documents = kept.flatMap((number) => readDocument(stateDir, number) ?? []);
+    const documents = stored.flatMap((number) => readDocument(stateDir, number) ?? []);
     const before = documents.find(({ first, digest }) => first === undefined && digest !== newest.digest);
     return before ?? { ...ownFiles, number: 0 };
   }
   const found = to === 0 ? { ...ownFiles, number: 0 } : readDocument(stateDir, to);
   if (found !== undefined) return found;
   const known =
-    kept.length === 0 ? "no earlier policy is stored here" : `stored here: ${[...kept].reverse().join(", ")}`;
+    stored.length === 0 ? "no earlier policy is stored here" : `stored here: ${[...stored].reverse().join(", ")}`;
   throw new AgentError(
     "NOT_FOUND",
     `there is no policy ${to} to roll back to; ${known}, and 0 for each host's own files`,
@@ -106,7 +106,7 @@ export function isPolicyOf(
 }
 
 /** Returns the fields by which pushed policies are ordered. `mark` is the signature. */
-export function placeOf(document: PolicyDocument | undefined): Pick<RolloutStatus, "newest" | "isFirst" | "mark"> {
+export function versionOf(document: PolicyDocument | undefined): Pick<RolloutStatus, "newest" | "isFirst" | "mark"> {
   if (document === undefined) return { newest: 0, isFirst: false, mark: "" };
   return { newest: document.number, isFirst: document.first !== undefined, mark: document.signature };
 }
@@ -115,7 +115,7 @@ export function placeOf(document: PolicyDocument | undefined): Pick<RolloutStatu
  * Returns a positive number if `a` is newer. If two hosts sign the same number concurrently, the signature breaks the
  * tie, so that all hosts choose the same policy.
  */
-export function compareStandings(a: ReturnType<typeof placeOf>, b: ReturnType<typeof placeOf>): number {
+export function compareVersions(a: ReturnType<typeof versionOf>, b: ReturnType<typeof versionOf>): number {
   if (a.newest !== b.newest) return a.newest - b.newest;
   if (a.isFirst !== b.isFirst) return a.isFirst ? -1 : 1;
   return a.mark === b.mark ? 0 : a.mark < b.mark ? -1 : 1;

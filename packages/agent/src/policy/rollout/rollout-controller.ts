@@ -22,15 +22,15 @@ import { identityFindings } from "../identity-findings.ts";
 import { loadPolicy } from "../policy-load.ts";
 import { storageFindings } from "../storage-findings.ts";
 import { type FollowedPolicy, follow, readFollowed } from "./followed-policy.ts";
-import { documentsPath, keepDocument, layOut, newestDocument, newestForAll, tidyTrees } from "./policy-history.ts";
-import { compareStandings, isPolicyOf, placeOf } from "./policy-push.ts";
+import { documentsPath, storeDocument, unpackDocument, newestDocument, newestForAll, removeUnusedTrees } from "./policy-history.ts";
+import { compareVersions, isPolicyOf, versionOf } from "./policy-push.ts";
 
 /** Ticks between two status notices to a random peer, which make up for lost ones. */
 const ticksPerResend = 8;
 /** Minimum interval between requests for a newer policy. Many peers announce it at once, and one response is enough. */
-const askMs = 1_000;
+const requestIntervalMs = 1_000;
 /** Retry interval for a refused policy, which may become valid when a file appears or a daemon responds. */
-const againMs = 60_000;
+const retryMs = 60_000;
 
 export interface RolloutDependencies extends Pick<HostContext, "config" | "agent" | "network" | "eventLog"> {
   /** A witness (`hypervisor: false`) relays pushed policies but follows none. */
@@ -42,8 +42,8 @@ export interface RolloutDependencies extends Pick<HostContext, "config" | "agent
 export class RolloutController implements Service {
   readonly tickMs = 500;
   readonly handlers: NoticeHandlers = {
-    "policy-standing": (from, { standing }) => this.#compare(from, standing),
-    policy: (from, { document }) => this.#arrived(from, document),
+    "policy-standing": (from, { standing: status }) => this.#compare(from, status),
+    policy: (from, { document }) => this.#onDocument(from, document),
   };
   readonly #deps: RolloutDependencies;
   readonly #watch: FileWatch;
@@ -54,9 +54,9 @@ export class RolloutController implements Service {
   readonly #forAllSentMs = new Map<HostId, number>();
   #followed: FollowedPolicy | undefined;
   #refusal: { readonly mark: string; readonly why: string; readonly untilMs: number } | undefined;
-  #settling: Promise<void> | undefined;
+  #activation: Promise<void> | undefined;
   #ticks = 0;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #requestedMs = Number.NEGATIVE_INFINITY;
 
   constructor(dependencies: RolloutDependencies) {
     this.#deps = dependencies;
@@ -68,7 +68,7 @@ export class RolloutController implements Service {
 
   get view(): RolloutView {
     const { network } = this.#deps;
-    const hosts = new Map([[network.self, this.#standing()], ...this.#peers]);
+    const hosts = new Map([[network.self, this.#status()], ...this.#peers]);
     if (this.#newest === undefined) return { hosts };
     const { bundle: _, signature: __, ...newest } = this.#newest;
     return { newest, hosts };
@@ -76,8 +76,8 @@ export class RolloutController implements Service {
 
   /** Picks up a policy that was pushed on this host. */
   refresh(): void {
-    if (this.#watch.hasChanged()) this.#readShelf();
-    this.#settle();
+    if (this.#watch.hasChanged()) this.#readHistory();
+    this.#activateTarget();
   }
 
   tick(): void {
@@ -103,32 +103,32 @@ export class RolloutController implements Service {
 
   /** Resolves when the activation in progress, if any, has finished. */
   async stop(): Promise<void> {
-    await this.#settling;
+    await this.#activation;
   }
 
-  #standing(): RolloutStatus {
+  #status(): RolloutStatus {
     const refusal = this.#refusal?.mark === this.#newest?.signature ? this.#refusal?.why : undefined;
     return {
-      ...placeOf(this.#newest),
+      ...versionOf(this.#newest),
       inForce: this.#followed?.number ?? 0,
       ...(refusal === undefined ? {} : { refusal }),
     };
   }
 
   #statusNotice(): AgentNotice {
-    return { kind: "policy-standing", standing: this.#standing() };
+    return { kind: "policy-standing", standing: this.#status() };
   }
 
-  #compare(from: HostId, standing: RolloutStatus): void {
+  #compare(from: HostId, status: RolloutStatus): void {
     const { network, membership } = this.#deps;
-    this.#peers.set(from, standing);
-    const order = compareStandings(placeOf(this.#newest), standing);
-    const isTrial = order > 0 ? this.#newest?.first !== undefined : standing.isFirst;
-    if (isTrial) this.#offerForAll(from, standing);
+    this.#peers.set(from, status);
+    const order = compareVersions(versionOf(this.#newest), status);
+    const isTrial = order > 0 ? this.#newest?.first !== undefined : status.isFirst;
+    if (isTrial) this.#offerForAll(from, status);
     if (order > 0 && this.#newest?.fleetKey === membership.members.fleetKey) {
       network.sendNotice(from, { kind: "policy", document: this.#newest });
-    } else if (order < 0 && performance.now() - this.#askedMs > askMs) {
-      this.#askedMs = performance.now();
+    } else if (order < 0 && performance.now() - this.#requestedMs > requestIntervalMs) {
+      this.#requestedMs = performance.now();
       // Announcing the older status makes the peer send its whole document.
       network.sendNotice(from, this.#statusNotice());
     }
@@ -143,42 +143,42 @@ export class RolloutController implements Service {
     const document = this.#forAll;
     if (document?.fleetKey !== membership.members.fleetKey) return;
     if (inForce >= document.number || mark === document.signature) return;
-    if (performance.now() - (this.#forAllSentMs.get(peer) ?? Number.NEGATIVE_INFINITY) < againMs) return;
+    if (performance.now() - (this.#forAllSentMs.get(peer) ?? Number.NEGATIVE_INFINITY) < retryMs) return;
     this.#forAllSentMs.set(peer, performance.now());
     network.sendNotice(peer, { kind: "policy", document });
   }
 
-  #arrived(from: HostId, document: PolicyDocument): void {
+  #onDocument(from: HostId, document: PolicyDocument): void {
     const { network, membership, config } = this.#deps;
     const known = document.first === undefined ? this.#forAll : this.#newest;
-    if (compareStandings(placeOf(document), placeOf(known)) <= 0) return;
+    if (compareVersions(versionOf(document), versionOf(known)) <= 0) return;
     // After a key rotation the new member list may arrive later. The policy is then sent again.
     if (document.fleetKey !== membership.members.fleetKey) return;
     if (!isPolicyOf(document, membership.members)) {
       network.report("bad-proof", `policy ${document.number} of ${from} is not signed by the fleet key`, from);
       return;
     }
-    void this.#keep(document).catch((error: unknown) => {
+    void this.#store(document).catch((error: unknown) => {
       const text = `policy ${document.number} cannot be stored in ${documentsPath(config.stateDir)}: ${reasonOf(error)}`;
       this.#log("warning", "POLICY_PUSH", text);
     });
   }
 
   /** Stores a received policy under the lock, since a command may be signing the next one concurrently. */
-  async #keep(document: PolicyDocument): Promise<void> {
+  async #store(document: PolicyDocument): Promise<void> {
     const { stateDir } = this.#deps.config;
     const lock = await lockFleetFiles(stateDir);
     try {
       const known = document.first === undefined ? newestForAll(stateDir) : newestDocument(stateDir);
-      if (compareStandings(placeOf(document), placeOf(known)) > 0) keepDocument(stateDir, document);
+      if (compareVersions(versionOf(document), versionOf(known)) > 0) storeDocument(stateDir, document);
     } finally {
       lock.release();
     }
-    this.#readShelf();
-    this.#settle();
+    this.#readHistory();
+    this.#activateTarget();
   }
 
-  #readShelf(): void {
+  #readHistory(): void {
     let newest: PolicyDocument | undefined;
     try {
       newest = newestDocument(this.#deps.config.stateDir);
@@ -188,9 +188,9 @@ export class RolloutController implements Service {
     }
     this.#forAll = newest?.first === undefined ? newest : newestForAll(this.#deps.config.stateDir);
     if (newest === undefined || newest.signature === this.#newest?.signature) return;
-    const isNews = this.#newest !== undefined || newest.number !== this.#followed?.number;
+    const isNew = this.#newest !== undefined || newest.number !== this.#followed?.number;
     this.#newest = newest;
-    if (isNews) this.#log("info", "POLICY_PUSH", `${pushText(newest)} was received`);
+    if (isNew) this.#log("info", "POLICY_PUSH", `${pushText(newest)} was received`);
     this.#broadcast();
   }
 
@@ -213,23 +213,23 @@ export class RolloutController implements Service {
   }
 
   /** Starts activating the target policy, unless it is already followed or was refused recently. */
-  #settle(): void {
+  #activateTarget(): void {
     const target = this.#target();
-    if (target === undefined || !this.#deps.home.hypervisor || this.#settling !== undefined) return;
+    if (target === undefined || !this.#deps.home.hypervisor || this.#activation !== undefined) return;
     if (target.number === this.#followed?.number && target.digest === this.#followed.digest) return;
     if (this.#refusal?.mark === target.signature && performance.now() < this.#refusal.untilMs) return;
-    this.#settling = this.#tryOut(target).finally(() => {
-      this.#settling = undefined;
-      if (this.#target()?.signature !== target.signature) this.#settle();
+    this.#activation = this.#tryActivate(target).finally(() => {
+      this.#activation = undefined;
+      if (this.#target()?.signature !== target.signature) this.#activateTarget();
     });
   }
 
-  async #tryOut(document: PolicyDocument): Promise<void> {
+  async #tryActivate(document: PolicyDocument): Promise<void> {
     const { config, policyService } = this.#deps;
     const { number, digest, entry } = document;
     let why: string | undefined;
     try {
-      const path = entry === null ? null : await layOut(config.stateDir, { ...document, entry });
+      const path = entry === null ? null : await unpackDocument(config.stateDir, { ...document, entry });
       why = await this.#problemOf(path ?? config.policyPath);
       // Unpacking takes seconds on a slow disk, and a policy that was withdrawn meanwhile must not be activated.
       if (this.#target()?.signature !== document.signature) return;
@@ -245,11 +245,11 @@ export class RolloutController implements Service {
     this.#refusal =
       why === undefined
         ? undefined
-        : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + againMs };
+        : { mark: document.signature, why: why.slice(0, 1_000), untilMs: performance.now() + retryMs };
     if (why === undefined) {
       this.#log("info", "POLICY_PUSH", `${pushText(document)} is now in force`);
       await policyService.tryReload();
-      await tidyTrees(config.stateDir).catch((error: unknown) =>
+      await removeUnusedTrees(config.stateDir).catch((error: unknown) =>
         this.#log("warning", "POLICY_PUSH", `the files of earlier policies cannot be removed: ${reasonOf(error)}`),
       );
     } else if (!isKnown) this.#log("warning", "POLICY_REFUSED", `${pushText(document)} was not applied here: ${why}`);

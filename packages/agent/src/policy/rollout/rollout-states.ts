@@ -36,8 +36,8 @@ function stateOf(
   { hostId: host, role, hypervisor }: FleetMember,
   { self, peers, rollout: { newest, hosts } }: RolloutSources,
 ): HostRollout {
-  const said = hosts.get(host);
-  const number = said === undefined || said.inForce === 0 ? null : said.inForce;
+  const status = hosts.get(host);
+  const number = status === undefined || status.inForce === 0 ? null : status.inForce;
   if (role === "observer") return { host, state: "keeps", number, reason: "observers receive no policy" };
   const peer = peers.find(({ member }) => member.hostId === host);
   if (host !== self && peer?.state !== "up") {
@@ -56,8 +56,8 @@ function stateOf(
   if (newest.first !== undefined && newest.first !== host) {
     return { host, state: "waits", number, reason: `policy ${newest.number} is applied on ${newest.first} first` };
   }
-  if (said?.refusal !== undefined && said.newest === newest.number) {
-    return { host, state: "refused", number, reason: said.refusal };
+  if (status?.refusal !== undefined && status.newest === newest.number) {
+    return { host, state: "refused", number, reason: status.refusal };
   }
   return { host, state: number === newest.number ? "current" : "behind", number };
 }

@@ -30,7 +30,7 @@ export interface FindingRule {
    */
   readonly alert?: { readonly of: "fleet" | "host"; readonly after: string };
   /** Returns undefined if the condition does not apply. */
-  readonly find: (look: FindingInput) => FindingResult | undefined;
+  readonly find: (input: FindingInput) => FindingResult | undefined;
 }
 
 /** Lines beyond this number are summarized as a count. */
@@ -48,8 +48,8 @@ export function plural(count: number, noun: string): string {
 }
 
 /** Formats names as `h1, h2 and h3`. A long list ends with the number of omitted names. */
-export function listed(names: readonly string[], most = 4): string {
-  const shown = names.length > most + 1 ? [...names.slice(0, most), `${names.length - most} more`] : names;
+export function listed(names: readonly string[], limit = 4): string {
+  const shown = names.length > limit + 1 ? [...names.slice(0, limit), `${names.length - limit} more`] : names;
   return shown.length < 2 ? (shown[0] ?? "") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 

@@ -104,7 +104,7 @@ export const findingRules = {
     alert: { of: "fleet", after: "30s" },
     title: "Hold expiring while hosts are unreachable",
     whatToDo: "Restore the network before the hold expires: extending a hold requires quorum.",
-    find: holds.endsUnheard,
+    find: holds.endsWhileUnreachable,
   },
   HELD_HOST_AWAY: {
     level: "now",
@@ -120,7 +120,7 @@ export const findingRules = {
     title: "Hypervisor not responding",
     whatToDo:
       "Restart libvirt on that host (libvirtd, or virtqemud with modular daemons). Its guests keep running, but none can be started or stopped.",
-    find: hosts.silentHypervisors,
+    find: hosts.unresponsiveHypervisors,
   },
   DEAD_MAN: {
     level: "now",
@@ -174,14 +174,14 @@ export const findingRules = {
     alert: { of: "fleet", after: "1h" },
     title: "Not enough memory for failover",
     whatToDo: "Add memory or a host, or give expendable guests `priority=0`.",
-    find: memory.noSpareRoom,
+    find: memory.noSpareCapacity,
   },
   MEMORY_PROMISED_TWICE: {
     level: "today",
     alert: { of: "fleet", after: "15m" },
     title: "Memory overcommitted",
     whatToDo: "Migrate guests away before they use the memory, or set `memory_overcommit` if this is intended.",
-    find: memory.promisedTwice,
+    find: memory.overcommitted,
   },
   PROMISE_NOT_KEPT: {
     level: "today",
@@ -195,14 +195,14 @@ export const findingRules = {
     alert: { of: "fleet", after: "15m" },
     title: "Guests outside their host class",
     whatToDo: "Free memory on a host of the guest's class, or bring one back. Until then the guest has no failover.",
-    find: guests.runsForWantOfAnother,
+    find: guests.runsMisplaced,
   },
   HOST_TROUBLE: {
     level: "today",
     alert: { of: "fleet", after: "15m" },
     title: "Host problems",
     whatToDo: "Apply the remedy given in each line.",
-    find: hosts.troubledHosts,
+    find: hosts.hostProblems,
   },
   FLEET_KEY_ALONE: {
     level: "today",
@@ -223,7 +223,7 @@ export const findingRules = {
     title: "Unreachable hosts",
     whatToDo:
       "Check the host's power, network, firewall and agent (`systemctl status berth-agent`). It rejoins automatically.",
-    find: hosts.silentHosts,
+    find: hosts.unreachableHosts,
   },
   LINK_CUT: {
     level: "today",
@@ -266,7 +266,7 @@ export const findingRules = {
     level: "note",
     title: "Split-brain protection weakened",
     whatToDo: "See docs/troubleshooting.md for the remedy for each reason.",
-    find: hosts.weakenedPromise,
+    find: hosts.weakenedProtection,
   },
   POLICY_FINDINGS: {
     level: "today",
@@ -341,9 +341,9 @@ export function manualSection(code: string): string {
 }
 
 /** Evaluates all rules and returns their findings in the order of {@link findingRules}. */
-export function findingsOf(look: FindingInput): FindingItem[] {
+export function findingsOf(input: FindingInput): FindingItem[] {
   return Object.entries<FindingRule>(findingRules).flatMap(([code, { level, title, whatToDo, find }]) => {
-    const found = find(look);
+    const found = find(input);
     if (found === undefined) return [];
     const { isQuiet = false, headline, lines, guests: about = [], ...own } = found;
     const row = { code, level, title, what_to_do: whatToDo, manual: manualSection(code) };

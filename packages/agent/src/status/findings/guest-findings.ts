@@ -70,7 +70,7 @@ export function sharesUuid({ guests }: FindingInput): FindingResult | undefined 
 
 /** Finds guests that end soon after each start, or that are preserved in their crashed state. */
 export function crashes({ guests }: FindingInput): FindingResult | undefined {
-  return ailing(
+  return conditionFinding(
     guests.filter(({ condition }) => condition === "crashing" || condition === "crashed"),
     ["keeps crashing", "keep crashing"],
   );
@@ -78,14 +78,14 @@ export function crashes({ guests }: FindingInput): FindingResult | undefined {
 
 /** Finds guests that the hypervisor has paused after an I/O error. */
 export function lacksDisk({ guests }: FindingInput): FindingResult | undefined {
-  return ailing(
+  return conditionFinding(
     guests.filter(({ condition }) => condition === "io-error"),
     ["is paused by an I/O error", "are paused by I/O errors"],
   );
 }
 
 export function lacksUplink({ guests }: FindingInput): FindingResult | undefined {
-  return ailing(
+  return conditionFinding(
     guests.flatMap((copy) => (copy.dead_uplink === undefined ? [] : { ...copy, condition_reason: copy.dead_uplink })),
     ["has lost its network uplink", "have lost their network uplink"],
   );
@@ -93,21 +93,21 @@ export function lacksUplink({ guests }: FindingInput): FindingResult | undefined
 
 /** Finds guests whose hypervisor responds but cannot determine their state. */
 export function hasUnknownState({ guests }: FindingInput): FindingResult | undefined {
-  const found = ailing(
+  const found = conditionFinding(
     guests.filter((copy) => copy.condition === "state-unknown" && copy.protected),
     ["is in an unknown state", "are in an unknown state"],
   );
   return found && { ...found, command: `berth explain guest/${found.guests?.[0]}` };
 }
 
-function ailing(
+function conditionFinding(
   copies: readonly GuestItem[],
-  words: readonly [one: string, several: string],
+  phrases: readonly [one: string, several: string],
 ): FindingResult | undefined {
   if (copies.length === 0) return undefined;
   const names = copies.map(({ name }) => name);
   return {
-    headline: `${listed(names)} ${verb(names, ...words)}`,
+    headline: `${listed(names)} ${verb(names, ...phrases)}`,
     lines: atMost(copies.map(({ name, host, condition_reason: why }) => `${name} on ${host}: ${why}`)),
     guests: names,
     command: `berth events ${shellWord(`guest/${names[0]}`)}`,
@@ -115,22 +115,22 @@ function ailing(
 }
 
 /** Returns the guests that are not running and that no other finding explains. */
-function unexplained(look: FindingInput): readonly NotRunning[] {
-  const told = new Set([
-    ...awaitingHold(look).keys(),
-    ...look.guests.filter(({ condition }) => condition).map(({ name }) => name),
+function unexplained(input: FindingInput): readonly NotRunning[] {
+  const explained = new Set([
+    ...awaitingHold(input).keys(),
+    ...input.guests.filter(({ condition }) => condition).map(({ name }) => name),
   ]);
-  return look.status.guests.not_running.filter(({ name }) => !told.has(name));
+  return input.status.guests.not_running.filter(({ name }) => !explained.has(name));
 }
 
 /** Seconds after a host becomes unreachable during which its guests count as failing over. */
-const moving = ({ status: { lease } }: FindingInput): number => (lease.free_after_seconds ?? 5) + 15;
+const failoverSeconds = ({ status: { lease } }: FindingInput): number => (lease.free_after_seconds ?? 5) + 15;
 
 /** Whether a host became unreachable so recently that its guests are still expected to fail over automatically. */
-function isTakeoverDue(look: FindingInput): boolean {
-  if (look.status.lease.voters_heard < look.status.lease.voters_needed) return false;
-  const silent = look.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
-  return silent.some(({ age_seconds: age }) => age !== null && age < moving(look));
+function isFailoverDue(input: FindingInput): boolean {
+  if (input.status.lease.voters_heard < input.status.lease.voters_needed) return false;
+  const unreachable = input.status.hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor);
+  return unreachable.some(({ age_seconds: age }) => age !== null && age < failoverSeconds(input));
 }
 
 /** Whether a guest is claimed by the host that is to run it, but not running yet. */
@@ -139,18 +139,18 @@ export function isStarting({ state, host, owner, condition, held_until }: GuestI
 }
 
 /** Finds guests that should run, but that every eligible host has reported as not running. */
-export function runsNowhere(look: FindingInput): FindingResult | undefined {
-  const { guests } = look;
-  const stuck = unexplained(look).filter(isNowhere);
+export function runsNowhere(input: FindingInput): FindingResult | undefined {
+  const { guests } = input;
+  const stuck = unexplained(input).filter(isNowhere);
   if (stuck.length === 0) return undefined;
   const names = stuck.map(({ name }) => name);
   const starting = new Set(guests.filter(isStarting).map(({ name }) => name));
-  const isUnderWay = isTakeoverDue(look) && names.every((name) => starting.has(name));
+  const isInProgress = isFailoverDue(input) && names.every((name) => starting.has(name));
   return {
     headline: `${listed(names)} ${verb(names, "runs", "run")} on no host`,
     lines: atMost(stuck.map(notRunningText)),
     guests: names,
-    ...(isUnderWay
+    ...(isInProgress
       ? {
           level: "itself" as const,
           headline: `${listed(names)} ${verb(names, "starts", "start")} on another host`,
@@ -161,17 +161,17 @@ export function runsNowhere(look: FindingInput): FindingResult | undefined {
 }
 
 /** Finds guests that should run and whose state is unknown, because a host that may run them is unreachable. */
-export function mayRunNowhere(look: FindingInput): FindingResult | undefined {
-  const unsure = unexplained(look).filter((one) => !isNowhere(one));
+export function mayRunNowhere(input: FindingInput): FindingResult | undefined {
+  const unsure = unexplained(input).filter((guest) => !isNowhere(guest));
   if (unsure.length === 0) return undefined;
   const names = unsure.map(({ name }) => name);
-  const { free_after_seconds: freeS = 5 } = look.status.lease;
-  const staysOff = look.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
+  const { free_after_seconds: freeS = 5 } = input.status.lease;
+  const staysOff = input.guests.some(({ name, failover }) => isBlocked(failover) && names.includes(name));
   return {
     headline: `${plural(names.length, "guest")} of unreachable hosts may be down`,
     lines: atMost(unsure.map(notRunningText)),
     guests: names,
-    ...(isTakeoverDue(look) && !staysOff
+    ...(isFailoverDue(input) && !staysOff
       ? {
           level: "itself" as const,
           headline: `${listed(names)} ${verb(names, "is", "are")} failing over to other hosts`,
@@ -184,8 +184,8 @@ export function mayRunNowhere(look: FindingInput): FindingResult | undefined {
 type NotRunning = FindingInput["status"]["guests"]["not_running"][number];
 
 /** An agent of an older release lacks `is_nowhere`, so fall back to the state text. */
-function isNowhere({ is_nowhere: said, state }: NotRunning): boolean {
-  return said ?? !state.startsWith("unknown");
+function isNowhere({ is_nowhere: reported, state }: NotRunning): boolean {
+  return reported ?? !state.startsWith("unknown");
 }
 
 function notRunningText({ name, state, reason }: NotRunning): string {
@@ -196,7 +196,7 @@ function notRunningText({ name, state, reason }: NotRunning): string {
  * Finds guests that stay outside their host class because no other host can take them. That is better than not running,
  * but the operator should know that they have no failover.
  */
-export function runsForWantOfAnother({ status }: FindingInput): FindingResult | undefined {
+export function runsMisplaced({ status }: FindingInput): FindingResult | undefined {
   const found = status.guests.misplaced ?? [];
   if (found.length === 0) return undefined;
   const names = found.map(({ name }) => name);

@@ -5,7 +5,7 @@ import { shortDuration } from "../views/reachability.ts";
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
 /** How long before a hold ends the warning appears: enough time to plug a cable back in. */
-const warnedMs = 600_000;
+const warningMs = 600_000;
 
 /** Lists the holds in force. They are intentional, so the fleet still counts as healthy. */
 export function held({ status: { holds = [] } }: FindingInput): FindingResult | undefined {
@@ -22,12 +22,12 @@ export function held({ status: { holds = [] } }: FindingInput): FindingResult | 
 }
 
 /** Finds unreachable hosts whose hold ends soon. If such a host is alive, only the hold keeps its guests running. */
-export function endsUnheard({ status }: FindingInput): FindingResult | undefined {
-  const soonMs = Date.parse(status.at) + warnedMs;
-  const { voters_heard: heard, voters_needed: needed } = status.lease;
-  const isUnheard = ({ self, state }: HostItem) => (self ? heard < needed : state !== "up");
+export function endsWhileUnreachable({ status }: FindingInput): FindingResult | undefined {
+  const soonMs = Date.parse(status.at) + warningMs;
+  const { voters_heard: reachable, voters_needed: needed } = status.lease;
+  const isUnreachable = ({ self, state }: HostItem) => (self ? reachable < needed : state !== "up");
   const due = status.hosts.filter(
-    (host) => host.hypervisor && isUnheard(host) && Date.parse(host.held_until ?? "") <= soonMs,
+    (host) => host.hypervisor && isUnreachable(host) && Date.parse(host.held_until ?? "") <= soonMs,
   );
   if (due.length === 0) return undefined;
   return {
@@ -64,8 +64,8 @@ export function awaitingHold({ status, guests }: FindingInput): ReadonlyMap<stri
  * Finds guests whose failover a hold prevents. Their host may be dead or merely partitioned; this host cannot tell
  * which.
  */
-export function waitsForHeldHost(look: FindingInput): FindingResult | undefined {
-  const waiting = awaitingHold(look);
+export function waitsForHeldHost(input: FindingInput): FindingResult | undefined {
+  const waiting = awaitingHold(input);
   if (waiting.size === 0) return undefined;
   const hosts = [...new Set(waiting.values())];
   const guests = Map.groupBy(waiting.keys(), (guest) => waiting.get(guest));

@@ -2,7 +2,7 @@
 import type { HostItem } from "../items/status-items.ts";
 import { atMost, type FindingInput, type FindingResult, listed, plural, verb } from "./finding.ts";
 import { deadManText, leaseText } from "./lease-text.ts";
-import { doubtfulPorts } from "./port-findings.ts";
+import { uncertainPorts } from "./port-findings.ts";
 
 /** Time that a newly started agent gets to reach a peer before it reports being isolated. */
 const aloneSeconds = 15;
@@ -10,7 +10,7 @@ const aloneSeconds = 15;
  * Hosts report their reachable peers every 10 s, so a more recent loss of contact does not prove that only the link is
  * broken.
  */
-const hearsaySeconds = 15;
+const peerReportSeconds = 15;
 /** Names the procedure instead of its command, which is unsafe while the lost voters may be running. */
 const lostQuorumRemedy = "If the other voters are permanently lost, follow docs/failures.md#quorum-is-lost.";
 
@@ -45,14 +45,14 @@ export function noSpareVoter({ status }: FindingInput): FindingResult | undefine
   const lost = status.hosts
     .filter(({ name, state }) => voters.includes(name) && state !== "up")
     .map(({ name }) => name);
-  const heard = voters.length - lost.length;
+  const reachable = voters.length - lost.length;
   if (lost.length === 0) return oneVoter({ status, guests: [] });
-  if (heard > needed) return undefined;
-  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${heard} of ${plural(voters.length, "voter")} ${heard === 1 ? "is" : "are"} left, and ${needed} are needed`;
-  if (heard < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
+  if (reachable > needed) return undefined;
+  const count = `${listed(lost)} ${verb(lost, "is", "are")} unreachable: ${reachable} of ${plural(voters.length, "voter")} ${reachable === 1 ? "is" : "are"} left, and ${needed} are needed`;
+  if (reachable < needed && status.holds?.some(({ subject }) => subject === "fleet") === true)
     return { headline: "No quorum: guests run until the hold ends", lines: [count] };
   // Without a quorum, a host with guests reports NO_LEASE. A witness needs no lease, so it reports the loss here.
-  if (heard < needed)
+  if (reachable < needed)
     return status.hypervisor_host
       ? undefined
       : {
@@ -79,23 +79,23 @@ function oneVoter({ status }: FindingInput): FindingResult | undefined {
   };
 }
 
-const isSilent = ({ state }: HostItem): boolean => state !== "up";
+const isUnreachable = ({ state }: HostItem): boolean => state !== "up";
 /**
  * Whether only the link to a host is broken: other hosts still reach it, and enough time has passed for their reports
  * to be current.
  */
-const isCutFrom = (host: HostItem): boolean =>
-  isSilent(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= hearsaySeconds;
+const isLinkBroken = (host: HostItem): boolean =>
+  isUnreachable(host) && host.heard_by.length > 0 && (host.age_seconds ?? 0) >= peerReportSeconds;
 
 /** Hosts that no other host can reach. */
-export function silentHosts({ status }: FindingInput): FindingResult | undefined {
-  const gone = status.hosts.filter((host) => isSilent(host) && !isCutFrom(host));
-  const cut = new Set(status.hosts.filter(isCutFrom).map(({ name }) => name));
+export function unreachableHosts({ status }: FindingInput): FindingResult | undefined {
+  const gone = status.hosts.filter((host) => isUnreachable(host) && !isLinkBroken(host));
+  const cut = new Set(status.hosts.filter(isLinkBroken).map(({ name }) => name));
   // Drop the "reachable from" suffix: those reports date from before the host became unreachable.
-  const unheard = status.unheard
+  const reasons = status.unheard
     .filter(({ host }) => !cut.has(host))
     .map(({ reason }) => reason.replace(/, reachable from .*$/, ""));
-  const lines = [...unheard, ...alone(status)];
+  const lines = [...reasons, ...isolationLines(status)];
   if (lines.length === 0) return undefined;
   const names = gone.map(({ name }) => name);
   const [first] = gone;
@@ -104,7 +104,7 @@ export function silentHosts({ status }: FindingInput): FindingResult | undefined
       names.length === 0
         ? `${status.host} cannot reach any other host`
         : `${listed(names)} ${verb(names, "is", "are")} unreachable`,
-    lines: [...lines, ...doubtfulPorts(status, names)],
+    lines: [...lines, ...uncertainPorts(status, names)],
     ...(names.length > 1 && {
       what_to_do: "Several hosts are unreachable: check the network and firewalls first. They rejoin automatically.",
     }),
@@ -120,12 +120,12 @@ function reachCommand({ name, addresses }: HostItem): string {
 
 /** Finds broken links between hosts that are both alive. No guest fails over because of those. */
 export function cutLinks({ status }: FindingInput): FindingResult | undefined {
-  const cut = status.hosts.filter(isCutFrom);
+  const cut = status.hosts.filter(isLinkBroken);
   if (cut.length === 0) return undefined;
   const names = cut.map(({ name }) => name);
   return {
     headline: `${status.host} and ${listed(names)} cannot reach each other`,
-    lines: [...cut.map(({ state_reason: reason, name }) => reason ?? name), ...doubtfulPorts(status, names)],
+    lines: [...cut.map(({ state_reason: reason, name }) => reason ?? name), ...uncertainPorts(status, names)],
     command: `berth peers`,
   };
 }
@@ -134,7 +134,7 @@ export function cutLinks({ status }: FindingInput): FindingResult | undefined {
  * Explains why this host reaches no peer. A host that was removed while it was away is refused by all others without a
  * reason, which looks like a partition, so the lines describe how to tell the causes apart.
  */
-function alone({ host, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
+function isolationLines({ host, peers, fleet, up_seconds }: FindingInput["status"]): readonly string[] {
   if (peers.total === 0 || peers.up > 0 || up_seconds < aloneSeconds) return [];
   return [
     `no other host is reachable: ${host} is partitioned, the hosts have new addresses, another machine uses its key, or it was removed from fleet ${fleet}`,
@@ -162,7 +162,7 @@ export function fleetKeyAlone({ status: { troubles = [] } }: FindingInput): Find
 }
 
 /** Lists the health conditions that hosts report, with identical ones merged. Older releases report none. */
-export function troubledHosts({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
+export function hostProblems({ status: { troubles = [] } }: FindingInput): FindingResult | undefined {
   const others = troubles.filter(({ text }) => !text.startsWith(keyIsAlone));
   if (others.length === 0) return undefined;
   const names = [...new Set(others.map(({ host }) => host))];
@@ -178,7 +178,7 @@ export function troubledHosts({ status: { troubles = [] } }: FindingInput): Find
  * Lists the conditions that weaken split-brain protection, as reported by this host and its reachable peers. Identical
  * ones are merged.
  */
-export function weakenedPromise({ status }: FindingInput): FindingResult | undefined {
+export function weakenedProtection({ status }: FindingInput): FindingResult | undefined {
   const pairs = status.hosts
     .filter(({ state }) => state === "up")
     .flatMap(({ name, degraded }) => degraded.map((reason) => ({ name, reason })));
@@ -194,23 +194,23 @@ export function weakenedPromise({ status }: FindingInput): FindingResult | undef
 
 /** In gossip mode, an unreachable host may run its own copy of a guest. */
 function gossipSides({ guests, hosts }: FindingInput["status"]): readonly string[] {
-  const silent = hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor).map(({ name }) => name);
-  if (silent.length === 0) return [];
-  return atMost(guests.gossip_mode.map((guest) => `${guest}: gossip mode, so ${silent.join(", ")} may run it as well`));
+  const unreachable = hosts.filter(({ state, hypervisor }) => state !== "up" && hypervisor).map(({ name }) => name);
+  if (unreachable.length === 0) return [];
+  return atMost(guests.gossip_mode.map((guest) => `${guest}: gossip mode, so ${unreachable.join(", ")} may run it as well`));
 }
 
 /** Finds unresponsive hypervisors, on this host and on the peers that report one. */
-export function silentHypervisors({ status }: FindingInput): FindingResult | undefined {
+export function unresponsiveHypervisors({ status }: FindingInput): FindingResult | undefined {
   const { hypervisor, host, hypervisor_host: runsGuests } = status;
   const others = status.hosts.filter(({ self, hypervisor_up: up, state }) => !self && state === "up" && up === false);
-  const isSilentHere = runsGuests && !hypervisor.up;
-  const names = [...(isSilentHere ? [host] : []), ...others.map(({ name }) => name)];
+  const isDownHere = runsGuests && !hypervisor.up;
+  const names = [...(isDownHere ? [host] : []), ...others.map(({ name }) => name)];
   const [first] = names;
   if (first === undefined) return undefined;
   return {
     headline: `The hypervisor of ${listed(names)} is not responding`,
     lines: [
-      ...(isSilentHere ? [hypervisor.problem ?? "reason unknown"] : []),
+      ...(isDownHere ? [hypervisor.problem ?? "reason unknown"] : []),
       ...others.map(({ name }) => `reported by ${name}`),
     ],
     on: first,

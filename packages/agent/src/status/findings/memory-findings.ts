@@ -2,7 +2,7 @@
 import { atMost, type FindingInput, type FindingResult, listed, verb } from "./finding.ts";
 
 /** Finds hosts with a guest that would fit on no other host after a failure. */
-export function noSpareRoom({ status }: FindingInput): FindingResult | undefined {
+export function noSpareCapacity({ status }: FindingInput): FindingResult | undefined {
   const short = status.hosts.flatMap(({ name, no_room_for: lack }) => (lack === undefined ? [] : [{ name, ...lack }]));
   const lines = short.map(({ name, guests, largest, largest_bytes: bytes }) => {
     return `if ${name} fails, ${largest} (${sizeText(bytes)}) ${guests === 1 ? "fits" : `and ${guests - 1} more fit`} on no other host`;
@@ -18,7 +18,7 @@ export function noSpareRoom({ status }: FindingInput): FindingResult | undefined
 }
 
 /** Finds hosts with overcommitted memory. If all guests use their memory, the kernel kills one of them. */
-export function promisedTwice({ status }: FindingInput): FindingResult | undefined {
+export function overcommitted({ status }: FindingInput): FindingResult | undefined {
   const over = status.hosts.flatMap(({ name, overbooked }) =>
     overbooked === undefined ? [] : [{ name, ...overbooked }],
   );

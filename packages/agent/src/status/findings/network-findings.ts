@@ -8,7 +8,7 @@ const unique = (names: readonly string[]) => [...new Set(names)];
 const ipOf = (address: string) => /\/(?:ip[46]|dns[46]?)\/([^/]+)/.exec(address)?.[1] ?? address;
 
 /** Returns the host that dials a path: the end that does not own the address. */
-const diallerOf = ({ peer, host }: PeerAddressItem, self: string) => (host === self ? peer : self);
+const dialerOf = ({ peer, host }: PeerAddressItem, self: string) => (host === self ? peer : self);
 
 export function lostNetworks({ status: { network, host: self } }: FindingInput): FindingResult | undefined {
   const { paths = [] } = network ?? {};
@@ -23,10 +23,10 @@ export function lostNetworks({ status: { network, host: self } }: FindingInput):
     lines: atMost(
       lost.map((path) => {
         const left = hasSpare(path.peer) ? "" : "; only one network is left between them";
-        return `${diallerOf(path, self)} no longer reaches ${path.host} at ${ipOf(path.address)}${left}`;
+        return `${dialerOf(path, self)} no longer reaches ${path.host} at ${ipOf(path.address)}${left}`;
       }),
     ),
-    on: diallerOf(first, self),
+    on: dialerOf(first, self),
     command: `ping -c 3 ${ipOf(first.address)}`,
   };
 }
@@ -39,10 +39,10 @@ export function mtuBlackHoles({ status: { network, host: self } }: FindingInput)
     headline: `Large packets are lost between ${self} and ${listed(unique(holes.map(({ peer }) => peer)))}: check the MTU`,
     lines: atMost(
       holes.map(
-        (hole) => `${diallerOf(hole, self)} reaches ${hole.host} at ${ipOf(hole.address)} with small packets only`,
+        (hole) => `${dialerOf(hole, self)} reaches ${hole.host} at ${ipOf(hole.address)} with small packets only`,
       ),
     ),
-    on: diallerOf(first, self),
+    on: dialerOf(first, self),
     command: `tracepath -n ${ipOf(first.address)}`,
   };
 }

@@ -12,7 +12,7 @@ export function portLines(faults: readonly PortFaultItem[]): readonly string[] {
 }
 
 /** Describes unreachable peer ports where a firewall is not certainly the cause. */
-export function doubtfulPorts({ network }: FindingInput["status"], hosts: readonly string[]): readonly string[] {
+export function uncertainPorts({ network }: FindingInput["status"], hosts: readonly string[]): readonly string[] {
   const faults = (network?.ports ?? []).filter(({ firewall, purpose }) => !firewall && purpose === "peers");
   return portLines(faults.filter(({ host, from }) => hosts.includes(host) || hosts.includes(from)));
 }

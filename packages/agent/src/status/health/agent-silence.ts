@@ -29,7 +29,7 @@ export interface Ping {
   readonly askedMs: number;
 }
 
-export interface Moment {
+export interface SilenceInput {
   readonly nowMs: number;
   readonly timeoutMs: number;
   readonly excuses: Excuses;
@@ -46,13 +46,13 @@ export function noSilence(nowMs: number): Silence {
   return { hasAnswered: false, judgedMs: nowMs, excusedMs: nowMs };
 }
 
-export function judgeSilence(before: Silence, moment: Moment): { silence: Silence; restart: boolean } {
-  const { nowMs, timeoutMs, excuses, ping } = moment;
+export function judgeSilence(before: Silence, input: SilenceInput): { silence: Silence; restart: boolean } {
+  const { nowMs, timeoutMs, excuses, ping } = input;
   const hasAnswered = before.hasAnswered || ping?.result === "answered";
-  const isDoubtful =
+  const isUncertain =
     ping !== undefined &&
     (ping.result === "unknown" || ping.askedMs < before.excusedMs || nowMs - ping.askedMs > pingMaxMs);
-  if (Object.values(excuses).includes(true) || nowMs - before.judgedMs > gapMaxMs || isDoubtful)
+  if (Object.values(excuses).includes(true) || nowMs - before.judgedMs > gapMaxMs || isUncertain)
     return { silence: { ...noSilence(nowMs), hasAnswered }, restart: false };
   if (ping === undefined) return { silence: { ...before, judgedMs: nowMs }, restart: false };
   const silence = { hasAnswered, judgedMs: nowMs, excusedMs: before.excusedMs };

@@ -13,7 +13,7 @@ import { type Excuses, judgeSilence, noSilence, type Ping, type Silence } from "
 
 interface Dependencies extends Pick<HostContext, "home" | "clock" | "policy" | "domains" | "ownership"> {
   readonly hypervisors: Pick<HostHypervisors, "of">;
-  readonly guests: Pick<HostGuests, "acts">;
+  readonly guests: Pick<HostGuests, "actions">;
   readonly protocol: Pick<ProtocolLoop, "handle">;
 }
 
@@ -96,7 +96,7 @@ export class AgentWatch implements Service {
     const standing = ownership.standing();
     const view = ownership.guest(guest);
     const state = domains.byName.get(guest)?.state;
-    const acts = [...guests.acts.keys()].filter((act) => act.guest === guest);
+    const acts = [...guests.actions.keys()].filter((act) => act.guest === guest);
     return {
       isPaused: wasInterrupted || state !== "running",
       isMigrating: view?.arrival !== undefined || acts.some(({ kind }) => kind === "move"),

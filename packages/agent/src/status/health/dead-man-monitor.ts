@@ -1,11 +1,11 @@
 import type { HostEvent, Now } from "@berth/claims";
 import type { HostClock } from "@berth/runtime/clock/host-clock";
-import type { DeadManHeartbeat, DeadManLink, DeadManSign } from "../../dead-man/dead-man-link.ts";
+import type { DeadManHeartbeat, DeadManLink, DeadManLiveness } from "../../dead-man/dead-man-link.ts";
 
 /** Reads the dead-man's heartbeat, for the protocol and for status. */
 export class DeadManMonitor {
   readonly #link: DeadManLink;
-  #sign: DeadManSign["kind"] = "absent";
+  #sign: DeadManLiveness["kind"] = "absent";
   #heartbeat: DeadManHeartbeat | undefined;
   #aliveAt: Now | undefined;
 
@@ -13,7 +13,7 @@ export class DeadManMonitor {
     this.#link = link;
   }
 
-  get sign(): DeadManSign["kind"] {
+  get sign(): DeadManLiveness["kind"] {
     return this.#sign;
   }
 
@@ -30,7 +30,7 @@ export class DeadManMonitor {
       at ??= clock.now();
       return at;
     };
-    const sign = this.#link.sign(once);
+    const sign = this.#link.checkLiveness(once);
     const now = once();
     if (sign.kind !== "alive") {
       // The heartbeat does not change between two polls of the dead-man, so it counts as silent only after `silentMs`.

@@ -161,7 +161,7 @@ export class GuestNetworks implements Service {
   /** Queries one address source. If it fails, its last result is kept. */
   async #find(tracked: Tracked, probes: GuestProbes, source: keyof Tracked["found"], hasTimeLimit = false) {
     const { guest, wiring: { macs = [] } = {} } = tracked;
-    const call = hasTimeLimit ? probes.addressesInTime(guest, macs) : probes.addresses(guest, source, macs);
+    const call = hasTimeLimit ? probes.agentAddressesWithTimeout(guest, macs) : probes.addresses(guest, source, macs);
     const found = await call.catch(() => undefined);
     if (found !== undefined) this.#set(tracked, source, found);
   }
@@ -197,7 +197,7 @@ function addressesOf({ found }: Tracked): readonly string[] {
 
 /** Builds as many reports as fit into one notice. */
 function reportsOf(all: readonly Tracked[]): readonly GuestNetworkReport[] {
-  let room = maxNoticeLength - 100;
+  let remaining = maxNoticeLength - 100;
   return all.flatMap((tracked) => {
     const { guest, deadUplink } = tracked;
     const report = {
@@ -206,7 +206,7 @@ function reportsOf(all: readonly Tracked[]): readonly GuestNetworkReport[] {
       ...(deadUplink && { deadUplink: deadUplink.slice(0, 300) }),
     };
     if (report.addresses.length === 0 && deadUplink === undefined) return [];
-    room -= JSON.stringify(report).length + 1;
-    return room < 0 ? [] : [report];
+    remaining -= JSON.stringify(report).length + 1;
+    return remaining < 0 ? [] : [report];
   });
 }

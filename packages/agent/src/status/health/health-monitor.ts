@@ -60,9 +60,9 @@ export class HealthMonitor implements Service {
     if (this.#changed("membership", membership.isRemoved) && membership.isRemoved)
       eventLog.write({ level: "alarm", code: "FLEET_REMOVED", text: this.#removedText() });
     const isLeased = ownership.standing().leaseRemainingMs > 0;
-    if (this.#changed("lease", isLeased)) eventLog.write(leaseNote(isLeased));
-    if (this.#changed("dead-man", deadMan.sign)) eventLog.write(deadManNote(deadMan.sign));
-    if (this.#changed("hypervisor", domains.problem === undefined)) eventLog.write(hypervisorNote(domains.problem));
+    if (this.#changed("lease", isLeased)) eventLog.write(leaseEvent(isLeased));
+    if (this.#changed("dead-man", deadMan.sign)) eventLog.write(deadManEvent(deadMan.sign));
+    if (this.#changed("hypervisor", domains.problem === undefined)) eventLog.write(hypervisorEvent(domains.problem));
     const clones = clonedHosts(network.members());
     for (const clone of clones)
       if (!this.#cloned.has(clone.host)) eventLog.write({ level: "alarm", code: "HOST_CLONED", ...clone });
@@ -85,19 +85,19 @@ export class HealthMonitor implements Service {
   }
 }
 
-function leaseNote(isLeased: boolean): LogEvent {
+function leaseEvent(isLeased: boolean): LogEvent {
   if (isLeased) return { level: "info", code: "LEASE_HELD", text: "lease granted by a quorum of voters" };
   const text = "lease expired: no quorum is reachable, so guests on this host are paused";
   return { level: "warning", code: "LEASE_LOST", text };
 }
 
-function deadManNote(sign: DeadManMonitor["sign"]): LogEvent {
+function deadManEvent(sign: DeadManMonitor["sign"]): LogEvent {
   if (sign === "alive") return { level: "info", code: "DEAD_MAN_ALIVE", text: "the dead-man is active" };
   const text = `the dead-man is ${deadManStates[sign]}: no guest is started or resumed here`;
   return { level: "warning", code: "DEAD_MAN_SILENT", text };
 }
 
-function hypervisorNote(problem: string | undefined): LogEvent {
+function hypervisorEvent(problem: string | undefined): LogEvent {
   if (problem === undefined)
     return { level: "info", code: "HYPERVISOR_BACK", text: "the hypervisor is responding again" };
   return { level: "warning", code: "HYPERVISOR_LOST", text: `the hypervisor is not responding: ${problem}` };

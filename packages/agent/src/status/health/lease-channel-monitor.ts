@@ -92,9 +92,9 @@ export class LeaseChannelMonitor implements Service {
       ({ hostId }) => hostId !== home.self,
     );
     const voters = new Set(this.#deps.protocol.config.voters.map(({ host }) => host));
-    const dialled = members.flatMap(({ hostId, addresses }) => (voters.has(hostId) ? addresses : []));
+    const dialed = members.flatMap(({ hostId, addresses }) => (voters.has(hostId) ? addresses : []));
     // Resolve one address at a time, so that a hung name server cannot occupy the thread pool.
-    for (const address of [...own, ...dialled]) {
+    for (const address of [...own, ...dialed]) {
       const endpoints = await endpointsOf(address);
       if (endpoints.length > 0) this.#endpoints.set(address, endpoints);
     }
@@ -133,12 +133,12 @@ export class LeaseChannelMonitor implements Service {
       .flatMap(({ member }) => (home.hypervisor ? [member.hostId] : []));
     for (const host of this.#missed.keys()) if (!hosts.includes(host)) this.#missed.delete(host);
     for (const host of hosts) this.#missed.set(host, (this.#missed.get(host) ?? 0) + 1);
-    if (network.members().some((peer) => this.#isDoubtful(peer))) setTimeout(() => this.tick(), retryMs).unref();
+    if (network.members().some((peer) => this.#needsRetry(peer))) setTimeout(() => this.tick(), retryMs).unref();
     return hosts;
   }
 
   /** Whether a peer missed a probe but has since shown that it is alive, which calls for an early retry. */
-  #isDoubtful({ member, heardAgeMs = Number.POSITIVE_INFINITY }: MemberStatus): boolean {
+  #needsRetry({ member, heardAgeMs = Number.POSITIVE_INFINITY }: MemberStatus): boolean {
     const missed = this.#missed.get(member.hostId) ?? 0;
     return missed > 1 && missed <= missedMax && heardAgeMs < this.tickMs - retryMs;
   }

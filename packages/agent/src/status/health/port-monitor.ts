@@ -61,7 +61,7 @@ export class PortMonitor implements Service {
   readonly #streaks = new Map<HostId, Streak>();
   /** The token of each peer's probe round in progress. A round whose token was replaced or removed is outdated. */
   readonly #running = new Map<HostId, symbol>();
-  #turn = 0;
+  #round = 0;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
@@ -83,8 +83,8 @@ export class PortMonitor implements Service {
     const isSuspect = ({ member, state }: MemberStatus) => state === "down" || this.#streaks.has(member.hostId);
     const suspects = peers.filter(isSuspect);
     const others = peers.filter((peer) => !isSuspect(peer));
-    const turn = this.#turn++;
-    for (const peer of [...inTurn(suspects, turn, peersMax), ...inTurn(others, turn, 1)]) void this.#watch(peer);
+    const round = this.#round++;
+    for (const peer of [...rotate(suspects, round, peersMax), ...rotate(others, round, 1)]) void this.#watch(peer);
   }
 
   onPeerUp(host: HostId): void {
@@ -105,11 +105,11 @@ export class PortMonitor implements Service {
         const { hostId } = peer.member;
         const probes = await this.#probe(peer);
         // Sent after the probes, so that a response proves that the peer was alive during them.
-        const answer = await this.#deps.moves.exchange.ask(hostId, "probePorts", {}).catch(unanswered);
-        if (answer === undefined && peer.state === "up") return { faults: [] };
-        const inbound = (answer?.faults ?? []).map((fault) => ({ ...fault, from: hostId, host: this.#deps.home.self }));
-        const faults = [...inbound, ...this.#diagnose(hostId, probes, answer !== undefined)];
-        return { faults, by: answer?.isProbed === true ? hostId : undefined };
+        const response = await this.#deps.moves.exchange.ask(hostId, "probePorts", {}).catch(unanswered);
+        if (response === undefined && peer.state === "up") return { faults: [] };
+        const inbound = (response?.faults ?? []).map((fault) => ({ ...fault, from: hostId, host: this.#deps.home.self }));
+        const faults = [...inbound, ...this.#diagnose(hostId, probes, response !== undefined)];
+        return { faults, by: response?.isProbed === true ? hostId : undefined };
       }),
     );
     const faults = [...reports.flatMap((report) => report.faults), ...peers.flatMap((peer) => this.#leaseFaults(peer))];
@@ -161,15 +161,15 @@ export class PortMonitor implements Service {
     const endpoints = peer === undefined ? [] : await endpointsOfPeer(peer);
     if (peer === undefined || endpoints.length === 0) return { isProbed: false, faults: [] };
     const id = randomId();
-    const door = this.#canMigrate(peer) ? await exchange.ask(host, "knock", { id }).catch(unanswered) : undefined;
-    const listed = endpoints.filter(({ ip }) => door !== undefined && (door.address === "" || door.address === ip));
+    const migration = this.#canMigrate(peer) ? await exchange.ask(host, "knock", { id }).catch(unanswered) : undefined;
+    const listed = endpoints.filter(({ ip }) => migration !== undefined && (migration.address === "" || migration.address === ip));
     const joins = endpoints.filter((one) => !isLoopback(one)).map(({ ip, port }) => ({ ip, port: port + 1 }));
     const probes = await Promise.all([
       probeAs("peers", endpoints),
-      probeAs("migration", atPort(listed, door?.port ?? 0)),
+      probeAs("migration", atPort(listed, migration?.port ?? 0)),
       probeAs("join", joins),
     ]);
-    if (door !== undefined) await exchange.ask(host, "drop", { id }).catch(unanswered);
+    if (migration !== undefined) await exchange.ask(host, "drop", { id }).catch(unanswered);
     const faults = probes.flat().flatMap(({ outcome, ...port }) => {
       const diagnosis = diagnosePort(host, port, { outcome, isHostUp: true, isListening: port.purpose !== "join" });
       return diagnosis === undefined || (port.purpose === "join" && !diagnosis.isFirewall)
@@ -244,8 +244,8 @@ function atPort(endpoints: readonly Endpoint[], port: number): readonly Endpoint
   return endpoints.map(({ ip }) => ({ ip, port }));
 }
 
-function inTurn<T>(items: readonly T[], turn: number, count: number): readonly T[] {
-  const start = (turn * count) % items.length;
+function rotate<T>(items: readonly T[], round: number, count: number): readonly T[] {
+  const start = (round * count) % items.length;
   return [...items.slice(start), ...items.slice(0, start)].slice(0, count);
 }
 

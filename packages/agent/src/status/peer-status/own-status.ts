@@ -90,7 +90,7 @@ export class OwnStatus {
     const runsQemu = home.hypervisor && this.#sources.hypervisors.uris.includes("qemu:///system");
     const host = [
       diskSpace.space?.problem,
-      this.#keyCopies.trouble(membership.members),
+      this.#keyCopies.warning(membership.members),
       home.hypervisor ? lostNameProblem(home.self, policy.inForce) : undefined,
       runsQemu ? diskOwnerProblem() : undefined,
       ...clonedHosts(network.members()).map(({ text }) => text),

@@ -4,7 +4,7 @@ import type { HostContext } from "../../core/host-context.ts";
 import { type NoticeHandlers, retainMembers, type Service } from "../../core/service.ts";
 import { fleetPaths } from "../../membership/fleet-files.ts";
 import type { RecordStore } from "../../store/record-store.ts";
-import { condemnStore } from "../../store/rollback-guard.ts";
+import { markRolledBack } from "../../store/rollback-guard.ts";
 import { clonedHosts } from "../health/host-problems.ts";
 
 interface Dependencies extends Pick<HostContext, "home" | "network" | "eventLog" | "events"> {
@@ -60,7 +60,7 @@ export class RollbackDetector implements Service {
     const { store, home, events } = this.#deps;
     if (seen.id !== store.diskId || seen.commit <= store.commit) return;
     const why = `it is at commit ${store.commit}, and ${peer} has seen it at ${seen.commit}`;
-    events.emit("fatal", condemnStore(fleetPaths(home.stateDir).store, why));
+    events.emit("fatal", markRolledBack(fleetPaths(home.stateDir).store, why));
   }
 }
 

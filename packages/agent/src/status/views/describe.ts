@@ -1,5 +1,5 @@
 /** Builds the output of `berth describe`: everything that this host knows about one guest, host or network. */
-import { hostMarks } from "@berth/claims";
+import { hostTags } from "@berth/claims";
 import { type EnvironmentPromise, formatPosition } from "@berth/model";
 import type { AgentEvent } from "../../core/events/event-file.ts";
 import { stoppedOf } from "../../membership/stops.ts";
@@ -119,13 +119,13 @@ function describeHost(name: string, snapshot: AgentSnapshot, events: readonly Ag
   const host = hostItems(snapshot).find((item) => item.name === name);
   if (host === undefined) return undefined;
   const peer = peerItems(snapshot).find((item) => item.name === name);
-  const heard = reachabilityByHost(snapshot);
-  const copies = [...knownGuests(snapshot).values()].flatMap((known) => itemsOf(known, snapshot, heard));
+  const reachability = reachabilityByHost(snapshot);
+  const copies = [...knownGuests(snapshot).values()].flatMap((known) => itemsOf(known, snapshot, reachability));
   const self = name === snapshot.self;
-  const advert = heard.get(name)?.advert;
+  const advert = reachability.get(name)?.advert;
   return {
     ...host,
-    offers: advert === undefined ? [] : [...hostMarks(advert).matches],
+    offers: advert === undefined ? [] : [...hostTags(advert).matches],
     copies: copies.filter((copy) => copy.host === name).map((copy) => ({ guest: copy.name, ...copyJson(copy) })),
     heard_here:
       peer === undefined || self
@@ -144,7 +144,7 @@ function describeHost(name: string, snapshot: AgentSnapshot, events: readonly Ag
 function describeNetwork(name: string, snapshot: AgentSnapshot): object | undefined {
   const network = networkItems(snapshot).find((item) => item.name === name);
   if (network === undefined) return undefined;
-  const promise = snapshot.policy.promises.find((one) => one.kind === "network" && one.name === name);
+  const promise = snapshot.policy.promises.find((each) => each.kind === "network" && each.name === name);
   return {
     ...network,
     policy: promise === undefined ? null : promiseJson(promise, snapshot),
@@ -170,7 +170,7 @@ function promiseJson(promise: EnvironmentPromise, snapshot: AgentSnapshot): obje
 }
 
 function passJson(kind: "guest" | "network", name: string, { lastPass }: AgentSnapshot): object | null {
-  const report = lastPass?.promises.find((one) => one.kind === kind && one.name === name);
+  const report = lastPass?.promises.find((each) => each.kind === kind && each.name === name);
   if (report === undefined) return null;
   const { outcome, reason, pending, warnings, failure } = report;
   return { outcome, reason: failure?.message ?? reason, at: lastPass?.startedAt ?? null, pending, warnings };

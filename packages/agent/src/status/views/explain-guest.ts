@@ -6,7 +6,7 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep, ExplanationItem } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
-import { explainPlace } from "./explain-place.ts";
+import { explainPlacement } from "./explain-place.ts";
 import { explainPolicy } from "./explain-policy.ts";
 import { explainProtection } from "./explain-protection.ts";
 import { itemsOf, knownGuests } from "./fleet-guests.ts";
@@ -18,18 +18,18 @@ export function explainGuest(snapshot: AgentSnapshot, guest: GuestId, host?: Hos
   const heard = reachabilityByHost(snapshot);
   const on = heard.get(host ?? snapshot.self);
   if (on === undefined) return undefined;
-  const question: ExplainContext = { snapshot, guest, known: knownGuests(snapshot).get(guest), heard, on };
-  const steps = [...explainPolicy(question), ...explainPlace(question), ...explainProtection(question)];
-  const runs = runsThere(question);
+  const context: ExplainContext = { snapshot, guest, known: knownGuests(snapshot).get(guest), heard, on };
+  const steps = [...explainPolicy(context), ...explainPlacement(context), ...explainProtection(context)];
+  const runs = runsThere(context);
   const decisive = runs !== "no" ? undefined : steps.find(({ verdict }) => verdict === "no");
   return {
     guest,
     host: on.host,
     runs,
-    conclusion: conclusion(question, runs, decisive ?? steps.find(({ verdict }) => verdict === "unknown")),
+    conclusion: conclusion(context, runs, decisive ?? steps.find(({ verdict }) => verdict === "unknown")),
     decided_by: decisive?.check ?? null,
     steps,
-    ...(isNowhere(question) ? { nowhere: obstaclesOf(snapshot, guest) } : {}),
+    ...(isNowhere(context) ? { nowhere: obstaclesOf(snapshot, guest) } : {}),
     blind_spots: on.self ? [] : blindSpots(on, snapshot),
   };
 }

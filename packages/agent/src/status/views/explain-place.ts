@@ -1,8 +1,8 @@
 /** Explanation steps for holds, affinity rules, start order and health conditions. Each appears only if it applies. */
 
-import { unmetWishes } from "@berth/claims";
+import { unmetAffinityRules } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
-import { promisedPlaces } from "../../policy/promised-places.ts";
+import { promisedPlacements } from "../../policy/promised-places.ts";
 import { listed } from "../findings/finding.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
@@ -12,9 +12,9 @@ import { itemsOf } from "./fleet-guests.ts";
 import { replicationItems, replicationText } from "./replication.ts";
 
 /** Returns the applicable steps. A step's verdict is "no" if it is the reason why the guest does not run at all. */
-export function explainPlace(question: ExplainContext): ExplainStep[] {
-  return [holdStep, wishStep, orderStep, conditionStep, replicationStep, failoverStep].flatMap(
-    (step) => step(question) ?? [],
+export function explainPlacement(context: ExplainContext): ExplainStep[] {
+  return [holdStep, affinityStep, orderStep, conditionStep, replicationStep, failoverStep].flatMap(
+    (step) => step(context) ?? [],
   );
 }
 
@@ -34,11 +34,11 @@ function holdStep({ snapshot, guest, known, heard }: ExplainContext): ExplainSte
     : { check, verdict: "yes", text };
 }
 
-function wishStep({ snapshot, guest, known }: ExplainContext): ExplainStep | undefined {
+function affinityStep({ snapshot, guest, known }: ExplainContext): ExplainStep | undefined {
   const tags = known?.promise?.kind === "guest" ? known.promise.placement : undefined;
   const owner = known?.claim?.claim.owner ?? null;
   if ((tags?.apart ?? tags?.with ?? tags?.prefer) === undefined || owner === null || !snapshot.books) return undefined;
-  const unmet = unmetWishes(snapshot.books(), guest);
+  const unmet = unmetAffinityRules(snapshot.books(), guest);
   const text =
     unmet.length === 0
       ? `its affinity rules are met on ${owner}`
@@ -48,7 +48,7 @@ function wishStep({ snapshot, guest, known }: ExplainContext): ExplainStep | und
 
 function orderStep({ snapshot, known }: ExplainContext): ExplainStep | undefined {
   if (known?.promise?.kind !== "guest" || known.promise.dependsOn.length === 0) return undefined;
-  const after = promisedPlaces(snapshot.policy).get(known.promise)?.after;
+  const after = promisedPlacements(snapshot.policy).get(known.promise)?.after;
   if (after === undefined) return undefined;
   const owner = known.claim?.claim.owner;
   // The owner advertises a waiting start as a suffix of the run id.

@@ -21,19 +21,19 @@ import { matchingHosts } from "./host-things.ts";
 import type { Reachability } from "./reachability.ts";
 
 /** Returns the steps in order of precedence. */
-export function explainPolicy(question: ExplainContext): ExplainStep[] {
-  const promise = question.known?.promise;
-  if (question.on.member?.hypervisor === false) return [hypervisorStep(question)];
-  if (promise === undefined) return [noPromise(question)];
+export function explainPolicy(context: ExplainContext): ExplainStep[] {
+  const promise = context.known?.promise;
+  if (context.on.member?.hypervisor === false) return [hypervisorStep(context)];
+  if (promise === undefined) return [noPromise(context)];
   return [
-    promised(promise, question.snapshot),
-    ...stopSteps(question),
-    classStep(promise, question),
-    definitionStep(promise, question),
-    hypervisorStep(question),
-    ...readinessSteps(question),
-    roomStep(promise, question),
-    ...startSteps(question),
+    promised(promise, context.snapshot),
+    ...stopSteps(context),
+    classStep(promise, context),
+    definitionStep(promise, context),
+    hypervisorStep(context),
+    ...readinessSteps(context),
+    capacityStep(promise, context),
+    ...startSteps(context),
   ];
 }
 
@@ -48,7 +48,7 @@ function stopSteps({ snapshot, guest }: ExplainContext): ExplainStep[] {
  * have a different policy.
  */
 function noPromise({ known, snapshot: { policy, self }, guest, on }: ExplainContext): ExplainStep {
-  const what = policyWord(policy, self, guest);
+  const what = missingPromiseText(policy, self, guest);
   if (known === undefined) {
     return {
       check: "promise",
@@ -63,7 +63,7 @@ function noPromise({ known, snapshot: { policy, self }, guest, on }: ExplainCont
   return { check: "promise", verdict: on.self ? "no" : "unknown", text: `${what}${theirs}` };
 }
 
-function policyWord({ generation, guarded }: PolicyInForce, self: HostId, guest: GuestId): string {
+function missingPromiseText({ generation, guarded }: PolicyInForce, self: HostId, guest: GuestId): string {
   if (generation === 0) return `${self} has no policy in force`;
   const promise = guarded.find(({ name }) => name === guest);
   if (promise === undefined) return `the policy of ${self} does not name ${guest}`;
@@ -91,7 +91,7 @@ function classStep(promise: EnvironmentPromise, { on, snapshot }: ExplainContext
     };
   }
   if (!on.heard || on.advert === undefined)
-    return { check: "class", verdict: "unknown", text: on.silence || silentYet(on) };
+    return { check: "class", verdict: "unknown", text: on.silence || noReportText(on) };
   if (on.advert.matches.includes(placementKey(hostClass))) {
     return {
       check: "class",
@@ -108,7 +108,7 @@ function classStep(promise: EnvironmentPromise, { on, snapshot }: ExplainContext
   };
 }
 
-function silentYet({ host }: Reachability): string {
+function noReportText({ host }: Reachability): string {
   return `${host} has not reported its status yet`;
 }
 
@@ -146,7 +146,7 @@ function hypervisorStep({ on, snapshot }: ExplainContext): ExplainStep {
       return { check, verdict: "no", text: `the hypervisor is not responding: ${hypervisorProblem}` };
     return { check, verdict: "yes", text: "the hypervisor is responding" };
   }
-  if (!on.heard || on.advert === undefined) return { check, verdict: "unknown", text: on.silence || silentYet(on) };
+  if (!on.heard || on.advert === undefined) return { check, verdict: "unknown", text: on.silence || noReportText(on) };
   const verdict = on.advert.hypervisor ? "yes" : "no";
   return {
     check,
@@ -168,7 +168,7 @@ function readinessSteps({ guest, on: { host, heard }, snapshot }: ExplainContext
 }
 
 /** Checks what keeps an eligible host from taking another guest: a drain, a cordon or lack of memory. */
-function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: ExplainContext): ExplainStep {
+function capacityStep(promise: EnvironmentPromise, { on, snapshot, known }: ExplainContext): ExplainStep {
   const check = "room";
   const { host } = on;
   const { draining, cordoned } = admissionOf(on, snapshot) ?? {};
@@ -200,7 +200,7 @@ function roomStep(promise: EnvironmentPromise, { on, snapshot, known }: ExplainC
 
 /** Reports a failed start, unless the guest now runs on that host. */
 function startSteps({ guest, on, snapshot, known, heard }: ExplainContext): ExplainStep[] {
-  const fault = snapshot.troubles?.get(on.host)?.guests.find((one) => one.guest === guest);
+  const fault = snapshot.troubles?.get(on.host)?.guests.find((each) => each.guest === guest);
   const copies = known === undefined ? [] : itemsOf(known, snapshot, heard);
   if (fault === undefined || copies.some(({ host, state }) => host === on.host && state === "running")) return [];
   return [{ check: "start", verdict: "no", text: `its last start on ${on.host} failed: ${fault.why}` }];

@@ -11,15 +11,15 @@ import { ownerState } from "./owner-state.ts";
 import { shortDuration } from "./reachability.ts";
 
 /** Returns the steps in the order in which the protocol checks them. */
-export function explainProtection(question: ExplainContext): ExplainStep[] {
-  const executes = executionStep(question);
-  if (question.known?.promise === undefined) return [executes];
+export function explainProtection(context: ExplainContext): ExplainStep[] {
+  const executes = executionStep(context);
+  if (context.known?.promise === undefined) return [executes];
   return [
-    claimStep(question),
-    leaseStep(question),
-    fenceStep(question),
-    deadManStep(question),
-    ...storageSteps(question),
+    claimStep(context),
+    leaseStep(context),
+    fenceStep(context),
+    deadManStep(context),
+    ...storageSteps(context),
     executes,
   ];
 }
@@ -45,8 +45,8 @@ function claimStep({ known, on, heard }: ExplainContext): ExplainStep {
     : "";
   if (owner === on.host) return { check, verdict: "yes", text: `${on.host} owns it, epoch ${epoch}${granted}` };
   if (owner === null) {
-    const turn = next === undefined ? "" : `; reserved for ${next}`;
-    return { check, verdict: "no", text: `it was released at epoch ${epoch}${turn}${own}` };
+    const reservation = next === undefined ? "" : `; reserved for ${next}`;
+    return { check, verdict: "no", text: `it was released at epoch ${epoch}${reservation}${own}` };
   }
   const silence = heard.get(owner)?.silence ?? "";
   const state = silence === "" ? ` (${ownerState(owner, heard)})` : `; ${silence}`;
@@ -79,8 +79,8 @@ function fenceStep({ on, known, snapshot, heard }: ExplainContext): ExplainStep 
   const check = "fence";
   const claim = known?.claim?.claim;
   const owner = claim?.owner ?? null;
-  const silent = owner === null || owner === on.host ? undefined : heard.get(owner);
-  if (silent !== undefined && !silent.heard && claim !== undefined) {
+  const otherOwner = owner === null || owner === on.host ? undefined : heard.get(owner);
+  if (otherOwner !== undefined && !otherOwner.heard && claim !== undefined) {
     return {
       check,
       verdict: "no",

@@ -20,14 +20,14 @@ export function evaluateForFleet(
   content: PolicyContent,
   config: BerthConfig,
   fleet: Fleet,
-  books: PlacementSnapshot,
+  placement: PlacementSnapshot,
 ): Promise<ReadonlyMap<HostId, PolicyLoad>> {
   return withUnpacked(content, config, async (policyPath) => {
     const loads = new Map<HostId, PolicyLoad>();
     for (const { hostId: host, hypervisor, role } of fleet.members.members) {
       if (!hypervisor || role === "observer") continue;
       const own = { files: [], config: { ...config, policyPath } };
-      const load = await loadPolicy(host === fleet.self ? own : forHost(own, host, fleet, books));
+      const load = await loadPolicy(host === fleet.self ? own : forHost(own, host, fleet, placement));
       const error = load.diagnostics.find((diagnostic) => hasErrors([diagnostic]));
       if (error !== undefined) {
         throw new AgentError("OPERATION_FAILED", `the policy cannot be evaluated for ${host}: ${error.message}`);
@@ -38,8 +38,8 @@ export function evaluateForFleet(
   });
 }
 
-function forHost(own: PolicyLoadInit, host: HostId, { facts }: Fleet, books: PlacementSnapshot): PolicyLoadInit {
-  const { matches = [], prefers = [] } = books.hosts.find((booked) => booked.host === host) ?? {};
+function forHost(own: PolicyLoadInit, host: HostId, { facts }: Fleet, placement: PlacementSnapshot): PolicyLoadInit {
+  const { matches = [], prefers = [] } = placement.hosts.find((each) => each.host === host) ?? {};
   const classes = [...matches, ...prefers].filter((expression) => /^\w+$/.test(expression));
   const reported = facts.get(host)?.what.hypervisors ?? [];
   const hypervisors = guestTypes.filter((type) => reported.some((hypervisor) => hypervisor.type === type));

@@ -25,7 +25,7 @@ export interface KnownClaim {
 }
 
 /** One host's advert for one guest. */
-export interface SaidCopy {
+export interface AdvertisedCopy {
   readonly origin: HostId;
   readonly advert: GuestAdvert;
   /** Time since the advert arrived. */
@@ -38,19 +38,19 @@ export interface KnownGuest {
   readonly promise: EnvironmentPromise | undefined;
   readonly domain: ObservedDomain | undefined;
   readonly view: GuestView | undefined;
-  readonly said: readonly SaidCopy[];
+  readonly said: readonly AdvertisedCopy[];
   readonly claim: KnownClaim | undefined;
 }
 
 /** All guests that policy, the hypervisor or any host mentions, keyed and sorted by name. */
-export const knownGuests = memoizePerSnapshot(workOut);
+export const knownGuests = memoizePerSnapshot(collectGuests);
 
-function workOut(snapshot: AgentSnapshot): ReadonlyMap<GuestId, KnownGuest> {
+function collectGuests(snapshot: AgentSnapshot): ReadonlyMap<GuestId, KnownGuest> {
   const promises = new Map<GuestId, EnvironmentPromise>();
   for (const promise of snapshot.policy.promises) if (promise.kind === "guest") promises.set(promise.name, promise);
   const domains = new Map(snapshot.observation?.what.domains.map((domain) => [domain.name, domain]));
   const views = new Map(snapshot.claims.guests.map((view) => [view.guest, view]));
-  const said = saidCopies(snapshot.gossip);
+  const said = advertisedCopies(snapshot.gossip);
   const names = new Set([...promises.keys(), ...domains.keys(), ...views.keys(), ...said.keys()]);
   return new Map(
     [...names].sort().map((guest) => {
@@ -62,8 +62,8 @@ function workOut(snapshot: AgentSnapshot): ReadonlyMap<GuestId, KnownGuest> {
   );
 }
 
-function saidCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, SaidCopy[]> {
-  const said = new Map<GuestId, SaidCopy[]>();
+function advertisedCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, AdvertisedCopy[]> {
+  const said = new Map<GuestId, AdvertisedCopy[]>();
   for (const { what, ageMs } of gossip) {
     const { origin, body }: GossipEntry = what;
     if (body?.kind !== "guest") continue;
@@ -76,7 +76,7 @@ function saidCopies(gossip: AgentSnapshot["gossip"]): Map<GuestId, SaidCopy[]> {
  * Returns the claim with the highest epoch; epochs never decrease. On a tie, this host's value from the registers wins
  * over gossip.
  */
-function newestClaim(view: GuestView | undefined, said: readonly SaidCopy[], self: HostId): KnownClaim | undefined {
+function newestClaim(view: GuestView | undefined, said: readonly AdvertisedCopy[], self: HostId): KnownClaim | undefined {
   let newest: KnownClaim | undefined = view?.claim && { claim: view.claim, saidBy: self, ageMs: 0 };
   for (const { origin, advert, ageMs } of said) {
     const { owner, inc, epoch, runId, next } = advert;
@@ -98,9 +98,9 @@ export const guestItems = memoizePerSnapshot((snapshot: AgentSnapshot): readonly
 /** The items of `berth get guests`, grouped by guest. */
 export const guestItemsByName = memoizePerSnapshot(
   (snapshot: AgentSnapshot): ReadonlyMap<GuestId, readonly GuestItem[]> => {
-    const heard = reachabilityByHost(snapshot);
+    const reachability = reachabilityByHost(snapshot);
     const items = new Map<GuestId, readonly GuestItem[]>();
-    for (const known of knownGuests(snapshot).values()) items.set(known.guest, itemsOf(known, snapshot, heard));
+    for (const known of knownGuests(snapshot).values()) items.set(known.guest, itemsOf(known, snapshot, reachability));
     return items;
   },
 );
@@ -124,18 +124,18 @@ function managedText({ host, state }: Pick<GuestItem, "host" | "state">): string
 export function itemsOf(
   known: KnownGuest,
   snapshot: AgentSnapshot,
-  heard: ReadonlyMap<HostId, Reachability>,
+  reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly GuestItem[] {
-  const copies = [...ownCopy(known, snapshot), ...otherCopies(known, snapshot, heard)].map((copy) =>
+  const copies = [...ownCopy(known, snapshot), ...otherCopies(known, snapshot, reachability)].map((copy) =>
     unlessUnknown(known, copy, snapshot),
   );
-  if (copies.length === 0) return missingCopy(known, snapshot, heard).map((copy) => item(known, copy, snapshot, false));
+  if (copies.length === 0) return missingCopy(known, snapshot, reachability).map((copy) => item(known, copy, snapshot, false));
   return copies.map((copy) =>
     item(
       known,
       copy,
       snapshot,
-      copies.some((other) => areTwins(copy, other)),
+      copies.some((other) => areDuplicates(copy, other)),
     ),
   );
 }
@@ -149,7 +149,7 @@ function unlessUnknown({ guest }: KnownGuest, copy: Copy, { unknownGuests }: Age
   return { ...copy, state: "unknown", reason: why, isUnreadable: true };
 }
 
-function areTwins(one: Copy, other: Copy): boolean {
+function areDuplicates(one: Copy, other: Copy): boolean {
   return (
     one !== other && one.state === "running" && other.state === "running" && one.uuid !== "" && one.uuid === other.uuid
   );
@@ -168,8 +168,8 @@ interface Copy {
 /** Returns the copy in this host's hypervisor, or none if this host has neither the domain nor the claim. */
 function ownCopy({ domain, view, said, promise }: KnownGuest, snapshot: AgentSnapshot): readonly Copy[] {
   const { self, hypervisorProblem, observation } = snapshot;
-  const mine = said.find(({ origin }) => origin === self)?.advert;
-  const uuid = domain?.uuid ?? mine?.uuid ?? "";
+  const ownAdvert = said.find(({ origin }) => origin === self)?.advert;
+  const uuid = domain?.uuid ?? ownAdvert?.uuid ?? "";
   const ageMs = observation?.ageMs ?? 0;
   if (hypervisorProblem !== undefined) {
     if (domain === undefined && view?.owned !== true) return [];
@@ -199,28 +199,28 @@ function stateOf({ state }: ObservedDomain): string {
 function otherCopies(
   { said, claim, promise }: KnownGuest,
   { self, upMs, facts }: AgentSnapshot,
-  heard: ReadonlyMap<HostId, Reachability>,
+  reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly Copy[] {
   return said
     .map(({ origin, advert, ageMs }): Copy | undefined => {
       // After a crash, a host advertises its old claims until it learns of the failover.
       const isOwner = advert.owner === origin && (claim === undefined || claim.claim.epoch <= advert.epoch);
       if (origin === self || (advert.state === "off" && !isOwner)) return undefined;
-      const { heard: isHeard, silence, ageMs: heardAgeMs } = heard.get(origin) ?? stranger(origin, ageMs);
+      const { heard: isReachable, silence, ageMs: heardAgeMs } = reachability.get(origin) ?? formerMember(origin, ageMs);
       const { uuid, state } = advert;
       // A host with an unresponsive hypervisor still advertises the last state it saw. A cloud guest does not depend on
       // that hypervisor.
-      if (isHeard && heard.get(origin)?.advert?.hypervisor === false && !(promise && isManagedType(promise.type)))
+      if (isReachable && reachability.get(origin)?.advert?.hypervisor === false && !(promise && isManagedType(promise.type)))
         return unknownCopy(origin, uuid, facts.get(origin)?.hypervisorDownMs ?? 0);
-      if (isHeard) return { host: origin, uuid, state, ageMs: heardAgeMs ?? 0 };
-      if (isFencedOff(advert, claim, heard)) return undefined;
+      if (isReachable) return { host: origin, uuid, state, ageMs: heardAgeMs ?? 0 };
+      if (isFencedOff(advert, claim, reachability)) return undefined;
       return { host: origin, uuid, state: "unknown", reason: silence, ageMs: heardAgeMs ?? upMs };
     })
     .filter((copy) => copy !== undefined);
 }
 
 /** The reachability shown for a former member whose advert is still known. */
-function stranger(host: HostId, ageMs: number): Pick<Reachability, "heard" | "silence" | "ageMs"> {
+function formerMember(host: HostId, ageMs: number): Pick<Reachability, "heard" | "silence" | "ageMs"> {
   return { heard: false, silence: `${host} is not a member`, ageMs };
 }
 
@@ -231,38 +231,38 @@ function stranger(host: HostId, ageMs: number): Pick<Reachability, "heard" | "si
 function isFencedOff(
   advert: GuestAdvert,
   claim: KnownClaim | undefined,
-  heard: ReadonlyMap<HostId, Reachability>,
+  reachability: ReadonlyMap<HostId, Reachability>,
 ): boolean {
   if (advert.mode !== "quorum" || claim === undefined || claim.claim.epoch <= advert.epoch) return false;
   const { owner } = claim.claim;
-  return owner !== null && heard.get(owner)?.heard === true;
+  return owner !== null && reachability.get(owner)?.heard === true;
 }
 
 /** Builds the item of a guest without a copy: off if every host has reported, unknown if a report is missing. */
 function missingCopy(
   { promise, claim, said }: KnownGuest,
   { upMs }: AgentSnapshot,
-  heard: ReadonlyMap<HostId, Reachability>,
+  reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly Copy[] {
   if (promise === undefined && claim === undefined) return [];
   const uuid = said[0]?.advert.uuid ?? "";
   const owner = claim?.claim.owner ?? null;
-  const silent = silentHypervisors(heard);
-  const first = silent.find(({ host }) => host === owner) ?? silent[0];
-  if (first === undefined) return [{ host: null, uuid, state: "off", ageMs: oldest(heard) }];
+  const unobserved = unobservedHosts(reachability);
+  const first = unobserved.find(({ host }) => host === owner) ?? unobserved[0];
+  if (first === undefined) return [{ host: null, uuid, state: "off", ageMs: oldest(reachability) }];
   const host = first.host === owner ? owner : null;
   return [{ host, uuid, state: "unknown", reason: first.why, ageMs: first.ageMs ?? upMs }];
 }
 
 /** The hosts that may run guests and whose guests' current states are unknown. */
-export const silentHypervisors = memoizePerSnapshot(findSilent);
+export const unobservedHosts = memoizePerSnapshot(findUnobserved);
 
-function findSilent(
-  heard: ReadonlyMap<HostId, Reachability>,
+function findUnobserved(
+  reachability: ReadonlyMap<HostId, Reachability>,
 ): readonly { readonly host: HostId; readonly why: string; readonly ageMs: number | undefined }[] {
-  return [...heard.values()].flatMap(({ host, member, heard: isHeard, silence, advert, self, ageMs }) => {
+  return [...reachability.values()].flatMap(({ host, member, heard: isReachable, silence, advert, self, ageMs }) => {
     if (member?.hypervisor === false) return [];
-    if (!isHeard) return [{ host, why: silence, ageMs }];
+    if (!isReachable) return [{ host, why: silence, ageMs }];
     if (self) return [];
     if (advert === undefined) return [{ host, why: `${host} has not reported its guests yet`, ageMs }];
     if (!advert.hypervisor) return [{ host, why: `the hypervisor of ${host} is not responding`, ageMs }];
@@ -270,8 +270,8 @@ function findSilent(
   });
 }
 
-const oldest = memoizePerSnapshot((heard: ReadonlyMap<HostId, Reachability>) =>
-  Math.max(0, ...[...heard.values()].map(({ ageMs }) => ageMs ?? 0)),
+const oldest = memoizePerSnapshot((reachability: ReadonlyMap<HostId, Reachability>) =>
+  Math.max(0, ...[...reachability.values()].map(({ ageMs }) => ageMs ?? 0)),
 );
 
 /** The network reports, indexed by host and guest. */
@@ -288,7 +288,7 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
   const advert = said.find(({ origin }) => origin === copy.host)?.advert ?? said[0]?.advert;
   const isManaged = promise?.kind === "guest" && isManagedType(promise.type);
   // Optional fields are assigned afterwards: a spread inside this literal makes building thousands of items slow.
-  const made: { -readonly [Key in keyof GuestItem]: GuestItem[Key] } = {
+  const result: { -readonly [Key in keyof GuestItem]: GuestItem[Key] } = {
     name: guest,
     uuid: copy.uuid,
     host: copy.host,
@@ -316,18 +316,18 @@ function item(known: KnownGuest, copy: Copy, snapshot: AgentSnapshot, duplicate:
         .get(copy.host ?? "")
         ?.get(guest)
     : undefined;
-  made.addresses = network?.addresses ?? [];
-  if (network?.deadUplink !== undefined) made.dead_uplink = network.deadUplink;
-  if (copy.reason !== undefined) made.state_reason = copy.reason;
-  if (isManaged) made.place = places?.get(promise.type) ?? promise.type;
+  result.addresses = network?.addresses ?? [];
+  if (network?.deadUplink !== undefined) result.dead_uplink = network.deadUplink;
+  if (copy.reason !== undefined) result.state_reason = copy.reason;
+  if (isManaged) result.place = places?.get(promise.type) ?? promise.type;
   const failover = failoverOf(known, snapshot);
-  if (failover !== undefined) made.failover = failover;
+  if (failover !== undefined) result.failover = failover;
   const stopped = stoppedOf(snapshot, guest);
-  if (stopped !== undefined) made.stopped = stopped;
-  const ailment = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);
-  if (ailment && copy.state !== "unknown") [made.condition, made.condition_reason] = [ailment.condition, ailment.why];
+  if (stopped !== undefined) result.stopped = stopped;
+  const condition = troubles?.get(copy.host ?? "")?.ailing?.find((one) => one.guest === guest);
+  if (condition && copy.state !== "unknown") [result.condition, result.condition_reason] = [condition.condition, condition.why];
   const loss = snapshot.stores?.get(copy.host ?? "")?.guests.find((one) => one.guest === guest);
-  if (loss && copy.state !== "unknown") [made.condition, made.condition_reason] = ["storage-lost", loss.why];
-  if (copy.isUnreadable) [made.condition, made.condition_reason] = ["state-unknown", copy.reason ?? ""];
-  return Object.assign(made, heldUntil(guestHold(claims, guest), snapshot));
+  if (loss && copy.state !== "unknown") [result.condition, result.condition_reason] = ["storage-lost", loss.why];
+  if (copy.isUnreadable) [result.condition, result.condition_reason] = ["state-unknown", copy.reason ?? ""];
+  return Object.assign(result, heldUntil(guestHold(claims, guest), snapshot));
 }

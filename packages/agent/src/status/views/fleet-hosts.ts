@@ -16,12 +16,12 @@ import { type Reachability, reachabilityByHost, seconds } from "./reachability.t
 /** The items of `berth get hosts`. */
 export function hostItems(snapshot: AgentSnapshot): HostItem[] {
   const owned = ownedCounts(snapshot);
-  return [...reachabilityByHost(snapshot).values()].map((hearing) => ({
-    ...hostItem(hearing, snapshot),
-    ...(mayBeHeld(hearing) && heldUntil(hostHold(snapshot.claims, hearing.host), snapshot)),
-    ...(hearing.heard && memoryTroubles(hearing.host, snapshot)),
-    ...(hearing.heard && storesOf(hearing.host, snapshot)),
-    guests: hearing.heard && hearing.member?.hypervisor !== false ? (owned.get(hearing.host) ?? 0) : null,
+  return [...reachabilityByHost(snapshot).values()].map((reachability) => ({
+    ...hostItem(reachability, snapshot),
+    ...(mayBeHeld(reachability) && heldUntil(hostHold(snapshot.claims, reachability.host), snapshot)),
+    ...(reachability.heard && memoryProblems(reachability.host, snapshot)),
+    ...(reachability.heard && storesOf(reachability.host, snapshot)),
+    guests: reachability.heard && reachability.member?.hypervisor !== false ? (owned.get(reachability.host) ?? 0) : null,
   }));
 }
 
@@ -33,7 +33,7 @@ function mayBeHeld({ self, heard, peer }: Reachability): boolean {
   return self || !heard || peer?.features.includes("holds") === true;
 }
 
-function memoryTroubles(host: HostId, { troubles }: AgentSnapshot): Pick<HostItem, "no_room_for" | "overbooked"> {
+function memoryProblems(host: HostId, { troubles }: AgentSnapshot): Pick<HostItem, "no_room_for" | "overbooked"> {
   const { roomless, overbooked } = troubles?.get(host) ?? {};
   return {
     ...(roomless && {
@@ -66,22 +66,22 @@ function ownedCounts({ claims, gossip, self }: AgentSnapshot): Map<HostId, numbe
   return counts;
 }
 
-function hostItem(hearing: Reachability, snapshot: AgentSnapshot): Omit<HostItem, "guests"> {
-  const { host, self, member, peer, advert, heard, ageMs } = hearing;
-  const free = freeMemory(hearing);
-  const admission = self || heard ? admissionOf(hearing, snapshot) : undefined;
+function hostItem(reachability: Reachability, snapshot: AgentSnapshot): Omit<HostItem, "guests"> {
+  const { host, self, member, peer, advert, heard, ageMs } = reachability;
+  const free = freeMemory(reachability);
+  const admission = self || heard ? admissionOf(reachability, snapshot) : undefined;
   const signer = snapshot.troubles?.get(host)?.signs;
   return {
     name: host,
     self,
-    state: stateOf(hearing),
-    ...(hearing.silence === "" ? {} : { state_reason: hearing.silence }),
-    heard_by: hearing.heardBy,
+    state: stateOf(reachability),
+    ...(reachability.silence === "" ? {} : { state_reason: reachability.silence }),
+    heard_by: reachability.heardBy,
     role: member?.role ?? peer?.member.role ?? "unknown",
     ...(signer !== undefined && { signer }),
     hypervisor: member?.hypervisor ?? true,
-    hypervisor_up: hypervisorUp(hearing, snapshot),
-    leased: leased(hearing, snapshot),
+    hypervisor_up: hypervisorUp(reachability, snapshot),
+    leased: leased(reachability, snapshot),
     draining: admission?.draining ?? null,
     ...(admission?.cordoned === true && { cordoned: true }),
     incarnation: self ? snapshot.claims.inc : (advert?.inc ?? null),
@@ -173,28 +173,28 @@ export function peerItems(snapshot: AgentSnapshot): PeerItem[] {
     heard_age_seconds: self ? 0 : ageMs === undefined ? null : seconds(ageMs),
     release: self ? snapshot.release : (snapshot.facts.get(host)?.what.release ?? null),
     clock_offset_seconds: clockOffset(host, snapshot),
-    hears: self ? ownHearing(snapshot) : peer?.state === "up" ? toldHearing(host, snapshot) : [],
-    told_age_seconds: self ? 0 : peer?.state === "up" ? toldAge(host, snapshot) : null,
+    hears: self ? ownConnectivity(snapshot) : peer?.state === "up" ? reportedConnectivity(host, snapshot) : [],
+    told_age_seconds: self ? 0 : peer?.state === "up" ? reportAge(host, snapshot) : null,
     queued_bytes: peer?.queuedBytes ?? 0,
     features: peer?.features ?? [],
     addresses: member?.addresses ?? peer?.member.addresses ?? [],
   }));
 }
 
-function ownHearing({ peers }: AgentSnapshot): PeerItem["hears"] {
+function ownConnectivity({ peers }: AgentSnapshot): PeerItem["hears"] {
   return peers.map(({ member, state, heardAgeMs }) => hears(member.hostId, state === "up", heardAgeMs));
 }
 
-function toldHearing(host: HostId, { facts }: AgentSnapshot): PeerItem["hears"] {
-  const told = facts.get(host);
-  return (told?.what.hears ?? []).map((one) =>
-    hears(one.host, one.up, one.heardAgeMs === undefined ? undefined : one.heardAgeMs + (told?.ageMs ?? 0)),
+function reportedConnectivity(host: HostId, { facts }: AgentSnapshot): PeerItem["hears"] {
+  const reported = facts.get(host);
+  return (reported?.what.hears ?? []).map((one) =>
+    hears(one.host, one.up, one.heardAgeMs === undefined ? undefined : one.heardAgeMs + (reported?.ageMs ?? 0)),
   );
 }
 
-function toldAge(host: HostId, { facts }: AgentSnapshot): number | null {
-  const told = facts.get(host);
-  return told === undefined ? null : seconds(told.ageMs);
+function reportAge(host: HostId, { facts }: AgentSnapshot): number | null {
+  const reported = facts.get(host);
+  return reported === undefined ? null : seconds(reported.ageMs);
 }
 
 function hears(host: HostId, up: boolean, ageMs: number | undefined): PeerItem["hears"][number] {

@@ -41,15 +41,15 @@ export interface FleetPlan {
  */
 export function fleetPlan(
   snapshot: AgentSnapshot,
-  books: PlacementSnapshot,
+  placement: PlacementSnapshot,
   without: readonly HostId[] = [],
 ): FleetPlan {
-  const places = without.length > 0 ? withHomeless(books, without) : eachLoss(books);
+  const placements = without.length > 0 ? withUnplaced(placement, without) : eachLoss(placement);
   const unknown = { host: null, why: `the policy of ${snapshot.self} does not say where it may run` };
   const guests = [...guestItemsByName(snapshot)].flatMap(([guest, items]): PlannedGuest[] => {
     const host = hostOf(items);
     if (!wantsToRun(items) || (without.length > 0 && host !== null && !without.includes(host))) return [];
-    const { host: next, why } = places.get(guest) ?? unknown;
+    const { host: next, why } = placements.get(guest) ?? unknown;
     const hold = guestHold(snapshot.claims, guest) ?? (host === null ? undefined : hostHold(snapshot.claims, host));
     const now = [...new Set(items.map(copyText))].join("; ");
     const stopped = items[0]?.stopped;
@@ -62,7 +62,7 @@ export function fleetPlan(
 /**
  * Plans the guests of the lost hosts together with the currently unplaced guests, which compete for the same capacity.
  */
-function withHomeless({ hosts, guests }: PlacementSnapshot, lost: readonly HostId[]): Plan {
+function withUnplaced({ hosts, guests }: PlacementSnapshot, lost: readonly HostId[]): Plan {
   const left = hosts.filter(({ host }) => !lost.includes(host));
   return plan(
     { hosts: left, guests },
@@ -70,9 +70,9 @@ function withHomeless({ hosts, guests }: PlacementSnapshot, lost: readonly HostI
   );
 }
 
-function eachLoss(books: PlacementSnapshot): Plan {
-  const owners = new Set(books.guests.flatMap(({ host }) => host ?? []));
-  return new Map([...withHomeless(books, []), ...[...owners].flatMap((host) => [...planLoss(books, [host])])]);
+function eachLoss(placement: PlacementSnapshot): Plan {
+  const owners = new Set(placement.guests.flatMap(({ host }) => host ?? []));
+  return new Map([...withUnplaced(placement, []), ...[...owners].flatMap((host) => [...planLoss(placement, [host])])]);
 }
 
 /** Whether a guest should run, or is protected and running under another host's policy. */
@@ -91,7 +91,7 @@ function hostOf(items: readonly GuestItem[]): HostId | null {
 
 function votersLeft(snapshot: AgentSnapshot, lost: ReadonlySet<HostId>): FleetPlan["voters"] {
   const { voters } = snapshot.claims.config;
-  const heard = reachabilityByHost(snapshot);
-  const left = voters.filter(({ host }) => !lost.has(host) && heard.get(host)?.heard === true).length;
+  const reachability = reachabilityByHost(snapshot);
+  const left = voters.filter(({ host }) => !lost.has(host) && reachability.get(host)?.heard === true).length;
   return { left, needed: majority(voters.length), total: voters.length };
 }

@@ -2,7 +2,7 @@ import type { HoldOrder } from "@berth/claims";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import { envelope } from "../items/envelope.ts";
 import type { HoldItem, HoldList } from "../items/hold-items.ts";
-import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
+import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 
 /** Lists the holds in force. */
 export function holdItems(snapshot: AgentSnapshot): HoldItem[] {
@@ -21,7 +21,7 @@ export function holdList(snapshot: AgentSnapshot): HoldList {
       serials: Object.fromEntries(orders.map(({ subject, serial }) => [subject, serial])),
     };
   });
-  return { ...envelope("HoldList", snapshot.self, holdItems(snapshot), unheard(reachabilityByHost(snapshot))), hosts };
+  return { ...envelope("HoldList", snapshot.self, holdItems(snapshot), unreachableItems(reachabilityByHost(snapshot))), hosts };
 }
 
 /** Returns the `held_until` field for a held host or guest. */

@@ -29,10 +29,10 @@ export function misplacedGuests(snapshot: AgentSnapshot): NonNullable<StatusItem
 }
 
 /** Whether placement would consider the host for the guest, according to the host's last advert. */
-function couldTake(hearing: Reachability, promise: GuestPromise): boolean {
-  const { heard, advert } = hearing;
+function couldTake(reachability: Reachability, promise: GuestPromise): boolean {
+  const { heard, advert } = reachability;
   if (!heard || advert === undefined || !advert.hypervisor || advert.draining || !advert.leased) return false;
   if (!advert.matches.includes(placementKey(promise.hostClass))) return false;
-  const free = freeMemory(hearing);
+  const free = freeMemory(reachability);
   return free.kind !== "known" || (promisedMemoryKib(promise) ?? 0) <= free.kib;
 }

@@ -16,13 +16,13 @@ export function promiseItems(snapshot: AgentSnapshot): PromiseItem[] {
   const ageSeconds = passAgeSeconds(snapshot);
   const elsewhere = changesElsewhere(snapshot);
   const networks = new Map(networkItems(snapshot).map(({ name, state }) => [name, state]));
-  let told = 0;
+  let explained = 0;
   return policy.promises.map((promise) => {
     const report = reports.get(`${promise.kind}/${promise.name}`);
     const copies = promise.kind === "guest" ? (guests.get(promise.name) ?? []) : [];
     const fault =
       copies.find(({ condition }) => condition !== undefined)?.condition_reason ??
-      (runsNowhere(copies) ? nowhereText(snapshot, copies, ++told <= explainedMax) : undefined);
+      (runsNowhere(copies) ? nowhereText(snapshot, copies, ++explained <= explainedMax) : undefined);
     return {
       name: promise.name,
       kind: promise.kind,

@@ -28,7 +28,7 @@ export interface PushSources {
   /** The policy in force on `self`. */
   readonly current: readonly EnvironmentPromise[];
   readonly guests: readonly Pick<GuestItem, "name" | "host" | "state" | "promised" | "protected">[];
-  readonly books: PlacementSnapshot;
+  readonly placement: PlacementSnapshot;
 }
 
 type Verdict = Pick<PushEffect, "effect" | "reason">;
@@ -46,17 +46,17 @@ export function pushEffects(sources: PushSources): readonly PushEffect[] {
 
 /** Returns the effects on guests whose host is known. A guest in an unknown state counts as running. */
 function placedEffects(sources: PushSources): readonly PushEffect[] {
-  const { self, first, next, guests, books } = sources;
+  const { self, first, next, guests, placement } = sources;
   const byHost = new Map([...next].map(([host, { promises }]) => [host, guestsByName(promises)]));
   const anywhere = guestsByName([...next.values()].flatMap(({ promises, guarded }) => [...promises, ...guarded]));
-  const bookedKeys = new Set(books.guests.map((guest) => guest.placementKey));
-  const advertised = new Map(books.hosts.map(({ host, matches }) => [host, matches]));
+  const knownKeys = new Set(placement.guests.map((guest) => guest.placementKey));
+  const advertised = new Map(placement.hosts.map(({ host, matches }) => [host, matches]));
   // Other hosts advertise only the classes that the policy in force uses.
   const holds = (host: HostId, name: string) => {
     const promise = byHost.get(host)?.get(name);
     if (promise === undefined) return false;
     const key = placementKey(promise.hostClass);
-    const matches = host !== self && bookedKeys.has(key) ? advertised.get(host) : undefined;
+    const matches = host !== self && knownKeys.has(key) ? advertised.get(host) : undefined;
     return matches?.has(key) ?? promise.hostHolds;
   };
   const verdictOf = (guest: PushSources["guests"][number], host: HostId): Verdict | undefined => {

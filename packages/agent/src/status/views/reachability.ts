@@ -31,9 +31,9 @@ export interface Reachability {
 }
 
 /** The reachability of every member of the fleet, in name order. */
-export const reachabilityByHost = memoizePerSnapshot(workOut);
+export const reachabilityByHost = memoizePerSnapshot(computeReachability);
 
-function workOut(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
+function computeReachability(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
   const { self, members, peers } = snapshot;
   const adverts = hostAdverts(snapshot.gossip);
   const names = new Set([self, ...members.members.map(({ hostId }) => hostId), ...peers.map((p) => p.member.hostId)]);
@@ -41,10 +41,10 @@ function workOut(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
   const peerByName = new Map(peers.map((peer) => [peer.member.hostId, peer]));
   return new Map(
     [...names].sort().map((host) => {
-      const parts = { host, self: host === self, member: byName.get(host), peer: peerByName.get(host) };
-      const others = parts.self || parts.peer?.state === "up" ? [] : othersThatHear(host, snapshot, parts.peer);
-      const heard = verdict(parts, others);
-      return [host, { ...parts, advert: adverts.get(host), ...heard, heardBy: others }];
+      const identity = { host, self: host === self, member: byName.get(host), peer: peerByName.get(host) };
+      const others = identity.self || identity.peer?.state === "up" ? [] : peersThatReach(host, snapshot, identity.peer);
+      const reachability = verdict(identity, others);
+      return [host, { ...identity, advert: adverts.get(host), ...reachability, heardBy: others }];
     }),
   );
 }
@@ -53,27 +53,27 @@ function workOut(snapshot: AgentSnapshot): ReadonlyMap<HostId, Reachability> {
  * Maximum age of a usable peer report. Hosts of a large fleet report rarely, so an older report may list a host that
  * has died since.
  */
-const latelyMs = 15_000;
+const recentMs = 15_000;
 
 /**
  * Returns the peers that reach `host`, according to the peer network's indirect probes and the recent reports of
  * reachable hosts.
  */
-function othersThatHear(host: HostId, { facts, peers }: AgentSnapshot, peer: MemberStatus | undefined): HostId[] {
+function peersThatReach(host: HostId, { facts, peers }: AgentSnapshot, peer: MemberStatus | undefined): HostId[] {
   const up = peers.flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
-  const lately = up.filter((other) => (facts.get(other)?.ageMs ?? 0) < latelyMs);
-  const telling = lately.filter((other) => facts.get(other)?.what.hears.some((told) => told.host === host && told.up));
-  return [...new Set([...(peer?.heardBy ?? []), ...telling])].sort();
+  const recent = up.filter((other) => (facts.get(other)?.ageMs ?? 0) < recentMs);
+  const reporting = recent.filter((other) => facts.get(other)?.what.hears.some((entry) => entry.host === host && entry.up));
+  return [...new Set([...(peer?.heardBy ?? []), ...reporting])].sort();
 }
 
-type Parts = Pick<Reachability, "host" | "self" | "peer">;
+type HostIdentity = Pick<Reachability, "host" | "self" | "peer">;
 
 /**
  * Determines reachability from direct contact only. Gossip does not count, because an entry of a long-dead host looks
  * new to an agent that has just started.
  */
 function verdict(
-  { host, self, peer }: Parts,
+  { host, self, peer }: HostIdentity,
   heardBy: readonly HostId[],
 ): Pick<Reachability, "heard" | "ageMs" | "silence"> {
   if (self) return { heard: true, ageMs: 0, silence: "" };
@@ -112,9 +112,9 @@ function hostAdverts(gossip: readonly Aged<GossipEntry>[]): Map<HostId, HostAdve
 }
 
 /** Lists the unreachable hosts for a response envelope. */
-export function unheard(heard: ReadonlyMap<HostId, Reachability>): readonly Unreachable[] {
-  return [...heard.values()].flatMap(({ host, heard: isHeard, silence, ageMs }) =>
-    isHeard ? [] : [{ host, reason: silence, ...(ageMs === undefined ? {} : { age_seconds: seconds(ageMs) }) }],
+export function unreachableItems(reachability: ReadonlyMap<HostId, Reachability>): readonly Unreachable[] {
+  return [...reachability.values()].flatMap(({ host, heard: isReachable, silence, ageMs }) =>
+    isReachable ? [] : [{ host, reason: silence, ...(ageMs === undefined ? {} : { age_seconds: seconds(ageMs) }) }],
   );
 }
 

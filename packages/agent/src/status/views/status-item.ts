@@ -18,7 +18,7 @@ import { holdItems } from "./holds.ts";
 import { passAgeSeconds } from "./host-things.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
 import { peerNetworkItem } from "./network-status.ts";
-import { reachabilityByHost, seconds, unheard } from "./reachability.ts";
+import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";
 import { replicationItems } from "./replication.ts";
 import { explainedMax, isNotRunning, obstaclesOf, obstacleText, runsNowhere } from "./runs-nowhere.ts";
 import { driftedDisks } from "./waiting-changes.ts";
@@ -39,8 +39,8 @@ export type JudgedStatus = StatusItem & Required<Pick<StatusItem, "findings">>;
 
 function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Omit<StatusItem, "findings"> {
   const { policy, lastPass, observation, hypervisorProblem } = snapshot;
-  const heard = reachabilityByHost(snapshot);
-  const own = heard.get(snapshot.self);
+  const reachability = reachabilityByHost(snapshot);
+  const own = reachability.get(snapshot.self);
   return {
     fleet: snapshot.fleet,
     host: snapshot.self,
@@ -81,8 +81,8 @@ function statusFacts(snapshot: AgentSnapshot, events: readonly AgentEvent[]): Om
       age_seconds: seconds(ageMs),
     })),
     alarms: alarms(events),
-    unheard: unheard(heard),
-    troubles: troublesOf(snapshot),
+    unheard: unreachableItems(reachability),
+    troubles: problemsOf(snapshot),
     network: peerNetworkItem(snapshot),
   };
 }
@@ -117,7 +117,7 @@ function voterOf({ claims: { voter } }: AgentSnapshot): StatusItem["lease"]["vot
 
 /** Converts the policy in force to its API item. */
 export function policyItem(policy: PolicyInForce): PolicyItem {
-  const told = policy.diagnostics.filter(({ severity }) => severity !== "info");
+  const relevant = policy.diagnostics.filter(({ severity }) => severity !== "info");
   return {
     generation: policy.generation,
     digest: policy.digest,
@@ -125,7 +125,7 @@ export function policyItem(policy: PolicyInForce): PolicyItem {
     since: policy.since ?? null,
     promises: policy.promises.length,
     bad: policy.bad,
-    findings: told.map(({ severity, code, message, position }) => {
+    findings: relevant.map(({ severity, code, message, position }) => {
       return { severity, code, message, place: formatPosition(position) };
     }),
   };
@@ -156,15 +156,15 @@ function guestsOf(snapshot: AgentSnapshot): StatusItem["guests"] {
   };
 }
 
-function counts(words: readonly string[]): Record<string, number> {
+function counts(values: readonly string[]): Record<string, number> {
   const result: Record<string, number> = {};
-  for (const word of words) result[word] = (result[word] ?? 0) + 1;
+  for (const value of values) result[value] = (result[value] ?? 0) + 1;
   return result;
 }
 
 function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"] {
-  const silent = [...guestItemsByName(snapshot)].filter(([, items]) => isNotRunning(items));
-  return silent.map(([name, items], index) => {
+  const missing = [...guestItemsByName(snapshot)].filter(([, items]) => isNotRunning(items));
+  return missing.map(([name, items], index) => {
     const isNowhere = runsNowhere(items);
     const isExplained = isNowhere && index < explainedMax;
     const reason = isExplained ? obstacleText(obstaclesOf(snapshot, name)) : (items[0]?.here?.reason ?? "");
@@ -172,10 +172,10 @@ function notRunning(snapshot: AgentSnapshot): StatusItem["guests"]["not_running"
   });
 }
 
-function troublesOf(snapshot: AgentSnapshot): StatusItem["troubles"] {
-  const heard = reachabilityByHost(snapshot);
+function problemsOf(snapshot: AgentSnapshot): StatusItem["troubles"] {
+  const reachability = reachabilityByHost(snapshot);
   return [...(snapshot.troubles ?? [])].flatMap(([host, troubles]) =>
-    heard.get(host)?.heard === true ? troubles.host.map((text) => ({ host, text })) : [],
+    reachability.get(host)?.heard === true ? troubles.host.map((text) => ({ host, text })) : [],
   );
 }
 

@@ -98,26 +98,26 @@ export class DiskFencing implements Service {
       deadlineMs: performance.now() + diskFenceMs,
       isNeeded: (level) => this.#isNeeded(target, guest, level),
     };
-    const means = await this.#cutOff(coverage, disks, request, guest);
+    const methods = await this.#fenceWrites(coverage, disks, request, guest);
     const freed = await this.#freeLocks(coverage.lockReleasers(disks, host), request, guest);
     const text =
-      means.length > 0
-        ? `${host} fenced from the disks of ${guest} (${[...new Set(means)].join(", ")})`
+      methods.length > 0
+        ? `${host} fenced from the disks of ${guest} (${[...new Set(methods)].join(", ")})`
         : `no fence device stops writes of ${host} to the disks of ${guest}`;
     return freed ? `${text}; its NFS locks are released` : text;
   }
 
-  async #cutOff(coverage: FenceCoverage, disks: readonly FencedDisk[], request: FenceRequest, guest: GuestId) {
+  async #fenceWrites(coverage: FenceCoverage, disks: readonly FencedDisk[], request: FenceRequest, guest: GuestId) {
     const { diskFence } = this.#deps.agent;
     const fallback = diskFenceOf(diskFence);
     const known = disks.length > 0 ? disks : [undefined];
     const covered = known.filter((disk) => coverage.levels(disk).length > 0);
-    const means: string[] = [];
+    const methods: string[] = [];
     try {
       const deadlineMs = request.deadlineMs - (fallback === "command" ? diskFenceMs / 3 : 0);
       const plans = new Map(covered.map((disk) => coverage.levels(disk, request.host)).map((p) => [keyOf(p), p]));
-      for (const levels of plans.values()) means.push(await this.#runLevels(levels, { ...request, deadlineMs }));
-      if (covered.length === known.length || fallback === undefined) return means;
+      for (const levels of plans.values()) methods.push(await this.#runLevels(levels, { ...request, deadlineMs }));
+      if (covered.length === known.length || fallback === undefined) return methods;
     } catch (error) {
       if (fallback !== "command") throw error;
       const text = `fencing ${request.host} falls back to disk_fence: ${reasonOf(error)}`;
@@ -130,7 +130,7 @@ export class DiskFencing implements Service {
         `no fence device covers them; \`berth confirm-dead ${request.host}\` lets it start`,
       );
     await runDiskFence(diskFence, request.host, guest, Math.ceil((request.deadlineMs - performance.now()) / 1e3) * 1e3);
-    return [...means, "disk_fence"];
+    return [...methods, "disk_fence"];
   }
 
   async #runLevels(levels: readonly FenceLevel[], request: FenceRequest): Promise<string> {
@@ -166,15 +166,15 @@ export class DiskFencing implements Service {
     if (!ownership.owns(guest) || ownership.standing().leaseRemainingMs <= 0)
       throw new AgentError("ABORTED", "this host no longer has the guest's claim and a lease");
     const advert = ownership.gossip().find(({ entry }) => entry.origin === host && entry.body?.kind === "host");
-    const said = advert?.entry.body?.kind === "host" ? advert.entry.body : undefined;
-    if (said !== undefined && said.inc > inc) return false;
+    const hostAdvert = advert?.entry.body?.kind === "host" ? advert.entry.body : undefined;
+    if (hostAdvert !== undefined && hostAdvert.inc > inc) return false;
     const isOff = (this.#poweredOff.get(host) ?? -1) >= inc;
     if (!level.some(({ cuts }) => cuts === "nfs-locks")) return !isOff;
     // NFS locks survive a power-off. A live host that gave up only this guest still needs the locks of its other
     // guests, though.
     return (
       isOff ||
-      said?.leased !== true ||
+      hostAdvert?.leased !== true ||
       !network.members().some((peer) => peer.member.hostId === host && peer.state === "up")
     );
   }

@@ -80,8 +80,8 @@ export class Unfencing {
       const isKnown = this.#admitted.get(device)?.inc === inc;
       if (!isKnown || (await fenceStatus(device, home.self, agentTimeoutMs)) === "off") {
         if (ownership.standing().leaseRemainingMs <= 0) throw new AgentError("ABORTED", "this host has no lease");
-        const left = this.frozen.find((guest) => !ownership.owns(guest));
-        if (left !== undefined) throw new AgentError("REFUSED", `the frozen copy of ${left} has not gone yet`);
+        const unowned = this.frozen.find((guest) => !ownership.owns(guest));
+        if (unowned !== undefined) throw new AgentError("REFUSED", `the frozen copy of ${unowned} has not gone yet`);
         await runFenceAgent(device, home.self, "on", agentTimeoutMs);
         eventLog.write({
           level: "info",

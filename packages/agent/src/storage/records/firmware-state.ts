@@ -6,7 +6,7 @@ import { access, chmod, chown, constants, mkdir, open, readdir, rename, rm, stat
 import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import type { FirmwarePlace } from "@berth/domain-xml";
+import type { FirmwareLocation } from "@berth/domain-xml";
 import type { RecordedFirmware } from "@berth/p2p/state-record";
 import { readBytesAsync } from "@berth/runtime/state/read-file";
 import { type DiskHost, type InspectedDisk, inspectDisks, isSameDisk } from "@berth/storage";
@@ -29,11 +29,11 @@ export interface InspectedFirmware extends InspectedDisk {
 }
 
 export async function inspectFirmware(
-  places: readonly FirmwarePlace[],
+  locations: readonly FirmwareLocation[],
   host: DiskHost,
   self: string,
 ): Promise<readonly InspectedFirmware[]> {
-  const sources = places.map(({ path }) => ({ type: "file", place: path, servers: [] }));
+  const sources = locations.map(({ path }) => ({ type: "file", place: path, servers: [] }));
   const inspected = (await inspectDisks(sources, host, self)).map(async (here) => {
     if (here.shared || here.path === undefined || here.status.is === "unknown") return here;
     const directory = await readOnlyDirectory(dirname(here.path));
@@ -58,22 +58,22 @@ function readOnlyDirectory(directory: string): Promise<string | undefined> {
  * large or unreadable.
  */
 export async function readFirmware(
-  places: readonly FirmwarePlace[],
+  locations: readonly FirmwareLocation[],
   host: DiskHost,
   self: string,
 ): Promise<RecordedFirmware[]> {
-  const inspected = await inspectFirmware(places, host, self);
-  const entries = places.map(async (place, index): Promise<RecordedFirmware[]> => {
+  const inspected = await inspectFirmware(locations, host, self);
+  const entries = locations.map(async (location, index): Promise<RecordedFirmware[]> => {
     const here = inspected[index];
     if (here === undefined || here.status.is === "missing") return [];
     const { shared, ids, inode } = here;
-    const files = shared ? undefined : await readFiles(place).catch(() => undefined);
-    return [{ ...place, shared, ids, ...(inode !== undefined && { inode }), ...(files && { files }) }];
+    const files = shared ? undefined : await readFiles(location).catch(() => undefined);
+    return [{ ...location, shared, ids, ...(inode !== undefined && { inode }), ...(files && { files }) }];
   });
   return (await Promise.all(entries)).flat();
 }
 
-async function readFiles({ path, isDirectory }: FirmwarePlace): Promise<Record<string, string> | undefined> {
+async function readFiles({ path, isDirectory }: FirmwareLocation): Promise<Record<string, string> | undefined> {
   const names = isDirectory ? (await readdir(path)).filter((name) => !transientTpmFile.test(name)).sort() : undefined;
   const files: Record<string, string> = {};
   for (const file of names?.map((name) => join(path, name)) ?? [path]) {

@@ -101,8 +101,8 @@ export class FormerGuests implements Service {
    */
   #unused(candidates: readonly StoredRecord[]): readonly StoredRecord[] {
     const { home, network, policy, domains, ownership } = this.#deps;
-    const isWhole = network.members().every(({ member, state }) => state === "up" || member.role === "observer");
-    if (candidates.length === 0 || !isWhole || (home.hypervisor && !(domains.isReachable && this.#hasPolicy)))
+    const isFleetReachable = network.members().every(({ member, state }) => state === "up" || member.role === "observer");
+    if (candidates.length === 0 || !isFleetReachable || (home.hypervisor && !(domains.isReachable && this.#hasPolicy)))
       return [];
     const reported = new Set(ownership.gossip().map(({ entry: { body } }) => body?.kind === "guest" && body.guest));
     const isKnown = (guest: GuestId) =>
@@ -119,11 +119,11 @@ export class FormerGuests implements Service {
    */
   async #withoutData(candidates: readonly StoredRecord[]): Promise<readonly StoredRecord[]> {
     const { home, policy } = this.#deps;
-    const places = candidates.flatMap((record) => placesOf(record).map((place) => ({ ...place, record })));
-    if (!home.hypervisor || places.length === 0) return candidates;
-    const sources = places.map(({ source }) => source);
+    const locations = candidates.flatMap((record) => storageOf(record).map((location) => ({ ...location, record })));
+    if (!home.hypervisor || locations.length === 0) return candidates;
+    const sources = locations.map(({ source }) => source);
     const inspected = await inspectDisks(sources, diskHost(policy.resolveVolume), home.self);
-    const kept = places.filter(({ record, shared }, index) => {
+    const kept = locations.filter(({ record, shared }, index) => {
       const here = inspected[index];
       const isUnmounted = shared && here?.shared === false && record.host === versionHost(home.self);
       return here?.status.is !== "missing" || isUnmounted;
@@ -134,7 +134,7 @@ export class FormerGuests implements Service {
 }
 
 /** Returns the storage that the guest last wrote, and the disks that its definition or promise would start it from. */
-function placesOf({ disks, firmware, xml, policy }: StoredRecord) {
+function storageOf({ disks, firmware, xml, policy }: StoredRecord) {
   const named = [xml, policy?.stated ?? ""].flatMap((text) => (text.includes("<disk") ? disksOf(text) : []));
   return [
     ...disks.map(({ source, shared }) => ({ source, shared })),

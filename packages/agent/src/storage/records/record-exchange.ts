@@ -32,10 +32,10 @@ export class RecordExchange implements Service {
   readonly tickMs = 30_000;
   readonly handlers: NoticeHandlers = {
     "state-record": (from, { record }) => void this.#receive(from, record),
-    "state-want": (from, { guests }) => this.#answer(from, guests),
+    "state-want": (from, { guests }) => this.#respond(from, guests),
     definition: (from, notice) => this.#receiveDefinition(from, notice),
     "definition-want": (from, { guests }) =>
-      this.#answer(
+      this.#respond(
         from,
         guests.map((guest) => ({ guest })),
       ),
@@ -46,7 +46,7 @@ export class RecordExchange implements Service {
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
-    for (const { file, why } of dependencies.records.damaged) this.#problem(`${file} is not used: ${why}`);
+    for (const { file, why } of dependencies.records.damaged) this.#logProblem(`${file} is not used: ${why}`);
   }
 
   publish(record: StateRecord): void {
@@ -55,11 +55,11 @@ export class RecordExchange implements Service {
 
   /** Requests newer records from every reachable peer. */
   request(guests: readonly GuestId[] = this.#wanted()): void {
-    for (const host of this.#reachablePeers()) this.#ask(host, guests);
+    for (const host of this.#reachablePeers()) this.#requestFrom(host, guests);
   }
 
   onPeerUp(host: HostId): void {
-    this.#ask(host, this.#wanted());
+    this.#requestFrom(host, this.#wanted());
   }
 
   /** Requests newer records from each guest's owner, or from a random peer if the owner is unreachable. */
@@ -70,7 +70,7 @@ export class RecordExchange implements Service {
     if (any === undefined) return;
     const others = this.#wanted().filter((guest) => ownership.guest(guest)?.owned !== true);
     const sourceOf = (guest: GuestId) => peers.find((host) => host === ownership.guest(guest)?.claim?.owner) ?? any;
-    for (const [host, guests] of Map.groupBy(others, sourceOf)) this.#ask(host, guests);
+    for (const [host, guests] of Map.groupBy(others, sourceOf)) this.#requestFrom(host, guests);
   }
 
   /** Returns the guests whose records this host should have. A witness has no policy, so it uses its peers' adverts. */
@@ -87,7 +87,7 @@ export class RecordExchange implements Service {
     return this.#deps.network.members().flatMap(({ member, state }) => (state === "up" ? [member.hostId] : []));
   }
 
-  #ask(host: HostId, guests: readonly GuestId[]): void {
+  #requestFrom(host: HostId, guests: readonly GuestId[]): void {
     const { network, records, home } = this.#deps;
     for (let first = 0; first < guests.length; first += requestMax) {
       const batch = guests.slice(first, first + requestMax);
@@ -103,10 +103,10 @@ export class RecordExchange implements Service {
     }
   }
 
-  #answer(to: HostId, asked: readonly { readonly guest: GuestId; readonly held?: StateVersion }[]): void {
+  #respond(to: HostId, requested: readonly { readonly guest: GuestId; readonly held?: StateVersion }[]): void {
     const running = this.#queued.get(to);
     const queue = running ?? new Set<GuestId>();
-    for (const { guest, held } of asked) {
+    for (const { guest, held } of requested) {
       const record = this.#deps.records.get(guest);
       if (record !== undefined && (held === undefined || compareStateVersions(record, held) > 0)) queue.add(guest);
     }
@@ -160,15 +160,15 @@ export class RecordExchange implements Service {
     // Ignore guests that are not promised. The record is requested again if a later policy names the guest.
     if (home.hypervisor && !policy.promises.has(guest)) return;
     if (!defines(record))
-      return this.#problem(`${from} sent a definition of ${guest} that defines something else`, guest);
+      return this.#logProblem(`${from} sent a definition of ${guest} that defines something else`, guest);
     try {
       if (await records.offer({ ...record, applied: false })) events.emit("record-changed", guest);
     } catch (error) {
-      this.#problem(reasonOf(error), guest);
+      this.#logProblem(reasonOf(error), guest);
     }
   }
 
-  #problem(text: string, guest?: GuestId): void {
+  #logProblem(text: string, guest?: GuestId): void {
     this.#deps.eventLog.write({ level: "warning", code: "DEFINITION", text, ...(guest !== undefined && { guest }) });
   }
 }

@@ -33,28 +33,28 @@ export interface DamagedRecord {
 export class StateRecordStore {
   readonly damaged: readonly DamagedRecord[];
   readonly #directory: string;
-  readonly #kept = new Map<GuestId, StoredRecord>();
+  readonly #records = new Map<GuestId, StoredRecord>();
   readonly #unwritten = new Set<GuestId>();
   #changes: Promise<unknown> = Promise.resolve();
 
   /** @throws AgentError STATE_FILE_UNAVAILABLE if the directory cannot be used */
-  constructor(components: { readonly stateDir: string }) {
-    this.#directory = definitionsPath(components.stateDir);
+  constructor(options: { readonly stateDir: string }) {
+    this.#directory = definitionsPath(options.stateDir);
     this.damaged = this.#load();
   }
 
   get(guest: GuestId): StoredRecord | undefined {
-    return this.#kept.get(guest);
+    return this.#records.get(guest);
   }
 
   /** All guests that have a record on this host, including damaged records. */
   get guests(): readonly GuestId[] {
-    return [...this.#kept.keys(), ...this.damaged.map(({ file }) => unescapeName(basename(file, ".definition")))];
+    return [...this.#records.keys(), ...this.damaged.map(({ file }) => unescapeName(basename(file, ".definition")))];
   }
 
   /** Returns the sources of the disks that all other guests write. */
   places(except: GuestId): readonly string[] {
-    return [...this.#kept.values()].flatMap(({ guest, disks }) =>
+    return [...this.#records.values()].flatMap(({ guest, disks }) =>
       guest === except ? [] : disks.map(({ source }) => source.place),
     );
   }
@@ -66,14 +66,14 @@ export class StateRecordStore {
    */
   async offer(record: StoredRecord): Promise<boolean> {
     const { guest } = record;
-    const held = this.#kept.get(guest);
+    const held = this.#records.get(guest);
     const order = held === undefined ? 1 : compareStateVersions(record, held);
     const completes = order === 0 && held !== undefined && !isComplete(held) && isComplete(record);
     if (order <= 0 && !completes) return false;
-    this.#kept.set(guest, record);
+    this.#records.set(guest, record);
     this.#unwritten.add(guest);
     const written = this.#changes.then(() =>
-      this.#unwritten.delete(guest) ? this.#write(this.#kept.get(guest) ?? record) : undefined,
+      this.#unwritten.delete(guest) ? this.#write(this.#records.get(guest) ?? record) : undefined,
     );
     this.#changes = written.catch(() => {});
     await written;
@@ -87,10 +87,10 @@ export class StateRecordStore {
   async discard(records: readonly StoredRecord[]): Promise<void> {
     if (records.length === 0) return;
     const removed = this.#changes.then(async () => {
-      const current = records.filter((record) => this.#kept.get(record.guest) === record);
+      const current = records.filter((record) => this.#records.get(record.guest) === record);
       for (const { guest } of current) await rm(this.#fileOf(guest), { force: true });
       await withFile(await open(this.#directory, "r"), (directory) => directory.sync());
-      for (const { guest } of current) if (!this.#unwritten.has(guest)) this.#kept.delete(guest);
+      for (const { guest } of current) if (!this.#unwritten.has(guest)) this.#records.delete(guest);
     });
     this.#changes = removed.catch(() => {});
     await removed;
@@ -101,7 +101,7 @@ export class StateRecordStore {
    * is simply restored again.
    */
   markApplied(record: StoredRecord): void {
-    if (this.#kept.get(record.guest) === record) this.#kept.set(record.guest, { ...record, applied: true });
+    if (this.#records.get(record.guest) === record) this.#records.set(record.guest, { ...record, applied: true });
   }
 
   /** Resolves when all changes so far have been written or have failed. */
@@ -138,7 +138,7 @@ export class StateRecordStore {
         const file = join(this.#directory, name);
         const text = readChecksummedLine(readUtf8(file, "state").replace(/\n$/, ""));
         if (text === undefined) damaged.push({ file, why: "its checksum does not match" });
-        else this.#take(JSON.parse(text) as StoredRecord);
+        else this.#restore(JSON.parse(text) as StoredRecord);
       }
     } catch (cause) {
       const message = `${this.#directory} cannot be used: ${reasonOf(cause)}`;
@@ -147,9 +147,9 @@ export class StateRecordStore {
     return damaged;
   }
 
-  #take(stored: Pick<StoredRecord, "guest" | "uuid" | "epoch" | "xml" | "applied">): void {
+  #restore(stored: Pick<StoredRecord, "guest" | "uuid" | "epoch" | "xml" | "applied">): void {
     // Fill in the fields that earlier releases did not write.
-    this.#kept.set(stored.guest, { serial: 0, host: "", disks: [], firmware: [], ...stored });
+    this.#records.set(stored.guest, { serial: 0, host: "", disks: [], firmware: [], ...stored });
   }
 
   /** A guest name may contain anything but a slash, so it is escaped to keep it from naming another file. */

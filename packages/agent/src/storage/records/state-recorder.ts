@@ -13,7 +13,7 @@ import {
   type RecordedReplicas,
   versionHost,
 } from "@berth/claims";
-import { firmwarePlaces, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
+import { firmwareLocations, onOverlays, parseXml, writeXml, writtenDisks, type XmlElement } from "@berth/domain-xml";
 import { isActive, type Observation } from "@berth/model";
 import type { RecordedDisk, RecordedFirmware, StateRecord } from "@berth/p2p/state-record";
 import { AgentError, reasonOf } from "@berth/runtime/agent-error";
@@ -272,8 +272,8 @@ export class StateRecorder implements Service {
     const uuid = /<uuid>\s*([^<\s]+)/.exec(inactive)?.[1] ?? "";
     // A snapshot may be missing from the inactive definition, temporarily or permanently.
     const merged = live === undefined ? defined : onOverlays(defined, live);
-    const places = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
-    const xml = isDeepStrictEqual(places(merged), places(defined)) ? inactive : writeXml(merged);
+    const sourcesOf = (root: XmlElement) => writtenDisks(root).map(({ source }) => source.place);
+    const xml = isDeepStrictEqual(sourcesOf(merged), sourcesOf(defined)) ? inactive : writeXml(merged);
     const applied = this.#applied.get(uuid);
     const inForce = applied && { stated: applied.stated, ...(applied.applied !== xml && { applied: applied.applied }) };
     const base = { guest, uuid, xml, ...(inForce && { policy: inForce }) };
@@ -282,7 +282,7 @@ export class StateRecorder implements Service {
     const disks =
       live === undefined ? (held?.disks ?? []) : await this.#inspect(guest, live, held?.applied ? held.disks : []);
     const before = held?.firmware ?? [];
-    const firmwareAt = live === undefined ? before.map(placeOf) : firmwarePlaces(live);
+    const firmwareAt = live === undefined ? before.map(locationOf) : firmwareLocations(live);
     const read = firmwareAt.length === 0 ? [] : await readFirmware(firmwareAt, diskHost(), home.self);
     if (live !== undefined) this.#watch(guest, read);
     // libvirt removes the source's copy after a migration, before the destination has recorded its own.
@@ -381,7 +381,7 @@ export class StateRecorder implements Service {
   }
 }
 
-function placeOf({ kind, path, isDirectory }: RecordedFirmware) {
+function locationOf({ kind, path, isDirectory }: RecordedFirmware) {
   return { kind, path, isDirectory };
 }
 

@@ -4,7 +4,7 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { describeImages, describeOfferings, describeSubnets, describeTypes, types } from "./cloud-catalog.ts";
-import { type Answer, type FormNode, itemsIn, nodeIn, page, textIn } from "./query-form.ts";
+import { type ResponseValue, type FormNode, itemsIn, nodeIn, page, textIn } from "./query-form.ts";
 
 /** An API error, with its EC2 error code. */
 export class Refusal extends Error {
@@ -24,7 +24,7 @@ export interface AccountTiming {
   /** Time until a new instance is listed. @default 0 */
   readonly lateMs: number;
   /** Time until the cloud forces off a guest that ignores the shutdown request. @default 500 */
-  readonly patienceMs: number;
+  readonly forceStopMs: number;
 }
 
 type StateName = "pending" | "running" | "stopping" | "stopped" | "terminated";
@@ -39,7 +39,7 @@ export interface AccountInstance {
   readonly key: string | undefined;
   readonly rootGib: number;
   readonly request: FormNode;
-  readonly madeMs: number;
+  readonly launchedMs: number;
   readonly hibernates: boolean;
   readonly tags: Map<string, string>;
   readonly disks: Map<string, { readonly volume: string; deleted: boolean }>;
@@ -66,7 +66,7 @@ export class CloudAccount {
   readonly #tokens = new Map<string, { readonly print: string; readonly instance: AccountInstance }>();
 
   constructor(timing: Partial<AccountTiming> = {}) {
-    this.timing = { stepMs: 5, lateMs: 0, patienceMs: 500, ...timing };
+    this.timing = { stepMs: 5, lateMs: 0, forceStopMs: 500, ...timing };
   }
 
   /** Returns the instances with this Name tag that are not terminated. */
@@ -74,8 +74,8 @@ export class CloudAccount {
     return this.#settled().filter(({ tags, state }) => tags.get("Name") === name && state !== "terminated");
   }
 
-  answer(action: string, form: FormNode): Answer {
-    const actions: Readonly<Record<string, (form: FormNode) => Answer>> = {
+  handle(action: string, form: FormNode): ResponseValue {
+    const actions: Readonly<Record<string, (form: FormNode) => ResponseValue>> = {
       RunInstances: (request) => this.#run(request),
       DescribeInstances: (request) => this.#describe(request),
       StartInstances: (request) => this.#each(request, (instance) => this.#start(instance)),
@@ -93,13 +93,13 @@ export class CloudAccount {
       },
       DescribeSubnets: describeSubnets,
     };
-    const act = actions[action];
-    if (act === undefined)
+    const handler = actions[action];
+    if (handler === undefined)
       throw new Refusal("InvalidAction", `The action ${action} is not valid for this web service.`);
-    return act(form);
+    return handler(form);
   }
 
-  #run(request: FormNode): Answer {
+  #run(request: FormNode): ResponseValue {
     const { ClientToken, ...rest } = request;
     const token = typeof ClientToken === "string" ? ClientToken : undefined;
     const print = createHash("sha256").update(JSON.stringify(rest)).digest("hex");
@@ -137,7 +137,7 @@ export class CloudAccount {
       return [textIn(disk, "DeviceName") ?? "", { volume: `vol-0${randomBytes(8).toString("hex")}`, deleted }] as const;
     });
     return {
-      ...{ id: `i-0${randomBytes(8).toString("hex")}`, image, type, token, madeMs: performance.now() },
+      ...{ id: `i-0${randomBytes(8).toString("hex")}`, image, type, token, launchedMs: performance.now() },
       subnet: textIn(request, "SubnetId") ?? "subnet-00000001",
       address: address ?? `10.0.0.${4 + this.instances.size}`,
       key: textIn(request, "KeyName"),
@@ -150,12 +150,12 @@ export class CloudAccount {
     };
   }
 
-  #describe(request: FormNode): Answer {
+  #describe(request: FormNode): ResponseValue {
     const filters = itemsIn<FormNode>(request, "Filter");
     const found = this.#settled().filter(
       (instance) =>
         instance.unlisted !== true &&
-        performance.now() >= instance.madeMs + this.timing.lateMs &&
+        performance.now() >= instance.launchedMs + this.timing.lateMs &&
         filters.every((filter) => fits(instance, filter)),
     );
     const { items, nextToken } = page(found, request);
@@ -164,12 +164,12 @@ export class CloudAccount {
 
   #start(instance: AccountInstance): void {
     if (instance.state === "running" || instance.state === "pending") return;
-    if (instance.state !== "stopped") throw unfit(instance, "started");
+    if (instance.state !== "stopped") throw incorrectState(instance, "started");
     this.#boot(instance, "stopped");
   }
 
   #boot(instance: AccountInstance, afterFailure: StateName): void {
-    this.#move(instance, "pending", this.startFailure === undefined ? "running" : afterFailure);
+    this.#transition(instance, "pending", this.startFailure === undefined ? "running" : afterFailure);
     instance.reason = this.startFailure ?? "";
   }
 
@@ -182,10 +182,10 @@ export class CloudAccount {
     if (textIn(instance.request, "DisableApiStop") === "true")
       throw new Refusal("OperationNotPermitted", "It is protected");
     if (instance.state === "stopped" || (instance.state === "stopping" && !force)) return;
-    if (instance.state === "terminated" || instance.state === "pending") throw unfit(instance, "stopped");
+    if (instance.state === "terminated" || instance.state === "pending") throw incorrectState(instance, "stopped");
     instance.stopped = hibernate ? "hibernated" : force ? "forced" : "asked";
-    const isDeaf = instance.tags.has("deaf") && !force;
-    this.#move(instance, "stopping", "stopped", isDeaf ? this.timing.patienceMs : this.timing.stepMs);
+    const ignoresShutdown = instance.tags.has("deaf") && !force;
+    this.#transition(instance, "stopping", "stopped", ignoresShutdown ? this.timing.forceStopMs : this.timing.stepMs);
   }
 
   #terminate(instance: AccountInstance): void {
@@ -195,12 +195,12 @@ export class CloudAccount {
     delete instance.next;
   }
 
-  #modify(request: FormNode): Answer {
+  #modify(request: FormNode): ResponseValue {
     const [instance] = this.#named([textIn(request, "InstanceId") ?? ""]);
     const type = textIn(nodeIn(request, "InstanceType"), "Value");
     if (instance === undefined) return { return: false };
     if (type !== undefined) {
-      if (instance.state !== "stopped") throw unfit(instance, "changed: it is not stopped");
+      if (instance.state !== "stopped") throw incorrectState(instance, "changed: it is not stopped");
       instance.type = type;
     }
     for (const disk of itemsIn<FormNode>(request, "BlockDeviceMapping")) {
@@ -210,7 +210,7 @@ export class CloudAccount {
     return { return: true };
   }
 
-  #tag(request: FormNode, change: (tags: Map<string, string>, key: string, value: string) => void): Answer {
+  #tag(request: FormNode, change: (tags: Map<string, string>, key: string, value: string) => void): ResponseValue {
     for (const { tags } of this.#named(itemsIn<string>(request, "ResourceId"))) {
       for (const tag of itemsIn<FormNode>(request, "Tag"))
         change(tags, textIn(tag, "Key") ?? "", textIn(tag, "Value") ?? "");
@@ -218,10 +218,10 @@ export class CloudAccount {
     return { return: true };
   }
 
-  #each(request: FormNode, act: (instance: AccountInstance) => void): Answer {
+  #each(request: FormNode, handler: (instance: AccountInstance) => void): ResponseValue {
     const named = this.#named(itemsIn<string>(request, "InstanceId"));
-    for (const instance of named) act(instance);
-    return { instancesSet: named.map(({ id, state }) => ({ instanceId: id, currentState: stateAnswer(state) })) };
+    for (const instance of named) handler(instance);
+    return { instancesSet: named.map(({ id, state }) => ({ instanceId: id, currentState: stateResponse(state) })) };
   }
 
   #named(ids: readonly string[]): readonly AccountInstance[] {
@@ -237,7 +237,7 @@ export class CloudAccount {
     return [...this.instances.values()].map(settle);
   }
 
-  #move(instance: AccountInstance, through: StateName, state: StateName, ms = this.timing.stepMs): void {
+  #transition(instance: AccountInstance, through: StateName, state: StateName, ms = this.timing.stepMs): void {
     instance.state = through;
     instance.next = { state, atMs: performance.now() + ms };
   }
@@ -264,21 +264,21 @@ function isSpot({ request }: AccountInstance): boolean {
   return textIn(nodeIn(request, "InstanceMarketOptions"), "MarketType") === "spot";
 }
 
-function unfit({ id }: AccountInstance, what: string): Refusal {
+function incorrectState({ id }: AccountInstance, what: string): Refusal {
   return new Refusal("IncorrectInstanceState", `The instance '${id}' cannot be ${what}.`);
 }
 
-function stateAnswer(name: StateName): Answer {
+function stateResponse(name: StateName): ResponseValue {
   return { code: codes[name], name };
 }
 
-function reservation(instances: readonly AccountInstance[]): Answer {
+function reservation(instances: readonly AccountInstance[]): ResponseValue {
   return {
     reservationId: "r-00000001",
     instancesSet: instances.map((instance) => ({
       ...{ instanceId: instance.id, imageId: instance.image, instanceType: instance.type },
       ...{ subnetId: instance.subnet, privateIpAddress: instance.address, clientToken: instance.token },
-      instanceState: instance.shownState === undefined ? stateAnswer(instance.state) : { name: instance.shownState },
+      instanceState: instance.shownState === undefined ? stateResponse(instance.state) : { name: instance.shownState },
       stateReason: instance.reason ? { message: instance.reason } : undefined,
       architecture: "x86_64",
       placement: { availabilityZone: `test-1${instance.subnet.at(-1)}` },

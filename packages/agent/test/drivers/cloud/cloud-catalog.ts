@@ -1,5 +1,5 @@
 /** The fake region's catalog: instance types, images, and subnets in two zones. */
-import { type Answer, type FormNode, itemsIn, page, textIn } from "./query-form.ts";
+import { type ResponseValue, type FormNode, itemsIn, page, textIn } from "./query-form.ts";
 
 export const types: Readonly<Record<string, readonly [cpus: number, mib: number, architecture: string]>> = {
   "t4g.small": [2, 2048, "arm64"],
@@ -28,7 +28,7 @@ function passes(request: FormNode, name: string, value: string): boolean {
   return filterOf(request, name)?.includes(value) ?? true;
 }
 
-export function describeTypes(request: FormNode): Answer {
+export function describeTypes(request: FormNode): ResponseValue {
   const found = Object.entries(types).filter(
     ([name, [, , architecture]]) =>
       passes(request, "instance-type", name) && passes(request, "processor-info.supported-architecture", architecture),
@@ -45,7 +45,7 @@ export function describeTypes(request: FormNode): Answer {
   };
 }
 
-export function describeOfferings(request: FormNode): Answer {
+export function describeOfferings(request: FormNode): ResponseValue {
   const [location = ""] = filterOf(request, "location") ?? [];
   const { items, nextToken } = page(
     Object.keys(types).filter((name) => name !== notOffered[location]),
@@ -55,7 +55,7 @@ export function describeOfferings(request: FormNode): Answer {
 }
 
 /** Every image ID that ends in 0 exists, unless it is withdrawn. */
-export function describeImages(request: FormNode, withdrawn: ReadonlySet<string>): Answer {
+export function describeImages(request: FormNode, withdrawn: ReadonlySet<string>): ResponseValue {
   const known = itemsIn<string>(request, "ImageId").filter((id) => id.endsWith("0") && !withdrawn.has(id));
   return {
     imagesSet: known.map((imageId) => ({
@@ -66,7 +66,7 @@ export function describeImages(request: FormNode, withdrawn: ReadonlySet<string>
   };
 }
 
-export function describeSubnets(request: FormNode): Answer {
+export function describeSubnets(request: FormNode): ResponseValue {
   const all = [
     { subnetId: "subnet-0000000b", availabilityZone: "test-1b", name: "web" },
     { subnetId: "subnet-0000000a", availabilityZone: "test-1a", name: "data" },

@@ -13,7 +13,7 @@ import { type CloudStandin, startCloud } from "./cloud-standin.ts";
 const resources = { env_baseline: "ami-01234560", env_cpus: "2", env_memory: "1048576" };
 const web1 = (state: string): GuestLine => ({ name: "web1", type: "ec2", state, resources });
 /** Timeout for fleet conditions. On a busy machine a fleet can take long to get its first lease. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 let cloud: CloudStandin;
 // The SDK is loaded first, because loading blocks this process, in which all hosts of the fleet run.
@@ -66,15 +66,15 @@ const otherThan = (host: string) => (host === "h1" ? "h2" : "h1");
 test("one host launches the instance, others take over its management without changing it, and the last applies new policy", async () => {
   await using fleet = await startFleet();
   const managers = () => managersIn(fleet);
-  await fleet.until(states, ["running"], patienceMs);
+  await fleet.until(states, ["running"], timeoutMs);
   expect(changes()).toEqual(["RunInstances"]);
   const [first = ""] = managers();
   const second = otherThan(first);
 
-  const looks = cloud.calls.length;
+  const callsBefore = cloud.calls.length;
   await fleet.cutPower(first);
-  await fleet.until(managers, [second], patienceMs);
-  await fleet.until(() => cloud.calls.length > looks, true);
+  await fleet.until(managers, [second], timeoutMs);
+  await fleet.until(() => cloud.calls.length > callsBefore, true);
   expect(states()).toEqual(["running"]);
   await fleet.until(() => guestItems(fleet.snapshot("h3")).map(copyText), [`at ec2:test-1, managed by ${second}`]);
 
@@ -82,7 +82,7 @@ test("one host launches the instance, others take over its management without ch
   await fleet.startAgent(first);
   await fleet.until(() => fleet.snapshot(first).claims.leaseRemainingMs > 0, true);
   await fleet.agent(second).operate({ command: { kind: "drain" } });
-  await fleet.until(managers, [first], patienceMs);
+  await fleet.until(managers, [first], timeoutMs);
   expect(changes()).toEqual(["RunInstances"]);
 
   fleet.writePolicy(fleetPolicy([web1("down")]));
@@ -92,7 +92,7 @@ test("one host launches the instance, others take over its management without ch
 
 test("a host that is configured for another region launches no second instance, and reports why", async () => {
   await using fleet = await startFleet((host) => ({ ec2: { region: `region-of-${host}` } }));
-  await fleet.until(states, ["running"], patienceMs);
+  await fleet.until(states, ["running"], timeoutMs);
   const [first = ""] = managersIn(fleet);
   const second = otherThan(first);
   const reported = () =>
@@ -102,19 +102,19 @@ test("a host that is configured for another region launches no second instance, 
   await fleet.until(reported, ["running"]);
   await fleet.cutPower(first);
   const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
-  await fleet.until(() => reason()?.startsWith(`${first} expects it in a different cloud or region`), true, patienceMs);
+  await fleet.until(() => reason()?.startsWith(`${first} expects it in a different cloud or region`), true, timeoutMs);
   expect(changes()).toEqual(["RunInstances"]);
 });
 
 test("a host that has just taken over launches nothing, since an instance in another zone may be unlisted", async () => {
   await using fleet = await startFleet(undefined, { guests: [web1("delete")], start: () => ({}) });
-  await fleet.until(() => managersIn(fleet).length, 1, patienceMs);
+  await fleet.until(() => managersIn(fleet).length, 1, timeoutMs);
   const [first = ""] = managersIn(fleet);
   const second = otherThan(first);
   await fleet.agent(first).operate({ command: { kind: "drain" } });
-  await fleet.until(() => managersIn(fleet), [second], patienceMs);
+  await fleet.until(() => managersIn(fleet), [second], timeoutMs);
   fleet.writePolicy(fleetPolicy([web1("create")]));
   const reason = () => fleet.snapshot(second).lastPass?.promises.find(({ outcome }) => outcome === "failed")?.reason;
-  await fleet.until(() => reason()?.includes("previous manager") === true || states().length > 0, true, patienceMs);
+  await fleet.until(() => reason()?.includes("previous manager") === true || states().length > 0, true, timeoutMs);
   expect(changes()).toEqual([]);
 });

@@ -29,7 +29,7 @@ let stateDir: string;
 let lagMs: number;
 beforeEach(async () => {
   stateDir = mkdtempSync(join(tmpdir(), "berth-cloud-rules-"));
-  cloud = await startCloud({ patienceMs: 600_000 });
+  cloud = await startCloud({ forceStopMs: 600_000 });
   lagMs = 600_000;
 });
 afterEach(async () => {

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type AccountTiming, CloudAccount, Refusal } from "./cloud-account.ts";
-import { parseForm, textIn, writeAnswer } from "./query-form.ts";
+import { parseForm, textIn, writeResponse } from "./query-form.ts";
 
 /**
  * An injected failure. `lost`: the call is executed, but its response does not arrive. `throttled`: the call is
@@ -46,11 +46,11 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
   server.listen(0, "127.0.0.1", resolve);
   await listening;
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  const leave = enclose(endpoint);
+  const restoreEnvironment = confineSdk(endpoint);
   return {
     ...{ account, endpoint, calls, fates, refusedKeys },
     close: async () => {
-      leave();
+      restoreEnvironment();
       server.closeAllConnections();
       await new Promise((closed) => server.close(closed));
     },
@@ -61,7 +61,7 @@ export async function startCloud(timing: Partial<AccountTiming> = {}): Promise<C
  * Sets every environment variable that the SDK reads, so that it reaches only `endpoint`.
  * @returns a function that restores the previous values
  */
-export function enclose(endpoint: string, region = "test-1"): () => void {
+export function confineSdk(endpoint: string, region = "test-1"): () => void {
   const directory = mkdtempSync(join(tmpdir(), "berth-cloud-"));
   const variables: Readonly<Record<string, string>> = {
     HOME: directory,
@@ -84,7 +84,7 @@ export function enclose(endpoint: string, region = "test-1"): () => void {
   };
 }
 
-interface Reception {
+interface ServerState {
   readonly account: CloudAccount;
   readonly calls: CloudCall[];
   readonly fates: CloudStandin["fates"];
@@ -92,7 +92,7 @@ interface Reception {
 }
 
 async function respond(
-  { account, calls, fates, refusedKeys }: Reception,
+  { account, calls, fates, refusedKeys }: ServerState,
   message: IncomingMessage,
   response: ServerResponse,
 ) {
@@ -101,7 +101,7 @@ async function respond(
   const { Action: _action, Version: _version, ...request } = parseForm(Buffer.concat(chunks).toString());
   const action = textIn({ Action: _action }, "Action") ?? "";
   const fate = fates.get(action)?.shift();
-  const answer = () => {
+  const buildResponse = () => {
     if (message.headers.authorization?.startsWith("AWS4-HMAC-SHA256 ") !== true)
       throw new Refusal("AuthFailure", "not signed", 401);
     const keyRefusal = refusedKeys.get(/Credential=(\w+)/.exec(message.headers.authorization)?.[1] ?? "");
@@ -109,10 +109,10 @@ async function respond(
     if (fate instanceof Refusal) throw fate;
     if (fate === "garbled") return "<html><body>Please sign in</body></html>";
     if (fate === "throttled") throw new Refusal("RequestLimitExceeded", "Request limit exceeded.", 503);
-    return `<${action}Response><requestId>1</requestId>${writeAnswer(account.answer(action, request))}</${action}Response>`;
+    return `<${action}Response><requestId>1</requestId>${writeResponse(account.handle(action, request))}</${action}Response>`;
   };
   try {
-    const body = answer();
+    const body = buildResponse();
     calls.push({ action, done: true, atMs: performance.now() });
     if (fate === "lost") message.socket.destroy();
     else response.writeHead(200, { "content-type": "text/xml" }).end(body);
@@ -120,7 +120,7 @@ async function respond(
     if (!(error instanceof Refusal)) throw error;
     calls.push({ action, done: false, atMs: performance.now() });
     const { code, message: text, status } = error;
-    const body = `<Response><Errors><Error>${writeAnswer({ Code: code, Message: text })}</Error></Errors><RequestID>1</RequestID></Response>`;
+    const body = `<Response><Errors><Error>${writeResponse({ Code: code, Message: text })}</Error></Errors><RequestID>1</RequestID></Response>`;
     response.writeHead(status, { "content-type": "text/xml" }).end(body);
   }
 }

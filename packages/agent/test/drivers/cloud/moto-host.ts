@@ -18,7 +18,7 @@ import type { ContractHost } from "../../../../../test/support/drivers/contract-
 import { inLoopbackNamespace } from "../../../../../test/support/loopback-namespace.ts";
 import { motoServer } from "../../../../../test/support/moto.ts";
 import { cloudLimits } from "./cloud-host.ts";
-import { enclose } from "./cloud-standin.ts";
+import { confineSdk } from "./cloud-standin.ts";
 
 export interface Moto {
   readonly endpoint: string;
@@ -35,14 +35,14 @@ export async function startMoto(): Promise<Moto> {
   const endpoint = `http://127.0.0.1:${(relay.address() as AddressInfo).port}/`;
   const command = inLoopbackNamespace([motoServer(), "-H", `unix://${socket}`]);
   // This changes HOME, so moto is located first.
-  const leave = enclose(endpoint, "us-east-1");
+  const restoreEnvironment = confineSdk(endpoint, "us-east-1");
   const server = spawn("setpriv", ["--pdeathsig=KILL", ...command], { stdio: "ignore" });
   const ended = once(server, "exit");
   const close = async () => {
     server.kill("SIGKILL");
     await ended;
     relay.close();
-    leave();
+    restoreEnvironment();
     rmSync(directory, { recursive: true, force: true });
   };
   try {
@@ -57,7 +57,7 @@ export async function startMoto(): Promise<Moto> {
   }
 }
 
-async function withSdk<Answer>(work: (sdk: EC2Client) => Promise<Answer>): Promise<Answer> {
+async function withSdk<Result>(work: (sdk: EC2Client) => Promise<Result>): Promise<Result> {
   const sdk = new EC2Client();
   return work(sdk).finally(() => sdk.destroy());
 }

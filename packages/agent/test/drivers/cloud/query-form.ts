@@ -41,20 +41,20 @@ export function itemsIn<Item extends FormValue = FormValue>(node: FormNode | und
   return list.sort(([left], [right]) => Number(left) - Number(right)).map(([, item]) => item);
 }
 
-export type Answer = string | number | boolean | undefined | readonly Answer[] | { readonly [name: string]: Answer };
+export type ResponseValue = string | number | boolean | undefined | readonly ResponseValue[] | { readonly [name: string]: ResponseValue };
 
 /** Serializes a response as XML, without its root element. */
-export function writeAnswer(answer: Answer): string {
-  if (isList(answer)) return answer.map((item) => `<item>${writeAnswer(item)}</item>`).join("");
-  if (typeof answer !== "object") return String(answer).replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
-  return Object.entries(answer)
+export function writeResponse(response: ResponseValue): string {
+  if (isList(response)) return response.map((item) => `<item>${writeResponse(item)}</item>`).join("");
+  if (typeof response !== "object") return String(response).replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
+  return Object.entries(response)
     .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `<${name}>${writeAnswer(value)}</${name}>`)
+    .map(([name, value]) => `<${name}>${writeResponse(value)}</${name}>`)
     .join("");
 }
 
-function isList(answer: Answer): answer is readonly Answer[] {
-  return Array.isArray(answer);
+function isList(response: ResponseValue): response is readonly ResponseValue[] {
+  return Array.isArray(response);
 }
 
 /** Returns one page of at most three items, and the token of the next page. */

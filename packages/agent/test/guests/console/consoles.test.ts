@@ -3,7 +3,7 @@ import { Consoles } from "../../../src/guests/console/consoles.ts";
 import { deliver, hostContext } from "../../core/host-context.ts";
 
 /** Returns the owner's response to an `open` call from a host that skipped its own authorization check. */
-async function answerTo(from: string) {
+async function responseTo(from: string) {
   const context = hostContext("h1");
   const members = [
     { hostId: "h1", role: "voter" },
@@ -22,7 +22,7 @@ async function answerTo(from: string) {
 }
 
 it("refuses observers and former members before checking the guest", async () => {
-  expect(await answerTo("h2")).toMatchObject({ failure: { message: "h1 does not own web1" } });
+  expect(await responseTo("h2")).toMatchObject({ failure: { message: "h1 does not own web1" } });
   for (const from of ["h3", "removed"])
-    expect(await answerTo(from)).toMatchObject({ body: null, failure: { code: "NOT_AUTHORISED" } });
+    expect(await responseTo(from)).toMatchObject({ body: null, failure: { code: "NOT_AUTHORISED" } });
 });

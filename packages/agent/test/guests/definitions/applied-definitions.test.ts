@@ -16,16 +16,16 @@ it("treats a prefetched record as unchanged only if both definitions match exact
   const [writer, reader] = twoProcesses();
   writer.put("u", record);
   expect(reader.readAhead("u", "policy")).toBe(true);
-  expect(reader.quiet("u", "policy", "edited by hand")).toBeUndefined();
-  expect(reader.quiet("u", "policy", "libvirt")).toEqual(record);
+  expect(reader.unchanged("u", "policy", "edited by hand")).toBeUndefined();
+  expect(reader.unchanged("u", "policy", "libvirt")).toEqual(record);
   expect(reader.readAhead("u", "policy")).toBe(false);
-  expect(reader.quiet("u", "policy", "edited by hand")).toBeUndefined();
-  expect(reader.quiet("u", "new policy", "libvirt")).toBeUndefined();
+  expect(reader.unchanged("u", "policy", "edited by hand")).toBeUndefined();
+  expect(reader.unchanged("u", "new policy", "libvirt")).toBeUndefined();
 });
 
 it("does not treat a record as unchanged while a change is pending for the next start", () => {
   const [writer, reader] = twoProcesses();
   writer.put("u", { ...record, running: { run: 1, definition: "earlier", tried: {} } });
-  expect(reader.quiet("u", "policy", "libvirt")).toBeUndefined();
+  expect(reader.unchanged("u", "policy", "libvirt")).toBeUndefined();
   expect(reader.isInForce("u", "policy", "libvirt")).toBe(true);
 });

@@ -6,14 +6,14 @@ import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { type PrivateLibvirtd, startLibvirtd } from "../../../../../test/support/libvirtd.ts";
 import { BerthHost } from "../../../src/converge/converge.ts";
 
-export interface DefinitionGround {
+export interface DefinitionFixture {
   readonly libvirtd: PrivateLibvirtd;
   readonly berth: BerthHost;
-  readonly folder: string;
+  readonly directory: string;
   close(): Promise<void>;
 }
 
-export async function openGround(start: () => Promise<PrivateLibvirtd> = startLibvirtd): Promise<DefinitionGround> {
+export async function openFixture(start: () => Promise<PrivateLibvirtd> = startLibvirtd): Promise<DefinitionFixture> {
   const libvirtd = await start();
   const directory = mkdtempSync(join(tmpdir(), "berth-definitions-"));
   // QEMU runs unprivileged and must be able to read images in this directory.
@@ -25,5 +25,5 @@ export async function openGround(start: () => Promise<PrivateLibvirtd> = startLi
     await libvirtd.stop();
     rmSync(directory, { recursive: true, force: true });
   };
-  return { libvirtd, berth, folder: directory, close };
+  return { libvirtd, berth, directory, close };
 }

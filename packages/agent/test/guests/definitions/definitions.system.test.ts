@@ -14,19 +14,19 @@ import type { BerthHost } from "../../../src/converge/converge.ts";
 import type { PassReport } from "../../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
 import { deviceCorpus, networkCorpus, osCorpus, topCorpus } from "./definition-corpus.ts";
-import { type DefinitionGround, openGround } from "./definition-ground.ts";
+import { type DefinitionFixture, openFixture } from "./definition-ground.ts";
 
-let ground: DefinitionGround;
+let fixture: DefinitionFixture;
 let libvirtd: PrivateLibvirtd;
 let berth: BerthHost;
 let directory: string;
 
 beforeAll(async () => {
   tinyRomFile();
-  ground = await openGround();
-  ({ libvirtd, berth, folder: directory } = ground);
+  fixture = await openFixture();
+  ({ libvirtd, berth, directory } = fixture);
 });
-afterAll(() => ground?.close());
+afterAll(() => fixture?.close());
 
 async function converge(lines: readonly GuestLine[], dryRun = false): Promise<PassReport> {
   const file = join(directory, "policy.cf");
@@ -45,10 +45,10 @@ const line = (name: string, xml: string, state = "create", type = "kvm"): GuestL
   state,
   resources: { env_spec: spec(name, xml) },
 });
-const troubles = (report: PassReport) =>
+const unconverged = (report: PassReport) =>
   report.promises.flatMap(({ name, outcome, reason, steps, pending }) => {
-    const isQuiet = outcome === "kept" && steps.length === 0 && pending.length === 0;
-    return isQuiet ? [] : [`${name}: ${outcome} ${reason} ${JSON.stringify([steps, pending])}`];
+    const isConverged = outcome === "kept" && steps.length === 0 && pending.length === 0;
+    return isConverged ? [] : [`${name}: ${outcome} ${reason} ${JSON.stringify([steps, pending])}`];
   });
 
 describe("a definition with a single feature of libvirt's XML", () => {
@@ -68,7 +68,7 @@ describe("a definition with a single feature of libvirt's XML", () => {
     await libvirtd.virsh(lines.map(({ name }) => `define ${join(directory, `${name}.xml`)}`).join("; "));
     const first = await converge(lines);
     expect(first.promises.filter(({ outcome }) => outcome === "failed").map(({ reason }) => reason)).toEqual([]);
-    expect(troubles(await converge(lines, true))).toEqual([]);
+    expect(unconverged(await converge(lines, true))).toEqual([]);
     await converge(lines.map(({ name, type }) => ({ name, type, state: "delete" })));
   });
 
@@ -77,7 +77,7 @@ describe("a definition with a single feature of libvirt's XML", () => {
     for (const xml of networks) {
       const promise = line(nameOf(xml), xml, "create", "kvm_net");
       const first = await converge([promise]);
-      if (first.counts.failed === 0) expect(troubles(await converge([promise], true)), xml).toEqual([]);
+      if (first.counts.failed === 0) expect(unconverged(await converge([promise], true)), xml).toEqual([]);
       await converge([{ name: promise.name, type: "kvm_net", state: "delete" }]);
     }
   });
@@ -112,16 +112,16 @@ describe("a running guest", () => {
     expect(next?.pending.map(({ what }) => what)).toEqual([expect.stringContaining("features/apic")]);
     await libvirtd.virsh("destroy", "live");
     await converge(lines);
-    expect(troubles(await converge(lines, true))).toEqual([]);
+    expect(unconverged(await converge(lines, true))).toEqual([]);
   });
 
   test("gets I/O threads, CPU pinning and link state changed live, and changed back", async () => {
-    const card = (link: string) =>
+    const nic = (link: string) =>
       `<interface type='user'><mac address='52:54:00:00:00:09'/><model type='virtio'/><link state='${link}'/></interface>`;
-    const before = [line("tuned", guest("tuned", "<iothreads>1</iothreads>", card("up")))];
+    const before = [line("tuned", guest("tuned", "<iothreads>1</iothreads>", nic("up")))];
     const tuning =
       "<iothreads>2</iothreads><cputune><emulatorpin cpuset='0'/><iothreadpin iothread='1' cpuset='0'/></cputune>";
-    const after = [line("tuned2", guest("tuned", tuning, card("down")))].map((it) => ({ ...it, name: "tuned" }));
+    const after = [line("tuned2", guest("tuned", tuning, nic("down")))].map((it) => ({ ...it, name: "tuned" }));
     const now = () => libvirtd.virsh("dumpxml", "tuned");
     await converge(before);
     expect((await converge(after)).promises[0]?.pending).toEqual([]);
@@ -129,11 +129,11 @@ describe("a running guest", () => {
       expect(await now()).toContain(part);
     }
     expect(await now()).toContain("<link state='down'/>");
-    expect(troubles(await converge(after, true))).toEqual([]);
+    expect(unconverged(await converge(after, true))).toEqual([]);
     expect((await converge(before)).promises[0]?.pending).toEqual([]);
     expect(await now()).toContain("<iothreads>1<");
     expect(await now()).toContain("<link state='up'/>");
-    expect(troubles(await converge(before, true))).toEqual([]);
+    expect(unconverged(await converge(before, true))).toEqual([]);
   });
 
   test("stays on a snapshot's overlay, and keeps a disk that the operator attached", async () => {
@@ -146,7 +146,7 @@ describe("a running guest", () => {
     await libvirtd.virsh("snapshot-create-as", "snap", "s1", "--disk-only");
     await libvirtd.virsh("attach-disk", "snap", `${images}/own.qcow2`, "vdb", "--subdriver", "qcow2", "--config");
     await converge(lines);
-    expect(troubles(await converge(lines, true))).toEqual([]);
+    expect(unconverged(await converge(lines, true))).toEqual([]);
     const next = await libvirtd.virsh("dumpxml", "--inactive", "snap");
     expect(next).toContain(`<source file='${images}/base.s1'`);
     expect(next).toContain(`<source file='${images}/own.qcow2'`);
@@ -161,13 +161,13 @@ describe("a running guest", () => {
     await converge(on(old));
     await libvirtd.virsh("blockcopy", "copied", "vda", copy, "--wait", "--pivot", "--transient-job");
     const drifted = await converge(on(old));
-    expect(troubles(drifted)).toEqual([]);
+    expect(unconverged(drifted)).toEqual([]);
     expect(drifted.promises[0]?.warnings).toEqual([expect.stringContaining(`drifted: vda is on ${copy}`)]);
     await libvirtd.virsh("destroy", "copied");
     await converge(on(old));
     expect(await libvirtd.virsh("domblklist", "copied")).toContain(copy);
     const updated = await converge(on(copy));
-    expect([troubles(updated), updated.promises[0]?.warnings]).toEqual([[], []]);
+    expect([unconverged(updated), updated.promises[0]?.warnings]).toEqual([[], []]);
   });
 
   test("does not start from a disk that is marked as an unfinished copy", async () => {
@@ -188,7 +188,7 @@ test("keeps a device that an operator just added without a libvirt event when th
   const titled = (title: string) => [line("own", guest("own", `<title>${title}</title>`), "down")];
   await libvirtd.virsh("define", spec("own", guest("own", "<title>a</title>")));
   await converge(titled("a"));
-  expect(troubles(await converge(titled("a")))).toEqual([]);
+  expect(unconverged(await converge(titled("a")))).toEqual([]);
   const device = join(directory, "rng.xml");
   writeFileSync(device, "<rng model='virtio'><backend model='random'>/dev/urandom</backend></rng>");
   await libvirtd.virsh("attach-device", "own", device, "--config");
@@ -207,14 +207,14 @@ describe("a guest defined only by its sizes", () => {
     await converge(sized({ env_cpus: "1", env_memory: "262144", env_disk: "8" }));
     const larger = sized({ env_cpus: "3", env_memory: "524288", env_disk: "16" });
     expect((await converge(larger)).promises[0]).toMatchObject({ outcome: "repaired", pending: [] });
-    expect(troubles(await converge(larger, true))).toEqual([]);
+    expect(unconverged(await converge(larger, true))).toEqual([]);
     const stats = await libvirtd.virsh("domstats", "sized", "--vcpu", "--balloon", "--block");
     expect(stats).toContain("vcpu.current=3");
     expect(stats).toContain("balloon.maximum=524288");
     expect(stats).toContain(`block.0.capacity=${16 * 1024 ** 2}`);
     await libvirtd.virsh("destroy", "sized");
     await converge(larger);
-    expect(troubles(await converge(larger, true))).toEqual([]);
+    expect(unconverged(await converge(larger, true))).toEqual([]);
   });
 
   test("gets the firmware that its image needs, and the seed image next to its disk", async () => {
@@ -232,7 +232,7 @@ describe("a guest defined only by its sizes", () => {
     const xml = await libvirtd.virsh("dumpxml", "modern");
     expect(xml).toMatch(/<os firmware='efi'>|<loader [^>]*type='pflash'/);
     expect(xml).toContain(`<source file='${images}/modern.seed.iso'`);
-    expect(troubles(await converge(lines, true))).toEqual([]);
+    expect(unconverged(await converge(lines, true))).toEqual([]);
   });
 });
 

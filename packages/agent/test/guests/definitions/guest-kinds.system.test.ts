@@ -6,19 +6,19 @@ import { type PrivateLibvirtd, startLibvirtd, startLimitingLibvirtd } from "../.
 import { tinyGuestXml } from "../../../../../test/support/tiny-guest.ts";
 import type { BerthHost } from "../../../src/converge/converge.ts";
 import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
-import { type DefinitionGround, openGround } from "./definition-ground.ts";
+import { type DefinitionFixture, openFixture } from "./definition-ground.ts";
 
 const hasCgroups = existsSync("/sys/fs/cgroup/freezer");
-let ground: DefinitionGround;
+let fixture: DefinitionFixture;
 let libvirtd: PrivateLibvirtd;
 let berth: BerthHost;
 let directory: string;
 
 beforeAll(async () => {
-  ground = await openGround(hasCgroups ? startLimitingLibvirtd : startLibvirtd);
-  ({ libvirtd, berth, folder: directory } = ground);
+  fixture = await openFixture(hasCgroups ? startLimitingLibvirtd : startLibvirtd);
+  ({ libvirtd, berth, directory } = fixture);
 });
-afterAll(() => ground?.close());
+afterAll(() => fixture?.close());
 
 /** Runs one convergence run over the given guests, which map names to definitions. */
 async function pass(state: string, guests: Readonly<Record<string, string>>) {
@@ -32,14 +32,14 @@ async function pass(state: string, guests: Readonly<Record<string, string>>) {
   return (await berth.converge({ files: [policy], ignoreLocks: true })).promises;
 }
 
-const quiet = { outcome: "kept", steps: [], pending: [] };
+const unchanged = { outcome: "kept", steps: [], pending: [] };
 
 test("starts a UEFI guest with a TPM, and keeps its variables and TPM state when the guest is deleted", async () => {
   const secure = `<domain type='qemu'><name>secure</name><memory unit='MiB'>64</memory>
     <os firmware='efi'><type arch='x86_64' machine='q35'>hvm</type></os><features><acpi/></features>
     <devices><tpm model='tpm-crb'><backend type='emulator' version='2.0'/></tpm></devices></domain>`;
   expect(await pass("create", { secure })).toMatchObject([{ outcome: "repaired", pending: [] }]);
-  expect(await pass("create", { secure })).toMatchObject([quiet]);
+  expect(await pass("create", { secure })).toMatchObject([unchanged]);
   const { stdout: kept } = await libvirtd.run(
     "sh",
     "-c",
@@ -60,13 +60,13 @@ test("converges a guest with NUMA cells, whose memory libvirt reports differentl
   const cells = [0, 1].map((id) => `<cell id='${id}' cpus='${id}' memory='32' unit='MiB'/>`).join("");
   const numa = tinyGuestXml({ name: "numa", vcpus: 2, memoryMib: 100, extra: `<cpu><numa>${cells}</numa></cpu>` });
   expect(await pass("create", { numa })).toMatchObject([{ outcome: "repaired", pending: [] }]);
-  expect(await pass("create", { numa })).toMatchObject([quiet]);
+  expect(await pass("create", { numa })).toMatchObject([unchanged]);
 });
 
 test("fails only the guest that needs a missing PCI device, with libvirt's message", async () => {
-  const card =
+  const deviceXml =
     "<hostdev mode='subsystem' type='pci' managed='yes'><source><address domain='0' bus='0xfe' slot='0x1f' function='7'/></source></hostdev>";
-  const lacking = tinyGuestXml({ name: "lacking", devices: card });
+  const lacking = tinyGuestXml({ name: "lacking", devices: deviceXml });
   const [first, second] = await pass("create", { lacking, other: tinyGuestXml({ name: "other" }) });
   expect(first).toMatchObject({ outcome: "failed", reason: expect.stringMatching(/0000:fe:1f\.7|PCI|VFIO/i) });
   expect(second?.outcome).toBe("repaired");
@@ -88,7 +88,7 @@ test("does not delay other guests while one guest's process hangs", async () => 
   await pass("create", { hung: hung ?? "", busy: other ?? "" });
   await libvirtd.run("sh", "-c", "kill -STOP $(cat /run/libvirt/qemu/hung.pid)");
   const next = await pass("create", { hung: hung ?? "", busy: other?.replace("<title>a", "<title>b") ?? "" });
-  expect(next).toMatchObject([quiet, { outcome: "repaired", pending: [] }]);
+  expect(next).toMatchObject([unchanged, { outcome: "repaired", pending: [] }]);
   expect(await libvirtd.virsh("desc", "busy", "--title")).toBe("b");
   await libvirtd.run("sh", "-c", "kill -CONT $(cat /run/libvirt/qemu/hung.pid)");
 });
@@ -116,7 +116,7 @@ test("changes CPU and memory limits of a running guest if the host has cgroups",
 });
 
 test("frees a PCI slot that the policy specifies and libvirt had assigned to another device", async () => {
-  const card = (place = "") => `<rng model='virtio'><backend model='random'>/dev/urandom</backend>${place}</rng>`;
+  const deviceXml = (address = "") => `<rng model='virtio'><backend model='random'>/dev/urandom</backend>${address}</rng>`;
   const full = (device: string) =>
     `<domain type='qemu'><name>full</name><memory unit='MiB'>64</memory><os><type arch='x86_64' machine='pc'>hvm</type></os><devices>${device}</devices></domain>`;
   const file = join(directory, "full.xml");
@@ -125,11 +125,11 @@ test("frees a PCI slot that the policy specifies and libvirt had assigned to ano
   await pass("down", { full: full("") });
   await libvirtd.virsh("desc", "full", "--title", "--config", "mine");
   const balloon = /<memballoon.*?slot='(0x..)'/s.exec(await libvirtd.virsh("dumpxml", "full"))?.[1];
-  const wanted = { full: full(card(`<address type='pci' slot='${balloon}'/>`)) };
+  const wanted = { full: full(deviceXml(`<address type='pci' slot='${balloon}'/>`)) };
   expect(await pass("down", wanted)).toMatchObject([{ outcome: "repaired" }]);
   const next = await libvirtd.virsh("dumpxml", "full");
   expect(/<rng.*?slot='(0x..)'/s.exec(next)?.[1]).toBe(balloon);
   expect(/<memballoon.*?slot='(0x..)'/s.exec(next)?.[1]).not.toBe(balloon);
   expect(next).toContain("<title>mine</title>");
-  expect(await pass("down", wanted)).toMatchObject([quiet]);
+  expect(await pass("down", wanted)).toMatchObject([unchanged]);
 });

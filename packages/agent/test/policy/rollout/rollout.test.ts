@@ -26,7 +26,7 @@ import { rotateFleetKey } from "../../../src/membership/fleet-ledger.ts";
 import { makeFleet } from "../../../src/membership/make-fleet.ts";
 import { readFollowed, withFollowedPolicy } from "../../../src/policy/rollout/followed-policy.ts";
 import { filesBelow, ownFiles, packPolicy, unpackPolicy } from "../../../src/policy/rollout/policy-bundle.ts";
-import { keptNumbers } from "../../../src/policy/rollout/policy-history.ts";
+import { storedNumbers } from "../../../src/policy/rollout/policy-history.ts";
 import { earlierPolicy, pushPolicy } from "../../../src/policy/rollout/policy-push.ts";
 import { RolloutController, type RolloutDependencies } from "../../../src/policy/rollout/rollout-controller.ts";
 import { rolloutStates } from "../../../src/policy/rollout/rollout-states.ts";
@@ -36,8 +36,8 @@ const hosts = ["h1", "h2", "h3"] as const;
 type Name = (typeof hosts)[number];
 const ada = { by: "ada", nowMs: 0 };
 let directory = "";
-let keepers = new Map<string, RolloutController>();
-let away = new Set<string>();
+let controllers = new Map<string, RolloutController>();
+let unreachable = new Set<string>();
 let notes: string[] = [];
 let reports: string[] = [];
 
@@ -56,20 +56,20 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => rmSync(directory, { recursive: true }));
 
-afterEach(() => Promise.all([...keepers.values()].map((keeper) => keeper.stop())));
+afterEach(() => Promise.all([...controllers.values()].map((controller) => controller.stop())));
 beforeEach(() => {
   for (const host of hosts) rmSync(join(stateDir(host), "pushed-policy"), { recursive: true, force: true });
-  [keepers, away, notes, reports] = [new Map(), new Set(), [], []];
+  [controllers, unreachable, notes, reports] = [new Map(), new Set(), [], []];
   for (const host of hosts) start(host);
 });
 
 function start(self: Name): void {
-  const up = (host: string) => !away.has(host) && !away.has(self) && host !== self;
+  const up = (host: string) => !unreachable.has(host) && !unreachable.has(self) && host !== self;
   const send = (to: string, notice: AgentNotice): SendOutcome => {
-    if (up(to)) queueMicrotask(() => deliver(keepers.get(to), self, structuredClone(notice)));
+    if (up(to)) queueMicrotask(() => deliver(controllers.get(to), self, structuredClone(notice)));
     return { kind: "queued" };
   };
-  const parts = {
+  const deps = {
     config: { ...defaultConfig, embedded: true, stateDir: stateDir(self), policyPath: ownPolicy() },
     agent: resolveAgentConfig([]),
     home: { hypervisor: true },
@@ -90,7 +90,7 @@ function start(self: Name): void {
     policyService: { tryReload: async () => {} },
     eventLog: { write: ({ code, text }: { code: string; text: string }) => void notes.push(`${self} ${code} ${text}`) },
   };
-  keepers.set(self, new RolloutController(parts));
+  controllers.set(self, new RolloutController(deps));
 }
 
 function status(hostId: string, isUp = true): MemberStatus {
@@ -100,7 +100,7 @@ function status(hostId: string, isUp = true): MemberStatus {
 }
 
 function tickAll(): void {
-  for (const [host, keeper] of keepers) if (!away.has(host)) keeper.tick();
+  for (const [host, controller] of controllers) if (!unreachable.has(host)) controller.tick();
 }
 
 /** Ticks all hosts until they follow the given policy numbers. */
@@ -121,7 +121,7 @@ async function receives(host: Name, number: number): Promise<void> {
   await expect
     .poll(() => {
       tickAll();
-      return standing(host)?.newest;
+      return statusOf(host)?.newest;
     })
     .toBe(number);
 }
@@ -134,7 +134,7 @@ function packed(guest: string) {
   return packPolicy(join(site, "promises.cf"), filesBelow(site));
 }
 
-const standing = (host: Name): RolloutStatus | undefined => keepers.get(host)?.view.hosts.get(host);
+const statusOf = (host: Name): RolloutStatus | undefined => controllers.get(host)?.view.hosts.get(host);
 
 describe("a pushed policy", () => {
   it("replaces the local policy on every host, including files in subdirectories", async () => {
@@ -146,11 +146,11 @@ describe("a pushed policy", () => {
   });
 
   it("reaches a returning host from a peer that did not sign it", async () => {
-    away.add("h3");
+    unreachable.add("h3");
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, undefined);
-    away = new Set(["h1"]);
-    keepers.get("h3")?.onPeerUp("h2");
+    unreachable = new Set(["h1"]);
+    controllers.get("h3")?.onPeerUp("h2");
     await follows(1, 1, 1);
   });
 
@@ -167,17 +167,17 @@ describe("a pushed policy", () => {
     ["neither policy", false],
     ["only the trial", true],
   ])("for all hosts reaches a host that returns during a trial with %s", async (_, hasTrial) => {
-    away.add("h3");
+    unreachable.add("h3");
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, undefined);
     const document = await pushPolicy(stateDir("h1"), ada, () => ({ ...packed("web2"), first: "h2" }));
     await follows(1, 2, undefined);
     if (hasTrial) {
-      deliver(keepers.get("h3"), "h1", { kind: "policy", document });
-      await expect.poll(() => standing("h3")?.newest).toBe(2);
+      deliver(controllers.get("h3"), "h1", { kind: "policy", document });
+      await expect.poll(() => statusOf("h3")?.newest).toBe(2);
     }
-    away.clear();
-    keepers.get("h3")?.onPeerUp("h2");
+    unreachable.clear();
+    controllers.get("h3")?.onPeerUp("h2");
     await follows(1, 2, 1);
   });
 
@@ -186,7 +186,7 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => content);
     for (let trial = 0; trial < 22; trial += 1)
       await pushPolicy(stateDir("h1"), ada, () => ({ ...content, first: "h2" }));
-    expect(keptNumbers(stateDir("h1")).slice(-2)).toEqual([4, 1]);
+    expect(storedNumbers(stateDir("h1")).slice(-2)).toEqual([4, 1]);
     await follows(1, 23, 1);
   });
 
@@ -197,23 +197,23 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => ({ ...packed("web3"), first: "h3" }));
     await follows(1, 2, 3);
     await receives("h2", 3);
-    keepers.get("h2")?.tick();
-    await keepers.get("h2")?.stop();
-    expect(standing("h2")?.inForce).toBe(2);
+    controllers.get("h2")?.tick();
+    await controllers.get("h2")?.stop();
+    expect(statusOf("h2")?.inForce).toBe(2);
   });
 
   it("is found after the state directory has moved, and unpacked again if its files are lost", async () => {
     await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
     await follows(1, 1, 1);
-    await keepers.get("h2")?.stop();
+    await controllers.get("h2")?.stop();
     const moved = join(directory, "moved");
     cpSync(stateDir("h2"), moved, { recursive: true });
     rmSync(join(stateDir("h2"), "pushed-policy", "files"), { recursive: true });
     const guests = (dir: string) => readFileSync(join(readFollowed(dir)?.path ?? "", "../lib/guests.cf"), "utf8");
     expect(guests(moved)).toBe(policy("web1"));
     start("h2");
-    keepers.get("h2")?.tick();
-    await keepers.get("h2")?.stop();
+    controllers.get("h2")?.tick();
+    await controllers.get("h2")?.stop();
     expect(guests(stateDir("h2"))).toBe(policy("web1"));
   });
 
@@ -225,13 +225,13 @@ describe("a pushed policy", () => {
     await pushPolicy(stateDir("h1"), ada, () => packPolicy(site, []));
     await expect
       .poll(() => {
-        for (const keeper of keepers.values()) keeper.tick();
-        return hosts.map((host) => keepers.get("h1")?.view.hosts.get(host)?.refusal !== undefined);
+        for (const controller of controllers.values()) controller.tick();
+        return hosts.map((host) => controllers.get("h1")?.view.hosts.get(host)?.refusal !== undefined);
       })
       .toEqual([true, true, true]);
     await follows(1, 1, 1);
     const { members } = openFleetHome(stateDir("h1")).members;
-    const rollout = keepers.get("h1")?.view ?? { hosts: new Map() };
+    const rollout = controllers.get("h1")?.view ?? { hosts: new Map() };
     const rows = rolloutStates({ self: "h1", members, peers: [status("h2"), status("h3", false)], rollout });
     expect(rows.map(({ host, state, number }) => [host, state, number])).toEqual([
       ["h1", "refused", 1],
@@ -256,7 +256,7 @@ describe("a pushed policy", () => {
 
   it("is accepted and pushed only with the current fleet key", async () => {
     const document = await pushPolicy(stateDir("h1"), ada, () => packed("web1"));
-    deliver(keepers.get("h2"), "h1", { kind: "policy", document: { ...document, number: 9 } });
+    deliver(controllers.get("h2"), "h1", { kind: "policy", document: { ...document, number: 9 } });
     expect(reports).toEqual(["bad-proof"]);
     await rotateFleetKey(stateDir("h2"), 0).catch((error: unknown) =>
       expect(error).toMatchObject({ code: "NOT_AUTHORISED" }),

@@ -12,36 +12,36 @@ const missing: InspectedDisk = { status: { is: "missing" }, shared: false, ids: 
 
 describe("a start", () => {
   const written = disk("/vm/db");
-  const judge = (here: InspectedDisk, starting = [written], recorded = written) =>
+  const check = (here: InspectedDisk, starting = [written], recorded = written) =>
     dataObstacle({ record: record({ disks: [recorded] }), starting, disks: [here], firmware: [] });
 
   it("is allowed on the disk that the guest last wrote, even if the agent is denied access to it", () => {
-    expect(judge(present("a"))).toBeUndefined();
-    expect(judge({ status: { is: "denied" }, shared: true, ids: ["a"] })).toBeUndefined();
+    expect(check(present("a"))).toBeUndefined();
+    expect(check({ status: { is: "denied" }, shared: true, ids: ["a"] })).toBeUndefined();
   });
 
   it("is refused on a different or missing file, naming the host that has the data", () => {
-    expect(judge(present("b"))).toBe("/vm/db is not the disk that it last wrote; the data is on h1");
-    expect(judge(missing)).toBe("its disk /vm/db is missing; the data is on h1");
-    expect(judge(missing, [written], disk("/vm/db", { shared: true }))).toMatch(/on storage that h1 has$/);
+    expect(check(present("b"))).toBe("/vm/db is not the disk that it last wrote; the data is on h1");
+    expect(check(missing)).toBe("its disk /vm/db is missing; the data is on h1");
+    expect(check(missing, [written], disk("/vm/db", { shared: true }))).toMatch(/on storage that h1 has$/);
     const why = "volume group vm has no volume db";
-    expect(judge({ ...missing, status: { is: "missing", why } })).toContain(`is missing (${why})`);
+    expect(check({ ...missing, status: { is: "missing", why } })).toContain(`is missing (${why})`);
   });
 
   it("is refused on another host even if the owner could not inspect its local disk", () => {
-    expect(judge(present("b"), [written], disk("/vm/db", { ids: [] }))).toBe("its disk /vm/db is on h1");
-    expect(judge(present("b", true), [written], disk("/vm/db", { ids: [], shared: true }))).toBeUndefined();
+    expect(check(present("b"), [written], disk("/vm/db", { ids: [] }))).toBe("its disk /vm/db is on h1");
+    expect(check(present("b", true), [written], disk("/vm/db", { ids: [], shared: true }))).toBeUndefined();
   });
 
   it("is refused while the storage does not respond", () => {
-    expect(judge({ status: { is: "unknown", why: "/vm does not respond" }, shared: true, ids: ["a"] })).toMatch(
+    expect(check({ status: { is: "unknown", why: "/vm does not respond" }, shared: true, ids: ["a"] })).toMatch(
       /cannot be checked/,
     );
   });
 
   it("checks a disk under a newer overlay, but not one that the operator has detached", () => {
-    expect(judge(present("b"), [disk("/vm/top", { backing: ["/vm/db"] })])).toBeDefined();
-    expect(judge(missing, [])).toBeUndefined();
+    expect(check(present("b"), [disk("/vm/top", { backing: ["/vm/db"] })])).toBeDefined();
+    expect(check(missing, [])).toBeUndefined();
   });
 
   it("is refused on a backing image of the disk that the guest last wrote", () => {

@@ -28,7 +28,7 @@ function host() {
     ownership: { gossip: () => gossip, guest: () => undefined },
     protocol: { handle: (event) => void handled.push(event) },
   });
-  const pass = async (ms: number) => {
+  const advance = async (ms: number) => {
     await service.check();
     context.time.ms += ms;
     await service.check();
@@ -38,7 +38,7 @@ function host() {
     return join(stateDir, name);
   };
   const stored = () => new StateRecordStore({ stateDir }).guests;
-  return { ...context, stateDir, records, gossip, handled, service, pass, file, stored, gone: join(stateDir, "gone") };
+  return { ...context, stateDir, records, gossip, handled, service, pass: advance, file, stored, gone: join(stateDir, "gone") };
 }
 
 type Host = ReturnType<typeof host>;

@@ -31,7 +31,7 @@ function exchange({ network }: FleetHost) {
   onTestFinished(() => store.settled().then(() => rmSync(stateDir, { recursive: true })), 120_000);
   const context = hostContext();
   context.policy.promises = promises;
-  const parts = new RecordExchange({
+  const service = new RecordExchange({
     ...context,
     network,
     records: store,
@@ -39,8 +39,8 @@ function exchange({ network }: FleetHost) {
     membership: { members: { members: [] } as never },
     eventLog: { write: ({ text }) => expect.fail(text) },
   });
-  network.onNotice((from, notice) => deliver(parts, from, notice));
-  return { parts, store };
+  network.onNotice((from, notice) => deliver(service, from, notice));
+  return { parts: service, store };
 }
 
 test("sends all records to a new peer, even if they exceed its send queue", async () => {

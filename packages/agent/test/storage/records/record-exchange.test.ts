@@ -76,8 +76,8 @@ test("requests newer records from the owner, and firmware state that a witness's
   service.tick();
   await receive("h1", noticeOf(record({ firmware: [tpm({ files: {} })] })));
   service.tick();
-  const asked = [[{ guest: "db1" }], [{ guest: "db1", held: { epoch: 1, serial: 1, host: "h1" } }]];
-  expect(to("h1")).toEqual(asked.map((guests) => ({ kind: "state-want", guests })));
+  const requested = [[{ guest: "db1" }], [{ guest: "db1", held: { epoch: 1, serial: 1, host: "h1" } }]];
+  expect(to("h1")).toEqual(requested.map((guests) => ({ kind: "state-want", guests })));
   service.onPeerUp("old");
   expect(to("old")).toEqual([{ kind: "definition-want", guests: ["db1"] }]);
 });
@@ -93,8 +93,8 @@ test("responds to a request only with a newer record", async () => {
 test("accepts a definition from an earlier release for a newer epoch, and for the same epoch only from the owner", async () => {
   const { records, receive, claim } = exchange();
   claim.owner = "old";
-  const offer = async (from: string, epoch: number, mark: string) => {
-    await receive(from, { kind: "definition", guest: "db1", uuid, epoch, xml: `${record().xml}<!--${mark}-->` });
+  const offer = async (from: string, epoch: number, label: string) => {
+    await receive(from, { kind: "definition", guest: "db1", uuid, epoch, xml: `${record().xml}<!--${label}-->` });
     return /<!--(.*)-->/.exec(records.get("db1")?.xml ?? "")?.[1];
   };
   await records.offer(record({ epoch: 3, disks: [disk("/vm/db")] }));

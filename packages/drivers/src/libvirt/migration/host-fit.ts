@@ -2,10 +2,10 @@ import { childNamed, childrenNamed, withChild, type XmlElement } from "@berth/do
 import { diskHost } from "@berth/storage";
 import type { Connection } from "node-libvirt";
 import type { Obstacle } from "../../migration-driver.ts";
-import { isAnswer } from "../libvirt-failure.ts";
+import { isDaemonError } from "../libvirt-failure.ts";
 import { findShortfalls } from "../libvirt-host-fit.ts";
 import { hostRequirements, machineOf } from "../requirements.ts";
-import { rootOf, stated } from "./running-disks.ts";
+import { rootOf, childAttribute } from "./running-disks.ts";
 
 /** Returns all unmet requirements, except disks, as one obstacle. */
 export async function hostObstacle(connection: Connection, root: XmlElement): Promise<Obstacle | undefined> {
@@ -17,12 +17,12 @@ export async function hostObstacle(connection: Connection, root: XmlElement): Pr
 }
 
 /** Returns an obstacle with libvirt's message if libvirt rejects the call. */
-export async function refusal(call: Promise<unknown>, remedy: string): Promise<Obstacle | undefined> {
+export async function obstacleOf(call: Promise<unknown>, remedy: string): Promise<Obstacle | undefined> {
   try {
     await call;
     return undefined;
   } catch (error) {
-    if (!isAnswer(error)) throw error;
+    if (!isDaemonError(error)) throw error;
     return { why: error.message, remedy };
   }
 }
@@ -31,8 +31,8 @@ export async function refusal(call: Promise<unknown>, remedy: string): Promise<O
  * Replaces a host-passthrough or maximum CPU with this host's explicit model, because those modes mean a different CPU
  * on each host.
  */
-export async function withRealProcessor({ host }: Connection, root: XmlElement): Promise<XmlElement> {
-  if (!["host-passthrough", "maximum"].includes(stated(root, "cpu", "mode") ?? "")) return root;
+export async function withExplicitCpu({ host }: Connection, root: XmlElement): Promise<XmlElement> {
+  if (!["host-passthrough", "maximum"].includes(childAttribute(root, "cpu", "mode") ?? "")) return root;
   const offered = childNamed(rootOf(await host.domainCapabilities(machineOf(root))), "cpu");
   const model =
     offered && childrenNamed(offered, "mode").find(({ attributes }) => attributes.get("name") === "host-model");

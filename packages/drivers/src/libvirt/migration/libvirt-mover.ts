@@ -24,12 +24,12 @@ import { isLibvirtCode, unreachable } from "../libvirt-failure.ts";
 import { listActivatedVolumes } from "../logical-pools.ts";
 import { defineDomain } from "../older-libvirt.ts";
 import { writeSeed } from "../seed-image.ts";
-import { hostObstacle, refusal, withRealProcessor } from "./host-fit.ts";
+import { hostObstacle, obstacleOf, withExplicitCpu } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
-import { makeEmptyDisk, migrationSockets } from "./migration-places.ts";
+import { createEmptyDisk, migrationSockets } from "./migration-places.ts";
 import { rootOf, runningDisks, withoutBacking } from "./running-disks.ts";
 
-const endless = { deadlineMs: Number.POSITIVE_INFINITY };
+const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };
 /** VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT */
 const migrationOut = 5;
 
@@ -63,7 +63,7 @@ class LibvirtMover implements MigrationDriver {
     const root = rootOf(await domains.xml(domain));
     const isDefined = await domains.isPersistent(domain);
     return {
-      xml: writeXml(await withRealProcessor(this.#libvirt, root)),
+      xml: writeXml(await withExplicitCpu(this.#libvirt, root)),
       definition: isDefined ? await domains.xml(domain, { inactive: true, secure: true }) : undefined,
       memoryBytes: 1024 * (domainSize(root).memoryKib ?? 0),
       disks: await runningDisks(this.#libvirt, domain, root),
@@ -75,7 +75,7 @@ class LibvirtMover implements MigrationDriver {
    */
   async sourceObstacle(): Promise<Obstacle | undefined> {
     const checked = this.#libvirt.migration.begin(await this.#domain(), [], { live: true, unsafe: true });
-    return refusal(checked, "detach it from the guest first");
+    return obstacleOf(checked, "detach it from the guest first");
   }
 
   destinationObstacle(xml: string): Promise<Obstacle | undefined> {
@@ -91,23 +91,23 @@ class LibvirtMover implements MigrationDriver {
     return this.#sockets;
   }
 
-  makeDisk(disk: RunningDisk): Promise<void> {
-    return makeEmptyDisk(this.#libvirt, disk);
+  createDisk(disk: RunningDisk): Promise<void> {
+    return createEmptyDisk(this.#libvirt, disk);
   }
 
-  async begin(terms: MigrationOptions): Promise<OutgoingMigration> {
+  async begin(options: MigrationOptions): Promise<OutgoingMigration> {
     const { migration, domains } = this.#libvirt;
     const domain = await this.#domain();
     const sockets = await this.sockets();
-    const parameters = parametersOf(terms, sockets);
-    const flags = { ...flagsOf(terms), changeProtection: true };
-    await migration.setMaxDowntimeMs(domain, terms.maxPauseMs);
+    const parameters = parametersOf(options, sockets);
+    const flags = { ...flagsOf(options), changeProtection: true };
+    await migration.setMaxDowntimeMs(domain, options.maxPauseMs);
     return {
       ...(await migration.begin(domain, parameters, flags)),
-      send: async (answer, direct) => {
-        const route = parametersOf(terms, sockets, direct);
-        const cookie = await migration.perform(domain, null, route, answer, flags, endless);
-        return { cookie, postCopy: terms.postCopy && (await domains.state(domain)).reason === "postcopy" };
+      send: async (destinationCookie, direct) => {
+        const route = parametersOf(options, sockets, direct);
+        const cookie = await migration.perform(domain, null, route, destinationCookie, flags, noDeadline);
+        return { cookie, postCopy: options.postCopy && (await domains.state(domain)).reason === "postcopy" };
       },
       startPostCopy: () => migration.startPostCopy(domain),
       isPostCopyBroken: async () => (await domains.state(domain)).reason === "postcopy-failed",
@@ -116,25 +116,25 @@ class LibvirtMover implements MigrationDriver {
     };
   }
 
-  async prepare(terms: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
+  async prepare(options: MigrationOptions, offer: MigrationOffer, direct?: DirectEndpoint): Promise<IncomingMigration> {
     const { migration, domains } = this.#libvirt;
     await writeSeed(rootOf(offer.xml));
     // libvirt could define the guest in the finish phase, but that would add to the downtime.
     if (offer.definition !== undefined) {
-      const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, terms.copied));
+      const domain = await defineDomain(this.#libvirt, withoutBacking(offer.definition, options.copied));
       if (await domains.hasManagedSave(domain)) await domains.removeManagedSave(domain);
     }
     await listActivatedVolumes(this.#libvirt, rootOf(offer.xml));
-    const flags = flagsOf(terms);
-    const parameters = parametersOf(terms, await this.sockets(), direct);
+    const flags = flagsOf(options);
+    const parameters = parametersOf(options, await this.sockets(), direct);
     // Without `listen_address`, QEMU listens on every address. Only this phase accepts it together with a unix socket
     // for disks.
     const listen = direct === undefined ? [] : [["listen_address", direct.address] as const];
-    const xml = ["destination_xml", withoutBacking(offer.xml, terms.copied)] as const;
-    const { cookie } = await migration.prepare([...parameters, ...listen, xml], offer.cookie, flags, endless);
+    const xml = ["destination_xml", withoutBacking(offer.xml, options.copied)] as const;
+    const { cookie } = await migration.prepare([...parameters, ...listen, xml], offer.cookie, flags, noDeadline);
     const named: MigrationParameters = [...parameters, ["destination_name", this.#guest]];
     const finish = async (last: string, run: boolean) =>
-      (await migration.finish(named, last, { ...flags, paused: !run }, false, endless)).cookie;
+      (await migration.finish(named, last, { ...flags, paused: !run }, false, noDeadline)).cookie;
     return { cookie, finish };
   }
 

@@ -32,12 +32,12 @@ export function migrationSocketPaths(guest: string): MigrationSockets {
 }
 
 /** Serializes disk creation, because libvirt refuses to refresh a pool while it creates a volume there. */
-const turn = new Semaphore(1);
+const mutex = new Semaphore(1);
 
 /** Creates an empty disk through its directory's pool, or through a temporary pool if there is none. */
-export function makeEmptyDisk(connection: Connection, disk: RunningDisk): Promise<void> {
+export function createEmptyDisk(connection: Connection, disk: RunningDisk): Promise<void> {
   const { pools, volumes } = connection;
-  return turn.run(async () => {
+  return mutex.run(async () => {
     const known = await poolOf(connection, dirname(disk.path));
     const pool = known ?? (await pools.createXml(poolXml(dirname(disk.path))));
     if (!(await pools.isActive(pool))) await pools.create(pool);

@@ -24,7 +24,7 @@ export function devicesOf(root: XmlElement, kind: string): readonly XmlElement[]
   return childrenNamed(childNamed(root, "devices") ?? root, kind);
 }
 
-export function stated(element: XmlElement, child: string, attribute: string): string | undefined {
+export function childAttribute(element: XmlElement, child: string, attribute: string): string | undefined {
   return childNamed(element, child)?.attributes.get(attribute);
 }
 
@@ -34,11 +34,11 @@ export async function runningDisks(connection: Connection, domain: Domain, root:
   for (const disk of devicesOf(root, "disk")) {
     const path = pathOf(disk) ?? (await volumePath(connection, disk));
     if (path === undefined) continue;
-    const target = stated(disk, "target", "dev") ?? "";
+    const target = childAttribute(disk, "target", "dev") ?? "";
     const { capacityBytes } = await connection.domains.blockInfo(domain, target);
     disks.push({
       ...{ target, path, capacityBytes, backing: backingOf(disk) },
-      format: stated(disk, "driver", "type") ?? "raw",
+      format: childAttribute(disk, "driver", "type") ?? "raw",
       access: childNamed(disk, "readonly") ? "read" : childNamed(disk, "shareable") ? "shared" : "write",
       encrypted: (descend(disk, "source", "encryption") ?? childNamed(disk, "encryption")) !== undefined,
     });
@@ -54,17 +54,17 @@ export async function writtenFiles(connection: Connection, root: XmlElement): Pr
   if (!["kvm", "qemu"].includes(root.attributes.get("type") ?? "")) return [];
   const disks = devicesOf(root, "disk").filter(isWritableDisk);
   const files = disks.map(
-    (disk) => stated(disk, "source", "file") ?? volumePath(connection, disk).catch(() => undefined),
+    (disk) => childAttribute(disk, "source", "file") ?? volumePath(connection, disk).catch(() => undefined),
   );
   return (await Promise.all(files)).filter((file) => file !== undefined);
 }
 
 function pathOf(image: XmlElement): string | undefined {
-  return stated(image, "source", "file") ?? stated(image, "source", "dev");
+  return childAttribute(image, "source", "file") ?? childAttribute(image, "source", "dev");
 }
 
 async function volumePath({ pools, volumes }: Connection, disk: XmlElement): Promise<string | undefined> {
-  const [pool, volume] = [stated(disk, "source", "pool"), stated(disk, "source", "volume")];
+  const [pool, volume] = [childAttribute(disk, "source", "pool"), childAttribute(disk, "source", "volume")];
   if (pool === undefined || volume === undefined) return undefined;
   const path = await volumes.path(await volumes.lookupByName(await pools.lookupByName(pool), volume));
   return path.startsWith("/") ? path : undefined;
@@ -85,7 +85,7 @@ export function withoutBacking(xml: string, targets: readonly string[]): string 
   const devices = childNamed(root, "devices");
   if (devices === undefined || targets.length === 0) return xml;
   const children = devices.children.map((node) => {
-    const isCopied = typeof node !== "string" && targets.includes(stated(node, "target", "dev") ?? "");
+    const isCopied = typeof node !== "string" && targets.includes(childAttribute(node, "target", "dev") ?? "");
     return isCopied ? withoutChildren(node, "backingStore") : node;
   });
   return writeXml(withChild(root, { ...devices, children }));
