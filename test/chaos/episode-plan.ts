@@ -5,7 +5,7 @@ import type { FleetHost } from "../support/fleet/fleet-host.ts";
 import type { Fault } from "./fault.ts";
 import { hostFaults } from "./host-faults.ts";
 import { networkFaults } from "./network-faults.ts";
-import { operatorFaults } from "./people-faults.ts";
+import { operatorFaults } from "./operator-faults.ts";
 import { resourceFaults } from "./resource-faults.ts";
 import { SeededChoice } from "./seeded-choice.ts";
 

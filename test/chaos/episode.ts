@@ -21,7 +21,7 @@ import type { DataChanges } from "./data-changes.ts";
 import { type EpisodeInit, type PlannedFault, planEpisode } from "./episode-plan.ts";
 import type { FaultContext } from "./fault.ts";
 import { superviseLibvirtds } from "./libvirtd-supervisor.ts";
-import { whileGuestsMove } from "./moves-meanwhile.ts";
+import { whileGuestsMove } from "./concurrent-migrations.ts";
 import { type Outage, outagesOf } from "./outages.ts";
 
 export interface EpisodeReport {

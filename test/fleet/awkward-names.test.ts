@@ -7,7 +7,7 @@ import { guestWord, operands } from "@berth/model";
 import { expect, it } from "vitest";
 import { writeGuestNames } from "../../packages/agent/src/store/guest-names-file.ts";
 import { parseGuest } from "../../packages/cli/src/core/resource-name.ts";
-import { startFakeFleet } from "../../packages/cli/test/support/shown-agent.ts";
+import { startFakeFleet } from "../../packages/cli/test/support/fake-agent.ts";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
 
 const names = [

@@ -7,7 +7,7 @@ import { createAgentLog } from "@berth/runtime/process/agent-log";
 import { expect, it } from "vitest";
 import { html } from "../../packages/agent/src/api/page/markup.ts";
 import { EventLog } from "../../packages/agent/src/core/events/event-log.ts";
-import { startFakeFleet } from "../../packages/cli/test/support/shown-agent.ts";
+import { startFakeFleet } from "../../packages/cli/test/support/fake-agent.ts";
 import { run } from "../../packages/cli/test/support/terminal-double.ts";
 
 const display = "<graphics type='vnc' passwd='hunter2'/>";

@@ -3,7 +3,7 @@
 export { collectSteps } from "./collection/collect-messages.ts";
 export { defaultRetentionMs } from "./collection/retention.ts";
 export { createHost } from "./create-host.ts";
-export type * from "./dead-man/boundary.ts";
+export type * from "./dead-man/types.ts";
 export { createDeadMan } from "./dead-man/create-dead-man.ts";
 export type { DeadMan } from "./dead-man/dead-man.ts";
 export type * from "./events.ts";
@@ -25,7 +25,7 @@ export { HostLoop, type LoopPorts, stuckMs } from "./loop/host-loop.ts";
 export { ObservationOrder } from "./loop/observation-order.ts";
 export * from "./messages.ts";
 export * from "./placement/balance.ts";
-export { hostTags, isCordoned, isDraining } from "./placement/host-marks.ts";
+export { hostTags, isCordoned, isDraining } from "./placement/host-tags.ts";
 export * from "./placement/plan.ts";
 export * from "./placement/snapshot.ts";
 export * from "./profile.ts";

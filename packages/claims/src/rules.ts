@@ -8,7 +8,7 @@
 
 import { ballotFloor, compareBallots } from "./ballot.ts";
 import { runName } from "./claimant/unfenced.ts";
-import type { DeadManObservation, FrozenState } from "./dead-man/boundary.ts";
+import type { DeadManObservation, FrozenState } from "./dead-man/types.ts";
 import type { ActionOutcome } from "./events.ts";
 import type { Hold, HoldOrder } from "./hold/hold-messages.ts";
 import type { DrainLimit } from "./move/move-state.ts";

@@ -4,7 +4,7 @@
 
 import type { AgentRun } from "./agent-run.ts";
 import { Claimant } from "./claimant/claimant.ts";
-import type { ClaimantDependencies } from "./claimant/parts.ts";
+import type { ClaimantDependencies } from "./claimant/dependencies.ts";
 import { Collection } from "./collection/collection.ts";
 import { defaultRetentionMs } from "./collection/retention.ts";
 import type { StartEvent } from "./events.ts";

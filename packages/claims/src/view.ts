@@ -8,7 +8,7 @@ import { lossText } from "./guests/lost-store.ts";
 import { awaitsText } from "./guests/runs.ts";
 import { type GuestState, isActive } from "./guests/state.ts";
 import { claimedVersion, needsRecord } from "./guests/state-record.ts";
-import { problemOf } from "./guests/trouble.ts";
+import { problemOf } from "./guests/problem.ts";
 import { isSwitchedOff } from "./hold/held-guests.ts";
 import { isRestart } from "./hold/hold-messages.ts";
 import type { GuestView, HostSummary, HostView } from "./host.ts";

@@ -3,7 +3,7 @@ import { type CommandEntry, commandGroups, commandTable } from "./command-table.
 import { resolveGuestArguments } from "./core/guest-arguments.ts";
 import { choiceOption } from "./core/options.ts";
 import type { Session } from "./core/session.ts";
-import { colourModes } from "./output/colour.ts";
+import { colourModes } from "./output/color.ts";
 import { version } from "./version.ts";
 
 /**

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot, witnessSnapshot } from "./support/fleet-fixture.ts";
-import { type FakeAgent, startFakeFleet } from "./support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "./support/fake-agent.ts";
 import { type Run, type RunInit, run } from "./support/terminal-double.ts";
 
 let directory = "";

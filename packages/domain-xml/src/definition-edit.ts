@@ -5,7 +5,7 @@
  * the definition to edit (`onto`). Whatever is equal in the first two is left alone in the third. Defaults that libvirt
  * filled in and additions by the operator are therefore never compared with policy.
  */
-import { copyDevice, sameShape } from "./carried-devices.ts";
+import { copyDevice, sameShape } from "./device-copy.ts";
 import {
   type DefinitionEdit,
   type Difference,
@@ -16,11 +16,11 @@ import {
   type PartChange,
   sameValue,
   withContainers,
-} from "./edit-texts.ts";
+} from "./edit-versions.ts";
 import { labelOf, type Pairing, pairViaPrevious, pairChildren } from "./element-identity.ts";
 import { type ElementKind, formOf, isNumbered, kindOf, type LiveCall, sameText } from "./element-kinds.ts";
 import { isEqual } from "./element-outline.ts";
-import { displayAttribute, displayText, summaryOf } from "./element-words.ts";
+import { displayAttribute, displayText, summaryOf } from "./element-summary.ts";
 import { type Insertion, nextOfKind, withNamespaces, withInsertions } from "./new-elements.ts";
 import {
   attributeOf,

@@ -13,7 +13,7 @@ import {
 } from "@berth/model";
 import { bytesPerUnit, sizeKib } from "./memory-size.ts";
 import { errorAt as error, type SpecError } from "./spec-error.ts";
-import { positionInSpec, type SourceLookup } from "./spec-place.ts";
+import { positionInSpec, type SourceLookup } from "./spec-position.ts";
 import { unsupportedFeatures } from "./unsupported-features.ts";
 import { normalUuid, uuidElement } from "./uuid.ts";
 import { readMachine } from "./vmware/machine-reading.ts";

@@ -9,7 +9,7 @@ import type { CallOptions } from "./call-options.ts";
 import { decodeWhole, int32, nullable, struct, text, uuid } from "./codec.ts";
 import { clientError, errorFromLibvirt, LibvirtError } from "./errors.ts";
 import { encodeFrame, type FrameHeader, messageStatus, messageType, programVersion, setSerial } from "./frame.ts";
-import { onTimeoutOrAbort } from "./give-up.ts";
+import { onTimeoutOrAbort } from "./wait-limits.ts";
 import type { AnyProcedure, Procedure } from "./procedure.ts";
 import type { XdrReader } from "./xdr.ts";
 

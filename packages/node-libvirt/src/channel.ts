@@ -18,7 +18,7 @@ import {
   qemuProgram,
   remoteProgram,
 } from "./frame.ts";
-import { type Patience, onTimeoutOrAbort } from "./give-up.ts";
+import { type Patience, onTimeoutOrAbort } from "./wait-limits.ts";
 import { KeepAlive, type KeepAliveInit } from "./keepalive.ts";
 import type { Caller, Procedure } from "./procedure.ts";
 import { CallStream } from "./stream.ts";

@@ -23,7 +23,7 @@ import type { Member, MemberStatus, PeerDown, PeerUp } from "./peer-network.ts";
 import type { PeerTally } from "./peer-tally.ts";
 import type { PeerTiming } from "./peer-timing.ts";
 import type { Hello } from "./schemas/frame-schema.ts";
-import { Dialer } from "./transport/dialler.ts";
+import { Dialer } from "./transport/dialer.ts";
 import type { PeerNode } from "./transport/libp2p-node.ts";
 import type { PeerLink } from "./transport/peer-link.ts";
 import { PeerLinks } from "./transport/peer-links.ts";

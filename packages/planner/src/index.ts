@@ -3,7 +3,7 @@
  * effects.
  */
 export * from "./applied-definition.ts";
-export * from "./definition-memory.ts";
+export * from "./definition-record.ts";
 export * from "./explain.ts";
 export { specRoot, statedText, withSync } from "./guest-comparison.ts";
 export { canBeBuilt, volumePath } from "./guest-intent.ts";

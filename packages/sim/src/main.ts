@@ -1,14 +1,14 @@
 import { parseArgs } from "node:util";
 import { measure, measurementNames } from "./measure/measure.ts";
 import { mutantNamed, mutants, runMutant } from "./mutants/all.ts";
-import { scenarioDirectory, scenarioNames } from "./scenario/folders.ts";
+import { scenarioDirectory, scenarioNames } from "./scenario/directories.ts";
 import { checkScenario } from "./scenario/scenario.ts";
 import { type GeneratorOptions, generateFleet } from "./seeds/generate-fleet.ts";
 import { type ManySeeds, runManySeeds } from "./seeds/many-seeds.ts";
 import { runFleet } from "./seeds/run-fleet.ts";
 import { describeFailure, fleetText, runSeed, shorten } from "./seeds/seed-run.ts";
 import type { SeedTotals } from "./seeds/seed-worker.ts";
-import { SimulationLog } from "./time/journal.ts";
+import { SimulationLog } from "./time/simulation-log.ts";
 import type { ProfileName, Timing } from "./world/fleet-spec.ts";
 
 /** The simulator's command line. Exit codes: 0 success, 1 a violation, 64 invalid usage. */

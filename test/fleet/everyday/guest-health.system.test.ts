@@ -2,7 +2,7 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { watchdogged } from "../../support/fleet/acting-roms.ts";
+import { watchdogged } from "../../support/fleet/action-roms.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import type { FleetHost } from "../../support/fleet/fleet-host.ts";
 import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";

@@ -7,7 +7,7 @@ import { readAudit } from "@berth/agent/membership/audit-trail";
 import { expect, it, onTestFinished } from "vitest";
 import type { DaemonFleet } from "../../../packages/agent/test/daemon/daemon-fleet.ts";
 import { builtGuest } from "../../../packages/agent/test/daemon/daemon-guests.ts";
-import { typingFleet } from "../../support/fleet/typing-fleet.ts";
+import { typingFleet } from "../../support/fleet/cli-fleet.ts";
 
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const operator = "ann";

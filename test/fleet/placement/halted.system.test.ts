@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { fleetPolicy as hostPolicy } from "../../../packages/agent/test/dead-man/fleet-policy.ts";
-import { openFixture } from "../../../packages/agent/test/guests/definitions/definition-ground.ts";
+import { openFixture } from "../../../packages/agent/test/guests/definitions/definition-fixture.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { launcher } from "../../support/fleet/fleet-host.ts";
 import { fleetPolicy } from "../../support/fleet/fleet-policy.ts";

@@ -5,7 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { totalmem } from "node:os";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { panicking, withAgent } from "../../support/fleet/acting-roms.ts";
+import { panicking, withAgent } from "../../support/fleet/action-roms.ts";
 import { makeDisk } from "../../support/fleet/disk-record.ts";
 import { Fleet } from "../../support/fleet/fleet.ts";
 import { launcher } from "../../support/fleet/fleet-host.ts";

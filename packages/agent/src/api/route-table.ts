@@ -16,7 +16,7 @@ import { explainGuest } from "../status/views/explain-guest.ts";
 import { guestItems, knownGuests } from "../status/views/fleet-guests.ts";
 import { claimItems, hostItems, peerItems } from "../status/views/fleet-hosts.ts";
 import { holdItems, holdList } from "../status/views/holds.ts";
-import { networkItems, networksElsewhere } from "../status/views/host-things.ts";
+import { networkItems, networksElsewhere } from "../status/views/host-views.ts";
 import { promiseItems } from "../status/views/promise-items.ts";
 import { reachabilityByHost, unreachableItems } from "../status/views/reachability.ts";
 import { policyItem } from "../status/views/status-item.ts";

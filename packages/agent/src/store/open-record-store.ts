@@ -9,7 +9,7 @@ import type { RecordStore } from "./record-store.ts";
 import { SpareFiles } from "./spare-files.ts";
 import { type EntryChange, type StoreContents, storeSchema } from "./store-contents.ts";
 import { corrupt, locked, unavailable } from "./store-failures.ts";
-import { createStore, storePaths } from "./store-founding.ts";
+import { createStore, storePaths } from "./create-store.ts";
 import { readMarker, type StoreMarker } from "./store-marker.ts";
 import { levelContents, savedContents } from "./stored-contents.ts";
 import { type LogReading, WriteAheadLog } from "./write-ahead-log.ts";

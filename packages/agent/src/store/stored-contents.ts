@@ -10,7 +10,7 @@ import { levelMemory } from "./checkpointer.ts";
 import type { SavedRecords } from "./spare-files.ts";
 import { decodeHead, headKey, StoreContents, type StoreHead } from "./store-contents.ts";
 import { corrupt, levelFailure } from "./store-failures.ts";
-import { storePaths } from "./store-founding.ts";
+import { storePaths } from "./create-store.ts";
 import type { StoreMarker } from "./store-marker.ts";
 
 /** The records, and the LevelDB instance if it is writable. */

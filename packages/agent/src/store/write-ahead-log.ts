@@ -11,7 +11,7 @@
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { encodeEntry, type LogEntry, pageBytes, pagesOf, readEntries } from "./journal-entry.ts";
+import { encodeEntry, type LogEntry, pageBytes, pagesOf, readEntries } from "./log-entry.ts";
 
 /** Pages per half. @default 64: a checkpoint is awaited about once per 64 small commits, and a file takes half a MiB */
 export const halfPages = 64;

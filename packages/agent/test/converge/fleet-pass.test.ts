@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { builtGuest } from "../daemon/daemon-guests.ts";
 import type { GuestLine } from "../dead-man/fleet-policy.ts";
-import { PassFixture } from "./pass-ground.ts";
+import { PassFixture } from "./pass-fixture.ts";
 
 const disk = "/var/lib/libvirt/images/web1.qcow2";
 const resources = { env_cpus: "1", env_memory: "65536", env_disk: "16" };

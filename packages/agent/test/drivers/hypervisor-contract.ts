@@ -13,7 +13,7 @@ import {
 import { inWords } from "../../../../test/support/drivers/domain-words.ts";
 import { guestCells, networkCells, same } from "./contract-cells.ts";
 import { testDefinitions } from "./contract-definitions.ts";
-import { testLifecycle } from "./contract-lives.ts";
+import { testLifecycle } from "./contract-lifecycle.ts";
 import { testUnknownState } from "./contract-unknown.ts";
 
 export function describeHypervisorContract(

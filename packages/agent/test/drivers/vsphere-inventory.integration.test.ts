@@ -21,7 +21,7 @@ import {
 } from "../../../../test/support/vsphere/relay.ts";
 import type { GuestLine } from "../dead-man/fleet-policy.ts";
 import { expectQuiet } from "./state-matrix.ts";
-import { VsphereFixture, machine } from "./vsphere-ground.ts";
+import { VsphereFixture, machine } from "./vsphere-fixture.ts";
 
 type Line = Omit<GuestLine, "type">;
 

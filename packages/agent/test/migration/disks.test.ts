@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { Image, OfferedDisk } from "../../src/migration/calls.ts";
 import { directoryObstacle, imageAt, spaceObstacle } from "../../src/migration/disks/disk-images.ts";
 import { asidePath, type DiskEntry, DiskLedger, isDecided, setAside } from "../../src/migration/disks/disk-ledger.ts";
-import { diskTransfer } from "../../src/migration/disks/disk-way.ts";
+import { diskTransfer } from "../../src/migration/disks/disk-transfer.ts";
 
 const top: Image = { path: "/d/a", name: "a", local: true, isFile: true, inode: "7", bytes: 9, usedBytes: 9 };
 const base: Image = { ...top, path: "/d/base", name: "base" };

@@ -5,7 +5,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { Level } from "level";
 import { describe, expect, it } from "vitest";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
-import { forgotten, identity, newPath, owned, sorted } from "./store-ground.ts";
+import { forgotten, identity, newPath, owned, sorted } from "./store-fixture.ts";
 
 /**
  * Returns a copy of an open store with 220 commits. As after a crash, the last commits are only in the write-ahead log.

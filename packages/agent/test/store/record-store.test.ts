@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { ownedGuestsPath, readOwnedGuests, withOwnedGuestsFile } from "../../src/store/owned-guests-file.ts";
-import { codeOf, forgotten, identity, newPath, owned, sorted, storesDirectory } from "./store-ground.ts";
+import { codeOf, forgotten, identity, newPath, owned, sorted, storesDirectory } from "./store-fixture.ts";
 
 describe("the record store", () => {
   it("returns the latest record of each key after reopening, without deleted ones", async () => {

@@ -2,7 +2,7 @@
 import { type Accept, guestsPerMessage, largeRequestFrom, type Prepare } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { Ballot, GuestId, VoterId } from "../types.ts";
-import type { ClaimantDependencies } from "./parts.ts";
+import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Intent, Proposal, SideIntent } from "./proposal.ts";
 import type { ResourceId } from "./resource-claims.ts";
 

@@ -17,7 +17,7 @@ import { LateAccepts } from "./late-accepts.ts";
 import { onAcceptReply } from "./on-accept-reply.ts";
 import { onFenceStatus } from "./on-fence-reply.ts";
 import { onPrepareReply } from "./on-prepare-reply.ts";
-import type { ClaimantDependencies } from "./parts.ts";
+import type { ClaimantDependencies } from "./dependencies.ts";
 import type { Ended, Intent, Outcome, Proposal, SideIntent } from "./proposal.ts";
 import { resourceHolder, resourceText, type ResourceId } from "./resource-claims.ts";
 

@@ -7,7 +7,7 @@ import type { Fence, FenceReply } from "../messages.ts";
 import { majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { HostId, VoterId } from "../types.ts";
-import type { ClaimantDependencies } from "./parts.ts";
+import type { ClaimantDependencies } from "./dependencies.ts";
 
 interface Round {
   readonly host: HostId;

@@ -10,7 +10,7 @@ import type { Now } from "../time.ts";
 import { accept, fenceFirst, isMinorityValue, tooManyUnfenced } from "./accept-phase.ts";
 import { type Attempt, attemptKey } from "./attempt.ts";
 import type { Claiming } from "./claiming.ts";
-import { decideResourceClaim, decideAfterRead } from "./on-mark.ts";
+import { decideResourceClaim, decideAfterRead } from "./on-resource.ts";
 import type { Intent, Proposal } from "./proposal.ts";
 import { runName, unfencedAfter, unfencedOf, withUnfenced } from "./unfenced.ts";
 

@@ -21,7 +21,7 @@ import type {
   DeadManReady,
   FrozenGuest,
   FrozenState,
-} from "./boundary.ts";
+} from "./types.ts";
 import { type Frozen, frozenStep } from "./frozen-guest.ts";
 import { forgetStop, lateMs, mustGoDown, newlyWatched, nextStep, severMs, type Watched } from "./watched-guest.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
-import type { FrozenGuest, FrozenState } from "./boundary.ts";
+import type { FrozenGuest, FrozenState } from "./types.ts";
 
 /**
  * Grace period for the lease to return before a frozen guest is killed for its locks. It counts from the freeze,

@@ -2,7 +2,7 @@
 import type { FeedGuest } from "../ready.ts";
 import type { Rules } from "../rules.ts";
 import type { ProcessIdentity } from "../types.ts";
-import type { DeadManCall, DeadManObservation } from "./boundary.ts";
+import type { DeadManCall, DeadManObservation } from "./types.ts";
 
 /**
  * A suspend that takes longer than this is hung at the storage. @default 250 ms: eighty times its usual duration, and

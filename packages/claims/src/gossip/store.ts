@@ -16,7 +16,7 @@ import { guestKey } from "../guests/state.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { hashText, mix } from "../placement/rendezvous.ts";
 import type { GuestId, HostId } from "../types.ts";
-import { SortedKeys } from "./first-names.ts";
+import { SortedKeys } from "./sorted-keys.ts";
 
 export const bucketCount = 64;
 /**

@@ -17,7 +17,7 @@ import { isOwnTurn, noteOccupied, noteVacant } from "./planning.ts";
 import { ownObstacle } from "./readiness.ts";
 import { crashNote } from "./runs.ts";
 import { type GuestState, ownerOf, setPhase, whyDown } from "./state.ts";
-import { lostStoreHost } from "./store-word.ts";
+import { lostStoreHost } from "./lost-store-note.ts";
 
 /** Interval at which to check whether another host still runs an unclaimed copy. */
 const pollMs = 1_000;

@@ -1,7 +1,7 @@
 /** Publishes the adverts of this host and its guests, and applies those of other hosts. */
 
 import type { GossipEntry } from "../messages.ts";
-import { hostTags } from "../placement/host-marks.ts";
+import { hostTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, HostId } from "../types.ts";
 import { guestAdvert, hostAdvert, learnFromGossip } from "./adverts.ts";

@@ -3,7 +3,7 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { GossipEntry, GuestAdvert, HostAdvert } from "../messages.ts";
 import { matchesMax } from "../messages.ts";
-import { cordonTags, encodeTags } from "../placement/host-marks.ts";
+import { cordonTags, encodeTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { ClaimValue, HostId } from "../types.ts";
 import { ownedClaim } from "./claim.ts";

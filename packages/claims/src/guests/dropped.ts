@@ -3,7 +3,7 @@
  * one by one and may be reverted. Once all hosts agree, the guest becomes unmanaged: it has no claim and no dead-man
  * protection, and is adopted if policy promises it again.
  */
-import { hostTags } from "../placement/host-marks.ts";
+import { hostTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import { free, ownedClaim } from "./claim.ts";
 import { setClaim } from "./claim-change.ts";

@@ -3,7 +3,7 @@
  * hosts that should get a share: members that have not come up (`placement/startup-barrier.ts`), and hosts that receive
  * the policy later than this one.
  */
-import { hostTags } from "../placement/host-marks.ts";
+import { hostTags } from "../placement/host-tags.ts";
 import type { Now } from "../time.ts";
 import type { HostId } from "../types.ts";
 import type { ControllerContext } from "./context.ts";

@@ -17,7 +17,7 @@ import { expectedLocation } from "./planning.ts";
 import { type GuestState, isActive, isUnknown, setPhase } from "./state.ts";
 import { proposeRelease, releaseClaim } from "./stopping.ts";
 import type { Span, StoreLoss } from "./store-loss.ts";
-import { lostStoreNote } from "./store-word.ts";
+import { lostStoreNote } from "./lost-store-note.ts";
 
 const reportValidMs = 30_000;
 const decisionValidMs = 3_000;

@@ -12,7 +12,7 @@ import { refreshDueMs, refreshMs, refreshSettledMs } from "./owned.ts";
 import { crashNote } from "./runs.ts";
 import { type GuestState, guestKey, isActive } from "./state.ts";
 import { onVersionConfirmed } from "./state-record.ts";
-import { lostStoreHost } from "./store-word.ts";
+import { lostStoreHost } from "./lost-store-note.ts";
 
 /** Records one outcome. The guest's next evaluation decides what to do about it. */
 export function onOutcome(context: ControllerContext, g: GuestState, outcome: Outcome, now: Now): void {

@@ -4,7 +4,7 @@
  */
 
 import type { HostAdvert } from "../messages.ts";
-import { hostTags, isDraining } from "../placement/host-marks.ts";
+import { hostTags, isDraining } from "../placement/host-tags.ts";
 import type { PlacementGuest, PlacementHost, PlacementSnapshot } from "../placement/snapshot.ts";
 import type { Now } from "../time.ts";
 import type { AffinityRules, HostId } from "../types.ts";

@@ -5,7 +5,7 @@
  * longer than gossip takes, and for as long as its guests keep being claimed. Guests that are still unclaimed after
  * that are planned again, excluding any host that claimed none.
  */
-import { hostTags, isDraining } from "../placement/host-marks.ts";
+import { hostTags, isDraining } from "../placement/host-tags.ts";
 import { type Placement, plan } from "../placement/plan.ts";
 import type { Now } from "../time.ts";
 import type { HostId, PromisedGuest } from "../types.ts";

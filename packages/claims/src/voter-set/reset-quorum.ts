@@ -15,7 +15,7 @@ import type { Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
 import { allPages } from "../voter/snapshot-source.ts";
 import type { VoterState } from "../voter/state.ts";
-import type { ChangeContext } from "./parts.ts";
+import type { ChangeContext } from "./context.ts";
 import { type Change, newChange } from "./phases.ts";
 
 /** Upper bound on how many incarnations the lost majority may have granted without this voter's knowledge. */

@@ -8,7 +8,7 @@
  */
 import type { VoterReply } from "../messages.ts";
 import type { HostId, Voter, VoterId } from "../types.ts";
-import type { ChangeContext } from "./parts.ts";
+import type { ChangeContext } from "./context.ts";
 import { type Change, deliveryTo, sendActivate, sendPages } from "./phases.ts";
 
 /** The remaining work of a change whose new set is already serving. */

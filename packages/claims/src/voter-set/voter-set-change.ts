@@ -14,7 +14,7 @@ import { grantMs } from "../profile.ts";
 import { isVoterCountAllowed, majority } from "../quorum.ts";
 import type { Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
-import type { ChangeContext } from "./parts.ts";
+import type { ChangeContext } from "./context.ts";
 import { type Change, newChange, onChangeReply, onResendPeriod, sendPhase } from "./phases.ts";
 import { changeFromReset } from "./reset-quorum.ts";
 import { Stragglers } from "./stragglers.ts";

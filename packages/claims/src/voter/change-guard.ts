@@ -4,7 +4,7 @@
  */
 import type { Now } from "../time.ts";
 import type { Ballot } from "../types.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 
 /** A proposal that is not accepted within this time counts as abandoned. */
 const abandonedMs = 600_000;

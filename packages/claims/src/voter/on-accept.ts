@@ -1,6 +1,6 @@
 import { runName } from "../claimant/unfenced.ts";
 import type { Accept, AcceptReply } from "../messages.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import { promisedFor } from "./state.ts";
 
 /**

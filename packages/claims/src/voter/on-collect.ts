@@ -6,7 +6,7 @@ import { type Collect, type CollectEntry, tombstone } from "../collection/collec
 import type { Now } from "../time.ts";
 import type { Ballot, ClaimValue, GuestId, Register } from "../types.ts";
 import { isFenceEffective } from "./lease-view.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import { floorRegister, promisedFor } from "./state.ts";
 
 type Dependencies = Pick<VoterDependencies, "state" | "rules" | "outbox">;

@@ -5,7 +5,7 @@ import type { Renew } from "../messages.ts";
 import { after, type Now } from "../time.ts";
 import type { Configuration, HostId } from "../types.ts";
 import { extendLease } from "./lease-view.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 
 /** Returns whether the request is granted. */
 export function onHold(

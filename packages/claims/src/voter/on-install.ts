@@ -7,7 +7,7 @@ import type { Activate, ActivateReply, Install, InstallReply, SnapshotPage } fro
 import { after, type Now } from "../time.ts";
 import type { Configuration, GuestId } from "../types.ts";
 import { addsTo, mergeHost, mergeRegister } from "./merge.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import { pageKey, type VoterState } from "./state.ts";
 
 /**

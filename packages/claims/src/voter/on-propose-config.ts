@@ -1,5 +1,5 @@
 import type { ProposeConfig, ProposeConfigReply } from "../messages.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 
 /**
  * The next configuration is itself a Paxos register at the old voters, so two competing changes cannot both win

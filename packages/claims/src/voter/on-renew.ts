@@ -3,7 +3,7 @@ import { after, type Now } from "../time.ts";
 import type { Configuration, HostId, KnownHost } from "../types.ts";
 import { noteRenewal } from "./hold-down.ts";
 import { extendLease, fenceableInMs, leaseView } from "./lease-view.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 
 /**
  * Handles RENEW, checking in this order. An incarnation that is fenced or older than the known one gets `fenced`. The

@@ -1,5 +1,5 @@
 import type { Seal, SealReply } from "../messages.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 
 /**
  * Handles SEAL (protocol, step 11). From then on this voter grants, promises, accepts and fences nothing for its

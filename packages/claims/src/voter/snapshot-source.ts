@@ -10,7 +10,7 @@
 import { guestsPerMessage, type Snapshot, type SnapshotPage, type SnapshotReply } from "../messages.ts";
 import type { Now } from "../time.ts";
 import type { GuestId, Register } from "../types.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import type { VoterState } from "./state.ts";
 
 /**

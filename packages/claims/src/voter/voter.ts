@@ -21,7 +21,7 @@ import { onPrepare } from "./on-prepare.ts";
 import { onProposeConfig } from "./on-propose-config.ts";
 import { onRenew } from "./on-renew.ts";
 import { onSeal } from "./on-seal.ts";
-import type { VoterDependencies } from "./parts.ts";
+import type { VoterDependencies } from "./dependencies.ts";
 import { SnapshotSource } from "./snapshot-source.ts";
 import { loadVoter, type VoterState } from "./state.ts";
 

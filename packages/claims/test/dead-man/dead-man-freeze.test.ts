@@ -1,7 +1,7 @@
 /** Guests that the dead-man freezes with a signal, where a suspend is not enough. */
 import { describe, expect, test } from "vitest";
-import type { FrozenState } from "../../src/dead-man/boundary.ts";
-import { clock, feed, guest, process, DeadManFixture } from "./dead-man-world.ts";
+import type { FrozenState } from "../../src/dead-man/types.ts";
+import { clock, feed, guest, process, DeadManFixture } from "./dead-man-fixture.ts";
 
 describe("an owned guest whose suspend does not return", () => {
   const owned = guest("a", { owned: true });

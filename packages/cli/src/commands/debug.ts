@@ -11,7 +11,7 @@ import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
-import { fleetPresence } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-presence.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { addFleetOptions, type FleetOptions } from "../membership/fleet-options.ts";

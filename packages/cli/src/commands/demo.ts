@@ -40,7 +40,7 @@ async function demonstrate({ stateDir, oneHost, stay }: DemoOptions, session: Se
 async function showFleet(directory: string, stay: boolean, session: Session): Promise<void> {
   const { demonstrateFleet, startDemonstrationFleet } = await import("../simulation/fleet-demonstration.ts");
   const { followSimulation } = await import("../simulation/run-simulation.ts");
-  const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
   session.note("");
   session.note("# Three hosts, three guests: real agents over libp2p, on simulated hypervisors", "bold");
   session.note(

@@ -2,7 +2,7 @@ import type { Finding } from "@berth/agent/doctor/examine";
 import type { Command } from "commander";
 import { addSocketOption, namedSocket } from "../core/agent-session.ts";
 import { exitCodes } from "../core/exit-code.ts";
-import { fleetPresence } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-presence.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import { addHostOptions, addOutputOptions, type HostOptions, outputChoice } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";

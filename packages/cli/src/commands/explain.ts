@@ -8,7 +8,7 @@ import { addOutputOptions, outputChoice } from "../core/options.ts";
 import { parseGuest } from "../core/resource-name.ts";
 import type { OutputChoice, Session } from "../core/session.ts";
 import { addWatchOption, show, type WatchOptions } from "../core/watch.ts";
-import type { Painter } from "../output/colour.ts";
+import type { Painter } from "../output/color.ts";
 import type { ListView } from "../output/list-view.ts";
 import { printable } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";

@@ -7,7 +7,7 @@ import { addOperatorOption, requesterName } from "../core/operation.ts";
 import { parseEnd, parsePeriod } from "../core/period.ts";
 import { parseResource } from "../core/resource-name.ts";
 import type { Session } from "../core/session.ts";
-import { beginHold, endHold, switchOff } from "../hold/hold-acts.ts";
+import { beginHold, endHold, switchOff } from "../hold/hold-actions.ts";
 import { holdView } from "../hold/hold-view.ts";
 import { collect } from "../membership/fleet-options.ts";
 import { addOutcomeOption, type OutcomeOptions, printOutcomes, wantsData } from "../output/outcomes.ts";

@@ -55,7 +55,7 @@ function defineUp(command: Command, session: Session): void {
 }
 
 async function up(options: UpOptions, session: Session): Promise<void> {
-  const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
   const { detachSimulation, runSimulation } = await import("../simulation/run-simulation.ts");
   const { profileOf } = await import("../simulation/host-files.ts");
   const { guestsPolicy, hostNames } = await import("../simulation/simulation-plan.ts");
@@ -121,7 +121,7 @@ function defineFaults(command: Command, session: Session): void {
     sendControl({ kind: "thaw", host }, options, session),
   );
   fault("down", "stop the simulation and clean up").action(async (options: DirectoryOption) => {
-    const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
+    const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
     const { waitForEnd } = await import("../simulation/run-simulation.ts");
     await sendControl({ kind: "down" }, options, session);
     await waitForEnd(simulationDirectory(options.dir));
@@ -135,7 +135,7 @@ function defineViews(command: Command, session: Session): void {
     .addOption(choiceOption("-o, --output <format>", "output format", ["table", "json"]).default("table"))
     .option("--lines <count>", "number of recent events to show", (text) => countOf("--lines", text, 2_000), 15)
     .action(async (options: DirectoryOption & { readonly output: "table" | "json"; readonly lines: number }) => {
-      const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
+      const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
       const { statusOf } = await import("../simulation/run-simulation.ts");
       const { renderSimulation } = await import("../simulation/simulation-view.ts");
       const { simulationJson } = await import("../simulation/simulation-json.ts");
@@ -155,7 +155,7 @@ function defineViews(command: Command, session: Session): void {
 }
 
 async function watch(options: DirectoryOption, session: Session): Promise<void> {
-  const { simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { simulationDirectory } = await import("../simulation/simulation-directory.ts");
   const { statusOf } = await import("../simulation/run-simulation.ts");
   const { openScreen, refreshMs } = await import("../simulation/simulation-screen.ts");
   const directory = simulationDirectory(options.dir);
@@ -180,7 +180,7 @@ async function watch(options: DirectoryOption, session: Session): Promise<void> 
 
 async function sendControl(request: ControlRequest, { dir }: DirectoryOption, session: Session): Promise<void> {
   const { requestSimulation } = await import("../simulation/control.ts");
-  const { runningSimulation, simulationDirectory } = await import("../simulation/simulation-folder.ts");
+  const { runningSimulation, simulationDirectory } = await import("../simulation/simulation-directory.ts");
   const response = await requestSimulation(runningSimulation(simulationDirectory(dir)).controlSocket, request);
   if (response.kind === "done") {
     session.data(`${response.did}\n`);

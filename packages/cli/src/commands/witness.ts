@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { CliError } from "../core/cli-error.ts";
 import { exitCodes } from "../core/exit-code.ts";
-import { fleetPresence } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-presence.ts";
 import { readDaemonConfig } from "../core/host-config.ts";
 import type { Session } from "../core/session.ts";
 import { hasAgentUnit, startAgentUnit } from "../membership/agent-unit.ts";

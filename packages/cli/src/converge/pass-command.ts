@@ -4,7 +4,7 @@ import type { PassReport, PromiseReport } from "@berth/agent/converge/pass-repor
 import type { BerthConfig } from "@berth/runtime/config/berth-config";
 import { CliError } from "../core/cli-error.ts";
 import { type ExitCode, exitCodes } from "../core/exit-code.ts";
-import { fleetPresence } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-presence.ts";
 import { readHostConfig } from "../core/host-config.ts";
 import { outputChoice, type PassOptions } from "../core/options.ts";
 import type { OutputChoice, Session } from "../core/session.ts";

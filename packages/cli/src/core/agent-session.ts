@@ -4,7 +4,7 @@ import { observerSocket } from "@berth/runtime/config/agent-config";
 import type { Command } from "commander";
 import { CliError } from "./cli-error.ts";
 import { exitCodes } from "./exit-code.ts";
-import { fleetPresence, presenceOf } from "./fleet-sign.ts";
+import { fleetPresence, presenceOf } from "./fleet-presence.ts";
 import { readAgentPaths } from "./host-config.ts";
 import type { HostOptions } from "./options.ts";
 import type { Session } from "./session.ts";

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import type { Command } from "commander";
-import { type Colour, type ColourMode, type Painter, painter, wantsColour } from "../output/colour.ts";
+import { type Colour, type ColourMode, type Painter, painter, wantsColour } from "../output/color.ts";
 import { type ListOptions, type ListView, type OutputFormat, renderList } from "../output/list-view.ts";
 import { printableLines } from "../output/printable.ts";
 import { type Column, renderTable } from "../output/table.ts";

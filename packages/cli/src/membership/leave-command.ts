@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { connect } from "../core/agent-session.ts";
 import { CliError } from "../core/cli-error.ts";
 import { addConfirmOption, type ConfirmOptions, confirmAction, abbreviateList } from "../core/confirm.ts";
-import { fleetPresence } from "../core/fleet-sign.ts";
+import { fleetPresence } from "../core/fleet-presence.ts";
 import { operatorName } from "../core/operation.ts";
 import type { Session } from "../core/session.ts";
 import { waitUntil } from "../core/wait-until.ts";

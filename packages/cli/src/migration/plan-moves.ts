@@ -3,7 +3,7 @@ import type { CallRequest, MovePlan } from "@berth/agent/migration/calls";
 import { AgentError } from "@berth/runtime/agent-error";
 import { Semaphore } from "@berth/runtime/process/semaphore";
 import type { Session } from "../core/session.ts";
-import { painter } from "../output/colour.ts";
+import { painter } from "../output/color.ts";
 import type { OutcomeOptions } from "../output/outcomes.ts";
 import { renderTable } from "../output/table.ts";
 import type { MoveOptions } from "./move-options.ts";

@@ -1,5 +1,5 @@
 import { redactJson } from "@berth/model";
-import type { Painter } from "./colour.ts";
+import type { Painter } from "./color.ts";
 import { envelope, type Unreachable } from "./envelope.ts";
 import type { Column } from "./table.ts";
 import { renderTable } from "./table.ts";

@@ -2,7 +2,7 @@
  * Borderless tables. Columns are separated by two spaces and the last is not padded, so that lines have no trailing
  * spaces and `awk` can select the first column.
  */
-import { colourOf, type Painter } from "./colour.ts";
+import { colourOf, type Painter } from "./color.ts";
 import { printable } from "./printable.ts";
 
 export interface Column<T> {

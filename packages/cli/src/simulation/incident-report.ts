@@ -1,5 +1,5 @@
 /** Reports the effects of each injected fault and their delays, from the hypervisors' execution logs. */
-import type { Painter } from "../output/colour.ts";
+import type { Painter } from "../output/color.ts";
 import { type Column, renderTable } from "../output/table.ts";
 import type { OverlapStatus, TimelineEntry } from "./simulation-status.ts";
 

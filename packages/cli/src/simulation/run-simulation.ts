@@ -10,7 +10,7 @@ import type { Session } from "../core/session.ts";
 import { launcher } from "../launcher.ts";
 import { requestSimulation } from "./control.ts";
 import { Simulation, type SimulationInit } from "./simulation.ts";
-import { readMarker, runningSimulation } from "./simulation-folder.ts";
+import { readMarker, runningSimulation } from "./simulation-directory.ts";
 import { openScreen, refreshMs, type SimulationScreen } from "./simulation-screen.ts";
 import { executingOn, type SimulationStatus } from "./simulation-status.ts";
 import { overlapText, renderSimulation } from "./simulation-view.ts";

@@ -1,5 +1,5 @@
 /** Renders the live view: a grid of hosts and guests, leases, reachability, the timeline and the measured overlap. */
-import type { Painter } from "../output/colour.ts";
+import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
 import { formatCount, formatDuration } from "../output/units.ts";
 import type { ProcessState } from "./simulated-host.ts";

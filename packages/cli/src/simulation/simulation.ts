@@ -13,7 +13,7 @@ import { profileOf, writeHostFiles } from "./host-files.ts";
 import { Recorder } from "./recorder.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
-import { takeDirectory } from "./simulation-folder.ts";
+import { takeDirectory } from "./simulation-directory.ts";
 import type { SimulationPlan } from "./simulation-plan.ts";
 import type { AgentReport, GuestState, GuestStatus, SimulationStatus, TimelineEntry } from "./simulation-status.ts";
 import { Timeline } from "./timeline.ts";

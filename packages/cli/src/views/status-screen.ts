@@ -5,7 +5,7 @@
 
 import { deadManText, leaseText } from "@berth/agent/status/findings/lease-text";
 import type { FindingItem, ReplicationItem, StatusItem } from "@berth/agent/status/items/status-items";
-import type { Painter } from "../output/colour.ts";
+import type { Painter } from "../output/color.ts";
 import { printable } from "../output/printable.ts";
 import { renderTable } from "../output/table.ts";
 import { formatCount, formatDuration } from "../output/units.ts";

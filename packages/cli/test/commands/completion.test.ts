@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { startFakeFleet } from "../support/shown-agent.ts";
+import { startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 async function offered(line: string, socket: string): Promise<string> {

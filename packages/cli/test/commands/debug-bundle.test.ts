@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { FakeAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -5,7 +5,7 @@
 import { createServer, request } from "node:http";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { startFakeFleet } from "../support/shown-agent.ts";
+import { startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover)"/;

@@ -3,7 +3,7 @@
  */
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
-import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let agent: FakeAgent;

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { beforeEach, describe, expect, it } from "vitest";
 import { includesScript } from "../../src/core/asked-by-script.ts";
-import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let agent: FakeAgent;

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -10,7 +10,7 @@ import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { loadHostKey } from "@berth/p2p/identity/host-key";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { FakeAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { type Run, type RunInit, run } from "../support/terminal-double.ts";
 
 let directory = "";

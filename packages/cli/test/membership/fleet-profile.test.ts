@@ -2,7 +2,7 @@ import type { AgentSnapshot } from "@berth/agent/status/agent-snapshot";
 import { type Profile, profiles } from "@berth/claims";
 import { beforeEach, expect, it } from "vitest";
 import { fleetEvents, fleetSnapshot } from "../support/fleet-fixture.ts";
-import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 const base = fleetSnapshot();

@@ -5,7 +5,7 @@ import { openFleetHome } from "@berth/agent/membership/fleet-home";
 import { openRecordStore } from "@berth/agent/store/open-record-store";
 import { describe, expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
-import type { FakeAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -8,7 +8,7 @@ import { createToken, checkSecret, readTokens } from "@berth/agent/membership/to
 import { expect, it } from "vitest";
 import { useFleetFiles } from "../support/fleet-files.ts";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import type { FakeAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { painter, wantsColour } from "../../src/output/colour.ts";
+import { painter, wantsColour } from "../../src/output/color.ts";
 import { type ListView, renderList } from "../../src/output/list-view.ts";
 import { printable, printableLines } from "../../src/output/printable.ts";
 import { renderTable } from "../../src/output/table.ts";

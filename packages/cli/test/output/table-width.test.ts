@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { startFakeFleet } from "../support/shown-agent.ts";
+import { startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 const words = (text: string) => text.split(/\s+/).sort();

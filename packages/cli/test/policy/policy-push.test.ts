@@ -9,7 +9,7 @@ import { storedNumbers, newestDocument, newestForAll } from "@berth/agent/policy
 import type { PlacementSnapshot } from "@berth/claims";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fleetSnapshot } from "../support/fleet-fixture.ts";
-import { type FakeAgent, startFakeFleet } from "../support/shown-agent.ts";
+import { type FakeAgent, startFakeFleet } from "../support/fake-agent.ts";
 import { run } from "../support/terminal-double.ts";
 
 let agent: FakeAgent;

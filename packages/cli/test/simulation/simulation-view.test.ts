@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { painter } from "../../src/output/colour.ts";
+import { painter } from "../../src/output/color.ts";
 import { incidentRows, renderIncidents } from "../../src/simulation/incident-report.ts";
 import type { AgentReport, SimulationStatus, TimelineEntry } from "../../src/simulation/simulation-status.ts";
 import { renderSimulation } from "../../src/simulation/simulation-view.ts";

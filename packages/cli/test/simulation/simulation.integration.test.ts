@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { readMarker } from "../../src/simulation/simulation-folder.ts";
+import { readMarker } from "../../src/simulation/simulation-directory.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/berth.js", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "berth-simulation-"));

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { makeFleet } from "@berth/agent/membership/make-fleet";
 import { afterAll, beforeAll, beforeEach } from "vitest";
-import { type FakeFleet, startFakeFleet } from "./shown-agent.ts";
+import { type FakeFleet, startFakeFleet } from "./fake-agent.ts";
 
 /**
  * Provides the state directories of fleet `shop` on five hosts, matching the fake agent's snapshot: h1, h2 and w vote,

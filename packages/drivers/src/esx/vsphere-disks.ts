@@ -4,7 +4,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { datastoreOf } from "./machine-changes.ts";
 import { VsphereFault } from "./vsphere-faults.ts";
 import { reference, textIn } from "./vsphere-objects.ts";
-import type { VsphereLocations } from "./vsphere-places.ts";
+import type { VsphereLocations } from "./vsphere-locations.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 

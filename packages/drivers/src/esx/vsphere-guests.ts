@@ -6,7 +6,7 @@ import { type NicBacking, driveChanges, machineChanges, refuseDiskLoss } from ".
 import type { VsphereDisks } from "./vsphere-disks.ts";
 import { isGone, VsphereFault } from "./vsphere-faults.ts";
 import { type ManagedObject, nameOf, type ObjectProperties, reference } from "./vsphere-objects.ts";
-import type { VsphereLocations } from "./vsphere-places.ts";
+import type { VsphereLocations } from "./vsphere-locations.ts";
 import type { VsphereSession } from "./vsphere-session.ts";
 import { runTask } from "./vsphere-tasks.ts";
 

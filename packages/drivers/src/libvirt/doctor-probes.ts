@@ -3,7 +3,7 @@ import { doctorDomains, hookProof } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { type Connection, connect, type Domain } from "node-libvirt";
 import { isLibvirtCode } from "./libvirt-failure.ts";
-import { migrationSockets } from "./migration/migration-places.ts";
+import { migrationSockets } from "./migration/migration-files.ts";
 
 /** `unknown` means that the probe itself could not run. */
 export type ProbeResult = { readonly is: "working" } | { readonly is: "broken" | "unknown"; readonly why: string };

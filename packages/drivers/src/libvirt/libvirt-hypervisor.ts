@@ -16,7 +16,7 @@ import type {
   XmlView,
 } from "../hypervisor.ts";
 import { watchDefinitionFiles } from "./definition-files.ts";
-import { DefinitionXmlReader } from "./definition-texts.ts";
+import { DefinitionXmlReader } from "./definition-xml-reader.ts";
 import { rebootDomain } from "./domain-reboot.ts";
 import { DomainStops } from "./domain-stops.ts";
 import { failedDisks } from "./failed-disks.ts";

@@ -5,7 +5,7 @@ import type { Multiaddr } from "@multiformats/multiaddr";
 import type { MemberList } from "../identity/member-list.ts";
 import type { PeerTally } from "../peer-tally.ts";
 import { dialedAddress, addressError, withoutHostInternal } from "./addresses.ts";
-import { MdnsClient } from "./lan-questions.ts";
+import { MdnsClient } from "./mdns-client.ts";
 
 /** The standard mDNS port. */
 const defaultPort = 5353;

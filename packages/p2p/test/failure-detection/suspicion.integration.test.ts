@@ -5,7 +5,7 @@ import { Fleet, type FleetHost } from "../../../../test/support/peer-fleet.ts";
 import type { PeerDown } from "../../src/peer-network.ts";
 import { AwakeStopwatch } from "../support/awake-stopwatch.ts";
 import { startPeerChild } from "../support/peer-child.ts";
-import { startProxiedFleet } from "../support/wired-fleet.ts";
+import { startProxiedFleet } from "../support/proxied-fleet.ts";
 
 const fenceMs = 2_000;
 const soon = { timeout: 30_000, interval: 10 };

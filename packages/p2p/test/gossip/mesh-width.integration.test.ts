@@ -2,7 +2,7 @@
 import { expect, it } from "vitest";
 import { type FleetHost, gossipHeard, startFleet } from "../../../../test/support/peer-fleet.ts";
 import { push } from "../support/peer-messages.ts";
-import { startProxiedFleet } from "../support/wired-fleet.ts";
+import { startProxiedFleet } from "../support/proxied-fleet.ts";
 
 const fenceMs = 2_000;
 const soon = { timeout: 30_000, interval: 20 };

@@ -5,7 +5,7 @@ import { AwakeClock } from "../../src/failure-detection/awake-clock.ts";
 import type { Member } from "../../src/peer-network.ts";
 import { PeerTally } from "../../src/peer-tally.ts";
 import { peerTiming } from "../../src/peer-timing.ts";
-import { Dialer, type DialerDependencies } from "../../src/transport/dialler.ts";
+import { Dialer, type DialerDependencies } from "../../src/transport/dialer.ts";
 import { StreamGuard } from "../../src/transport/stream-guard.ts";
 
 const peerId = "12D3KooWRSUeP2tpn8p6p6E9bL8Azsm1eY1CgvtX1ukGVTWaJPT1";

@@ -3,7 +3,7 @@ import type { EnvironmentSink } from "../guest-environments/environment-promises
 import type { Bundle } from "../syntax/ast.ts";
 import type { ClassScope } from "./class-table.ts";
 import type { EvaluationState } from "./evaluation-state.ts";
-import type { Bindings } from "./named-texts.ts";
+import type { Bindings } from "./bindings.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PromiseIteration } from "./run-promise.ts";
 

@@ -17,7 +17,7 @@ import type { Bundle, Call, Value } from "../syntax/ast.ts";
 import { classHolds } from "./class-holds.ts";
 import { type EvaluationContext, qualifiedName } from "./evaluation-state.ts";
 import { resolveName } from "./expand-text.ts";
-import { withBinding } from "./named-texts.ts";
+import { withBinding } from "./bindings.ts";
 import { isUnresolved, type PolicyValue, scalar } from "./policy-value.ts";
 import { hasReference } from "./text-template.ts";
 import { parseVariableName } from "./variable-name.ts";

@@ -4,7 +4,7 @@ import { ClassScope } from "./class-table.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext, EvaluationState } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
-import { withBinding } from "./named-texts.ts";
+import { withBinding } from "./bindings.ts";
 import { absolutePath, directoryOf } from "./policy-path.ts";
 import { bodyGuardHolds } from "./resolve-body.ts";
 

@@ -5,7 +5,7 @@ import { CallCache } from "./call-cache.ts";
 import type { ClassScope, ClassTable } from "./class-table.ts";
 import { EvaluationBudget, evaluationLimits } from "./evaluation-budget.ts";
 import { FindingList } from "./finding-list.ts";
-import type { Bindings } from "./named-texts.ts";
+import type { Bindings } from "./bindings.ts";
 import type { PolicyDirectories } from "./policy-path.ts";
 import type { PolicyValue } from "./policy-value.ts";
 import type { PolicyWorld } from "./policy-world.ts";

@@ -3,7 +3,7 @@ import type { PolicyPromise } from "../syntax/ast.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { type JsonValue, jsonAt } from "./json-value.ts";
-import { lookUpBinding } from "./named-texts.ts";
+import { lookUpBinding } from "./bindings.ts";
 import { fromJson, type PolicyValue } from "./policy-value.ts";
 import { hasReference, type Template, type TemplateReference } from "./text-template.ts";
 import { qualifiedScope } from "./variable-table.ts";

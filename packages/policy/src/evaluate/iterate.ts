@@ -3,7 +3,7 @@ import type { Value } from "../syntax/ast.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
 import { expandText, resolveName } from "./expand-text.ts";
-import { type Bindings, withBinding } from "./named-texts.ts";
+import { type Bindings, withBinding } from "./bindings.ts";
 import { itemsOf } from "./policy-value.ts";
 import type { ReferenceName } from "./reference-cache.ts";
 

@@ -1,7 +1,7 @@
 import type { Diagnostic, SourcePosition } from "@berth/model";
 import type { Body, Bundle, PolicyFile } from "../syntax/ast.ts";
 import { parsePolicy } from "../syntax/parse-policy.ts";
-import { requiredBundles } from "./bundles-behind.ts";
+import { requiredBundles } from "./required-bundles.ts";
 import { isControlSet } from "./control-context.ts";
 import { evaluationLimits } from "./evaluation-budget.ts";
 import type { EvaluationState } from "./evaluation-state.ts";

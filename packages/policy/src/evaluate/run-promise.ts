@@ -5,7 +5,7 @@ import { evaluateCall, evaluateValue } from "./evaluate-value.ts";
 import { type EvaluationContext, passes } from "./evaluation-state.ts";
 import { expandText } from "./expand-text.ts";
 import { iterate, ReferenceCollector } from "./iterate.ts";
-import { withBinding } from "./named-texts.ts";
+import { withBinding } from "./bindings.ts";
 import { findBody, resolveBody } from "./resolve-body.ts";
 import { hasReference } from "./text-template.ts";
 

@@ -5,7 +5,7 @@ import type { Value } from "../syntax/ast.ts";
 import type { BundleCaller, BundleRun } from "./bundle-run.ts";
 import { evaluateValue } from "./evaluate-value.ts";
 import type { EvaluationContext } from "./evaluation-state.ts";
-import { withBinding } from "./named-texts.ts";
+import { withBinding } from "./bindings.ts";
 import { resolveBody } from "./resolve-body.ts";
 import { runCall } from "./run-methods.ts";
 import type { PromiseIteration } from "./run-promise.ts";

@@ -2,7 +2,7 @@
 import type { Diagnostic } from "@berth/model";
 import type { PolicyFile } from "../syntax/ast.ts";
 import { parsePolicy } from "../syntax/parse-policy.ts";
-import { tokenize } from "./policy-pieces.ts";
+import { tokenize } from "./format-tokens.ts";
 import { printTokens } from "./print-policy.ts";
 
 export type FormatResult =

@@ -2,7 +2,7 @@
  * Lays out the tokens of a policy. Blocks, promise types, guards and promises each start a line, indented by two spaces
  * per level. Line breaks within a promise are preserved, and a block that was written on one line stays on one line.
  */
-import { bracketOf, type FormatToken } from "./policy-pieces.ts";
+import { bracketOf, type FormatToken } from "./format-tokens.ts";
 import { joinLines, type PrintedLine } from "./printed-lines.ts";
 
 const step = 2;

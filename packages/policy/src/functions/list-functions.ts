@@ -5,7 +5,7 @@ import { type Argument, type FunctionContext, type FunctionFamily, parameter, te
 import { numberAt } from "./number-functions.ts";
 import { parseLenientInteger } from "./number-text.ts";
 import { selectMatching } from "./pattern-argument.ts";
-import { sorted, sortings } from "./sorted-texts.ts";
+import { sorted, sortings } from "./sort-orders.ts";
 
 export const listFunctions = {
   join: {

@@ -11,7 +11,7 @@ import {
   textAt,
 } from "./function-types.ts";
 import { numberAt } from "./number-functions.ts";
-import { splayHash } from "./spread-number.ts";
+import { splayHash } from "./splay-hash.ts";
 
 /** Declares the parameters from years to seconds, with CFEngine's ranges. */
 function timeParts(years: readonly [number, number], secondsMax: number): readonly Parameter[] {

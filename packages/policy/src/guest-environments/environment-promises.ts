@@ -22,7 +22,7 @@ import { AttributeReader, type PositionedText } from "./environment-attributes.t
 import { suspendedNetwork } from "./guest-combinations.ts";
 import { checkHostClass } from "./host-class-warnings.ts";
 import { classOfHostName } from "./host-name.ts";
-import { warnOfUnsupportedAttributes } from "./lacking-attributes.ts";
+import { warnOfUnsupportedAttributes } from "./unsupported-attributes.ts";
 import { readPlacement } from "./meta-tags.ts";
 import { readResources } from "./read-resources.ts";
 import { statedFields } from "./stated-fields.ts";

@@ -17,10 +17,10 @@ import { RecordService } from "../data/record-service.ts";
 import { type Notice, type StoredRecord, storedKey } from "../data/state-record.ts";
 import { startProbing } from "../storage/store-probing.ts";
 import type { Scheduled } from "../time/event-queue.ts";
-import { ActionExecutor } from "./act-performer.ts";
+import { ActionExecutor } from "./action-executor.ts";
 import { createOldHost } from "./builds.ts";
 import type { HostPorts, ProcessHost } from "./host-ports.ts";
-import { LeaseThread } from "./keeper-thread.ts";
+import { LeaseThread } from "./lease-thread.ts";
 
 /**
  * Simulates one agent run: the protocol's state machine and the loop that drives it, as in the real agent.

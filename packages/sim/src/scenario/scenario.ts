@@ -6,7 +6,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { livenessViolation } from "../oracle/liveness.ts";
-import { SimulationLog } from "../time/journal.ts";
+import { SimulationLog } from "../time/simulation-log.ts";
 import { World } from "../world/world.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { type Expectation, parseScenario } from "./commands.ts";

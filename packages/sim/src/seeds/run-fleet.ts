@@ -1,5 +1,5 @@
 import type { DataFigures } from "../oracle/data.ts";
-import { failoverDeadlineMs, lateFailovers } from "../oracle/in-time.ts";
+import { failoverDeadlineMs, lateFailovers } from "../oracle/failover-deadline.ts";
 import { livenessViolation } from "../oracle/liveness.ts";
 import type { Violation, ViolationCode } from "../oracle/violation.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";

@@ -1,6 +1,6 @@
 import { faultText } from "../faults/text.ts";
 import type { Violation } from "../oracle/violation.ts";
-import { SimulationLog, renderLine } from "../time/journal.ts";
+import { SimulationLog, renderLine } from "../time/simulation-log.ts";
 import type { FleetSpec } from "../world/fleet-spec.ts";
 import type { WorldOptions } from "../world/world-options.ts";
 import { type GeneratorOptions, generateFleet } from "./generate-fleet.ts";

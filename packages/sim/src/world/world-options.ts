@@ -1,6 +1,6 @@
 import type { Message, Profile } from "@berth/claims";
 import type { Builds, LoopFlaws } from "../host/builds.ts";
-import type { SimulationLog } from "../time/journal.ts";
+import type { SimulationLog } from "../time/simulation-log.ts";
 
 /** Options that modify the simulated world. */
 export interface WorldOptions {

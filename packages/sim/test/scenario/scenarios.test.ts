@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { parseScenario } from "../../src/scenario/commands.ts";
-import { scenarioDirectory, scenarioNames } from "../../src/scenario/folders.ts";
+import { scenarioDirectory, scenarioNames } from "../../src/scenario/directories.ts";
 import { checkScenario } from "../../src/scenario/scenario.ts";
 
 describe("each scenario meets its expectations and matches its golden log", () => {

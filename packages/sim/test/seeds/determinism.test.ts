@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { generateFleet } from "../../src/seeds/generate-fleet.ts";
 import { runFleet } from "../../src/seeds/run-fleet.ts";
-import { SimulationLog } from "../../src/time/journal.ts";
+import { SimulationLog } from "../../src/time/simulation-log.ts";
 
 test("the same seed gives the same trace with or without a log, and different seeds give different traces", () => {
   const hashes = new Set<string>();

@@ -9,7 +9,7 @@ import { Shells } from "./shells.ts";
 import { describeXen } from "./suite.ts";
 import { xenHost } from "./xen-host.ts";
 import { XenLab } from "./xen-lab.ts";
-import { describeXenSpecifics } from "./xen-ways.ts";
+import { describeXenSpecifics } from "./xen-specifics.ts";
 
 describeXen("a Xen host", () => {
   let lab: XenLab | undefined;

@@ -3,7 +3,7 @@ import { classifyDisk, diskHost } from "@berth/storage";
 import type { AcquireDisks } from "../../storage/disk-access.ts";
 import type { CallRequest, OfferedDisk } from "../calls.ts";
 import { imageAt } from "../disks/disk-images.ts";
-import { diskTransfer } from "../disks/disk-way.ts";
+import { diskTransfer } from "../disks/disk-transfer.ts";
 
 /** Whether a disk is a shared device that may not exist on this host until it is acquired. */
 export function awaitsAcquire({ access, path, top }: OfferedDisk): boolean {

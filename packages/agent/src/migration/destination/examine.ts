@@ -6,7 +6,7 @@ import { unfinishedMarkPath } from "@berth/storage";
 import type { CallRequest, CallResponse } from "../calls.ts";
 import { type MigrationContext, withMover } from "../context.ts";
 import { directoryObstacle, imageAt, spaceObstacle } from "../disks/disk-images.ts";
-import { diskTransfer } from "../disks/disk-way.ts";
+import { diskTransfer } from "../disks/disk-transfer.ts";
 import { directOffer } from "../link/transport.ts";
 import { awaitsAcquire } from "./acquire-offered.ts";
 

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect } from "node:net";
-import { migrationSocketPaths } from "@berth/drivers/libvirt/migration/migration-places";
+import { migrationSocketPaths } from "@berth/drivers/libvirt/migration/migration-files";
 import { doctorDomains } from "@berth/model";
 import { reasonOf } from "@berth/runtime/agent-error";
 import { takeSocket } from "./link-ends.ts";

@@ -10,7 +10,7 @@ import { AgentError } from "@berth/runtime/agent-error";
 import { offeredDisks } from "../disks/disk-images.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import type { Departure } from "./departure.ts";
-import { ProgressTracker } from "./pace.ts";
+import { ProgressTracker } from "./progress-tracker.ts";
 
 /**
  * The poll interval is short because the guest may stay paused until the source notices that the migration has ended.

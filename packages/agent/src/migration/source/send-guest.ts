@@ -8,7 +8,7 @@ import type { CallRequest } from "../calls.ts";
 import { channelCount } from "../link/transport.ts";
 import { readCheckpoints } from "./carry-checkpoints.ts";
 import { type Departure, MustBoot, watchMs } from "./departure.ts";
-import { ProgressTracker, stalledMs } from "./pace.ts";
+import { ProgressTracker, stalledMs } from "./progress-tracker.ts";
 import { type LiveMethod, preflight } from "./preflight.ts";
 
 /**

@@ -8,7 +8,7 @@ import type { ClaimItem, EventItem, GuestItem, ReplicationItem } from "../items/
 import { explainGuest } from "./explain-guest.ts";
 import { itemsOf, knownGuests } from "./fleet-guests.ts";
 import { claimItems, hostItems, peerItems } from "./fleet-hosts.ts";
-import { matchingHosts, networkItems } from "./host-things.ts";
+import { matchingHosts, networkItems } from "./host-views.ts";
 import { reachabilityByHost, seconds } from "./reachability.ts";
 import { replicasText, replicationItems } from "./replication.ts";
 import { changesElsewhere } from "./waiting-changes.ts";

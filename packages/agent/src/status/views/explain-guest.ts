@@ -6,7 +6,7 @@ import type { GuestId, HostId } from "@berth/claims";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { ExplainStep, ExplanationItem } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";
-import { explainPlacement } from "./explain-place.ts";
+import { explainPlacement } from "./explain-placement.ts";
 import { explainPolicy } from "./explain-policy.ts";
 import { explainProtection } from "./explain-protection.ts";
 import { itemsOf, knownGuests } from "./fleet-guests.ts";

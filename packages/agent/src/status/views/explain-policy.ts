@@ -17,7 +17,7 @@ import type { ExplainContext } from "./explain-context.ts";
 import { reportsReadiness, startObstacle } from "./failover.ts";
 import { itemsOf } from "./fleet-guests.ts";
 import { freeMemory } from "./free-memory.ts";
-import { matchingHosts } from "./host-things.ts";
+import { matchingHosts } from "./host-views.ts";
 import type { Reachability } from "./reachability.ts";
 
 /** Returns the steps in order of precedence. */

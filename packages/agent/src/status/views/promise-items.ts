@@ -4,7 +4,7 @@ import type { PromiseReport } from "../../converge/pass-report.ts";
 import type { AgentSnapshot } from "../agent-snapshot.ts";
 import type { GuestItem, PromiseItem } from "../items/status-items.ts";
 import { copyText, guestItemsByName } from "./fleet-guests.ts";
-import { matchingHosts, networkItems, passAgeSeconds } from "./host-things.ts";
+import { matchingHosts, networkItems, passAgeSeconds } from "./host-views.ts";
 import { explainedMax, nowhereText, runsNowhere } from "./runs-nowhere.ts";
 import { changesElsewhere } from "./waiting-changes.ts";
 

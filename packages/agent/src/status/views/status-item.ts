@@ -15,7 +15,7 @@ import type { PolicyItem, StatusItem } from "../items/status-items.ts";
 import { copyText, guestItems, guestItemsByName } from "./fleet-guests.ts";
 import { hostItems } from "./fleet-hosts.ts";
 import { holdItems } from "./holds.ts";
-import { passAgeSeconds } from "./host-things.ts";
+import { passAgeSeconds } from "./host-views.ts";
 import { misplacedGuests } from "./misplaced-guests.ts";
 import { peerNetworkItem } from "./network-status.ts";
 import { reachabilityByHost, seconds, unreachableItems } from "./reachability.ts";

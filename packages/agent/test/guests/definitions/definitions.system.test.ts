@@ -14,7 +14,7 @@ import type { BerthHost } from "../../../src/converge/converge.ts";
 import type { PassReport } from "../../../src/converge/pass-report.ts";
 import { fleetPolicy, type GuestLine } from "../../dead-man/fleet-policy.ts";
 import { deviceCorpus, networkCorpus, osCorpus, topCorpus } from "./definition-corpus.ts";
-import { type DefinitionFixture, openFixture } from "./definition-ground.ts";
+import { type DefinitionFixture, openFixture } from "./definition-fixture.ts";
 
 let fixture: DefinitionFixture;
 let libvirtd: PrivateLibvirtd;

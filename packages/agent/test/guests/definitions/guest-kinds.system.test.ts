@@ -6,7 +6,7 @@ import { type PrivateLibvirtd, startLibvirtd, startLimitingLibvirtd } from "../.
 import { tinyGuestXml } from "../../../../../test/support/tiny-guest.ts";
 import type { BerthHost } from "../../../src/converge/converge.ts";
 import { fleetPolicy } from "../../dead-man/fleet-policy.ts";
-import { type DefinitionFixture, openFixture } from "./definition-ground.ts";
+import { type DefinitionFixture, openFixture } from "./definition-fixture.ts";
 
 const hasCgroups = existsSync("/sys/fs/cgroup/freezer");
 let fixture: DefinitionFixture;

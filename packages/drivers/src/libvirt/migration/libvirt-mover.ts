@@ -26,7 +26,7 @@ import { defineDomain } from "../older-libvirt.ts";
 import { writeSeed } from "../seed-image.ts";
 import { hostObstacle, obstacleOf, withExplicitCpu } from "./host-fit.ts";
 import { libvirtCheckpoints } from "./libvirt-checkpoints.ts";
-import { createEmptyDisk, migrationSockets } from "./migration-places.ts";
+import { createEmptyDisk, migrationSockets } from "./migration-files.ts";
 import { rootOf, runningDisks, withoutBacking } from "./running-disks.ts";
 
 const noDeadline = { deadlineMs: Number.POSITIVE_INFINITY };

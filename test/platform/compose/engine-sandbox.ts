@@ -1,4 +1,4 @@
-/** A test's private dockerd and the namespaces that it runs in (`engine-room.sh`). */
+/** A test's private dockerd and the namespaces that it runs in (`engine-sandbox.sh`). */
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-const script = fileURLToPath(new URL("engine-room.sh", import.meta.url));
+const script = fileURLToPath(new URL("engine-sandbox.sh", import.meta.url));
 
 /**
  * With `machine`, builds use this machine's network to reach Debian and npm, and containers cannot have their own

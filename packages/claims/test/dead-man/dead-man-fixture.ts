@@ -1,4 +1,4 @@
-import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/dead-man/boundary.ts";
+import type { DeadManObservation, FrozenGuest, FrozenState } from "../../src/dead-man/types.ts";
 import { createDeadMan, DeadManLoop, type DeadManPorts } from "../../src/index.ts";
 import type { DeadManFeed, FeedGuest } from "../../src/ready.ts";
 

@@ -8,7 +8,7 @@ import { Session } from "../../src/core/session.ts";
 import { buildProgram } from "../../src/program.ts";
 import { useFleetFiles } from "../support/fleet-files.ts";
 import { fleetSnapshot, witnessSnapshot } from "../support/fleet-fixture.ts";
-import type { FakeAgent } from "../support/shown-agent.ts";
+import type { FakeAgent } from "../support/fake-agent.ts";
 import { type Run, run } from "../support/terminal-double.ts";
 
 let directory = "";

@@ -2,7 +2,7 @@
 
 import { unmetAffinityRules } from "@berth/claims";
 import { guestHold, heldText, hostHold } from "../../membership/holds.ts";
-import { promisedPlacements } from "../../policy/promised-places.ts";
+import { promisedPlacements } from "../../policy/promised-placements.ts";
 import { listed } from "../findings/finding.ts";
 import type { ExplainStep } from "../items/status-items.ts";
 import type { ExplainContext } from "./explain-context.ts";

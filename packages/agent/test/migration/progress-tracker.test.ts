@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ProgressTracker } from "../../src/migration/source/pace.ts";
+import { ProgressTracker } from "../../src/migration/source/progress-tracker.ts";
 
 const none = { total: 0, left: 0, sent: 0 };
 const having = (sent: number) => ({ memory: { total: 1_000, left: 500, sent }, disks: none, throttlePercent: 0 });

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Session } from "../../src/core/session.ts";
 import { detachSimulation } from "../../src/simulation/run-simulation.ts";
-import { readMarker, takeDirectory } from "../../src/simulation/simulation-folder.ts";
+import { readMarker, takeDirectory } from "../../src/simulation/simulation-directory.ts";
 
 let base: string;
 let directory: string;

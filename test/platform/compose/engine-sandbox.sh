@@ -2,7 +2,7 @@
 # The init process of the namespaces that contain a private container engine and everything that it mounts or starts. It
 # runs in new mount and pid namespaces, prints its pid in the outer namespace, and then waits on stdin. When the test
 # process dies for any reason, stdin closes, pid 1 exits, and the kernel kills the engine and its containers.
-#   engine-room.sh IMAGES
+#   engine-sandbox.sh IMAGES
 # IMAGES is the image directory. A tmpfs is mounted on it if it is on overlayfs, which cannot hold image layers.
 set -e
 images=$1

@@ -5,13 +5,13 @@ import { acquireFileLock } from "@berth/runtime/state/file-lock";
 import { Level } from "level";
 import { describe, expect, it } from "vitest";
 import { Checkpointer } from "../../src/store/checkpointer.ts";
-import { encodeEntry, pageBytes, readEntries } from "../../src/store/journal-entry.ts";
+import { encodeEntry, pageBytes, readEntries } from "../../src/store/log-entry.ts";
 import { LevelRecordStore } from "../../src/store/level-record-store.ts";
 import { openRecordStore } from "../../src/store/open-record-store.ts";
 import { SpareFiles } from "../../src/store/spare-files.ts";
 import { StoreContents } from "../../src/store/store-contents.ts";
 import { halfPages, WriteAheadLog } from "../../src/store/write-ahead-log.ts";
-import { forgotten, identity, newPath, owned, sorted } from "./store-ground.ts";
+import { forgotten, identity, newPath, owned, sorted } from "./store-fixture.ts";
 
 const logFiles = (path: string) => [join(path, "journal.a"), join(path, "journal.b")];
 

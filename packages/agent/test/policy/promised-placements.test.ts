@@ -3,7 +3,7 @@ import { meaningAt, placeAt, suggestionsAt } from "@berth/policy";
 import { defaultConfig } from "@berth/runtime/config/berth-config";
 import { expect, it } from "vitest";
 import { loadPolicy } from "../../src/policy/policy-load.ts";
-import { promisedPlacements } from "../../src/policy/promised-places.ts";
+import { promisedPlacements } from "../../src/policy/promised-placements.ts";
 
 async function read(promises: string) {
   const text = `bundle agent main { vars: "dbs" slist => { "db1", "db2" }; classes: "ssd" expression => "any";
