@@ -204,7 +204,10 @@ export type HostEvent =
    * for.
    */
   | { readonly kind: "members"; readonly hosts: readonly FleetHost[] }
-  /** All guests of which this host has a domain, saved memory or a state record. No register is deleted before the first such list. */
+  /**
+   * All guests of which this host has a domain, saved memory or a state record. No register is deleted before the first
+   * such list.
+   */
   | { readonly kind: "remains"; readonly guests: readonly GuestId[] }
   /** This host's capacity. `hypervisorUp` is false while libvirt does not respond. */
   | {

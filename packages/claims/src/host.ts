@@ -164,7 +164,7 @@ export interface HostView {
     readonly liveHosts: number;
     readonly quarantineMs: number;
     readonly sealed: boolean;
-    /** Absent from the snapshots of releases up to 0.2.0. */
+    /** Absent from the snapshots of releases up to 0.2.0+500fbbe. */
     readonly registers?: number;
   };
 }

@@ -88,7 +88,7 @@ export interface FeedGuest {
 /** The content of the dead-man's tmpfs file, which is replaced atomically (write, then rename). */
 export interface DeadManFeed {
   readonly bootId: string;
-  /** The incarnation that holds the lease. Releases up to 0.2.0 do not write it. */
+  /** The incarnation that holds the lease. Releases up to 0.2.0+500fbbe do not write it. */
   readonly inc?: number;
   /** When the lease expires, as an absolute time. */
   readonly deadline: Deadline;

@@ -81,7 +81,10 @@ export type DurableRecord =
    * The names of the guests that policy has promised on this host, most recent last. Any other guest is new to Berth.
    */
   | { readonly kind: "promised"; readonly value: readonly GuestId[] }
-  /** Persisted so that a drained host takes no guests after an agent restart. Releases up to 0.2.0 ignore `terms`. */
+  /**
+   * Persisted so that a drained host takes no guests after an agent restart. Releases up to 0.2.0+500fbbe ignore
+   * `terms`.
+   */
   | {
       readonly kind: "draining";
       readonly value: true | null;
@@ -92,12 +95,12 @@ export type DurableRecord =
       readonly bootId?: string;
     }
   /**
-   * The guests that a cordoned host counts as its own. Separate from `draining`, because releases up to 0.2.0 ignore
-   * this record but would evacuate the host for that one.
+   * The guests that a cordoned host counts as its own. Separate from `draining`, because releases up to 0.2.0+500fbbe
+   * ignore this record but would evacuate the host for that one.
    */
   | { readonly kind: "cordon"; readonly value: readonly GuestId[] | null }
   | { readonly kind: "holds"; readonly value: readonly HoldOrder[] }
-  /** Releases up to 0.2.0 ignore this record. */
+  /** Releases up to 0.2.0+500fbbe ignore this record. */
   | { readonly kind: "stops"; readonly value: readonly StopOrder[] }
   | { readonly kind: "voter-holds"; readonly value: readonly StoredLease[] }
   /** Written once by the command that creates the voter, never by the state machine; see `voter.ts`. */
@@ -106,7 +109,7 @@ export type DurableRecord =
   | { readonly kind: "voter-active"; readonly value: { readonly cfg: number } }
   /**
    * The configuration for which this voter has completed the quarantine of a previous, longer profile. Releases up to
-   * 0.2.0 ignore this record.
+   * 0.2.0+500fbbe ignore this record.
    */
   | { readonly kind: "voter-quarantine-served"; readonly value: { readonly cfg: number } }
   | { readonly kind: "voter-host"; readonly host: HostId; readonly value: KnownHost }

@@ -23,8 +23,8 @@ export const replicaRules = {
    */
   survivesReset: (mayBeReset: boolean): boolean => !mayBeReset,
   /**
-   * A record is not trusted if the register has no version, because releases up to 0.2.0 drop the version when they
-   * write.
+   * A record is not trusted if the register has no version, because releases up to 0.2.0+500fbbe drop the version when
+   * they write.
    */
   trustsWithoutVersion: (): boolean => false,
   /**

@@ -135,7 +135,10 @@ export const productionRules = Object.freeze({
   /** Copied registers take effect before the activation only on a voter that is not in the old set. */
   mergesBeforeActivation: (disk: VoterId, { previous }: Configuration): boolean =>
     previous?.voters.every(({ voter }) => voter !== disk) === true,
-  /** Leases of a longer profile may still run, so no configuration is accepted whose quarantine would end before this voter's. */
+  /**
+   * Leases of a longer profile may still run, so no configuration is accepted whose quarantine would end before this
+   * voter's.
+   */
   coversQuarantine: (nextMs: number, remainingMs: number): boolean => nextMs >= remainingMs,
   /** A restart repeats the quarantine for a longer profile until the voter has served it in full. */
   hasServedQuarantine: (remainingMs: number): boolean => remainingMs === 0,
@@ -200,7 +203,9 @@ export const productionRules = Object.freeze({
     own ?? found,
   /** A start requires the record that the claim names. */
   requiredVersion: (claimed: StateVersion | undefined): StateVersion | undefined => claimed,
-  /** A guest that was started on other data than its record describes stays paused until a majority has the new version. */
+  /**
+   * A guest that was started on other data than its record describes stays paused until a majority has the new version.
+   */
   awaitsRecord: (blocksResume: boolean): boolean => blocksResume,
   /** A host that cannot start a guest does not claim it, and so fences nobody for it. */
   claimsDespite: (obstacle: string | undefined): boolean => obstacle === undefined,
@@ -334,7 +339,10 @@ export const productionRules = Object.freeze({
     requested.every((host) => responded.includes(host)),
   /** The collector asks every member that this host knows of. */
   asksSameMembers: (requested: number, known: number): boolean => requested === known,
-  /** The epoch and the state version matter for as long as a host tracks the guest, or has a domain, saved memory or a state record of it. */
+  /**
+   * The epoch and the state version matter for as long as a host tracks the guest, or has a domain, saved memory or a
+   * state record of it.
+   */
   hasForgotten: (isTracked: boolean, hasRemains: boolean): boolean => !isTracked && !hasRemains,
   /** A claim that was never released grants nothing once its incarnation is fenced. */
   isClaimObsolete: (isFenced: boolean): boolean => isFenced,

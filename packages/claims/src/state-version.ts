@@ -1,6 +1,7 @@
 /**
- * The version of a guest's state record: its definition, the disks it writes and its firmware state. The record itself travels between
- * agents. Its version is part of the guest's register, so whoever wins a claim learns from a majority which record a start requires.
+ * The version of a guest's state record: its definition, the disks it writes and its firmware state. The record itself
+ * travels between agents. Its version is part of the guest's register, so whoever wins a claim learns from a majority
+ * which record a start requires.
  */
 import type { HostId } from "./types.ts";
 
@@ -17,8 +18,9 @@ export interface StateVersion {
 const hostLengthMax = 40;
 
 /**
- * The version follows the run's name, in the form of an unfenced host of incarnation 0. Agents of releases without state records
- * fence nothing for such an entry and drop it when they write the register, which is right: they do not keep the record current.
+ * The version follows the run's name, in the form of an unfenced host of incarnation 0. Agents of releases without
+ * state records fence nothing for such an entry and drop it when they write the register, which is right: they do not
+ * keep the record current.
  */
 const pattern = /\t#(\d+)\.(\d+)\.([^\t]*)@0(?=\t|$)/;
 

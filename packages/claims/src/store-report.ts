@@ -19,8 +19,9 @@ export interface StoreReport extends ProbeResult {
 }
 
 /**
- * Whether writes that a frozen guest has in flight can land after it has started elsewhere. `locked`: the storage refuses them once it has given the
- * guest's lock to another host. `fenced`: the next owner stops them before it starts the guest.
+ * Whether writes that a frozen guest has in flight can land after it has started elsewhere. `locked`: the storage
+ * refuses them once it has given the guest's lock to another host. `fenced`: the next owner stops them before it starts
+ * the guest.
  */
 export type LateWrites = "none" | "locked" | "fenced" | "possible";
 

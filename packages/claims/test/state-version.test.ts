@@ -109,7 +109,10 @@ test("the next owner's start requires the recorded state version", () => {
   expect(start()).toMatchObject({ requires: recorded });
 });
 
-/** Whether the owner sends its claim again within two minutes of recording a version that one voter may not have received. */
+/**
+ * Whether the owner sends its claim again within two minutes of recording a version that one voter may not have
+ * received.
+ */
 function repeatsClaim(isOneVoterPartitioned: boolean): boolean {
   const { fleet, owner, recorded, view } = startedPaused();
   const other = [...fleet.machines.keys()].find((host) => host !== owner);

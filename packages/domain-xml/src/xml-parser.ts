@@ -42,10 +42,7 @@ const parser = new XMLParser({
   },
 });
 
-/**
- * Parses a document with exactly one root element.
- * @throws XmlError at the first error
- */
+/** Parses a document with exactly one root element. @throws XmlError at the first error */
 export function parseDocument(text: string, onIgnored: IgnoredTextVisitor = () => {}): XmlElement {
   guard(text);
   const verdict = XMLValidator.validate(text);

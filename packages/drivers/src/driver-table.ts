@@ -18,10 +18,7 @@ import type { MigrationDriver } from "./migration-driver.ts";
 import { PoolVolumes } from "./pool-volumes.ts";
 import { isControlDomain, isLocalXen } from "./xen/control-domain.ts";
 
-/**
- * Opens a connection to the hypervisor at a URI.
- * @throws AgentError HYPERVISOR_UNREACHABLE
- */
+/** Opens a connection to the hypervisor at a URI. @throws AgentError HYPERVISOR_UNREACHABLE */
 export type HypervisorOpener = (uri: string, config: BerthConfig) => Promise<Hypervisor>;
 
 export interface FenceDriverInit {
@@ -44,10 +41,7 @@ export interface HypervisorDriver {
   readonly fence?: (init: FenceDriverInit, rest: FenceDriver) => Promise<FenceDriver>;
   /** Whether `fence` covers the guests behind a URI. @default true */
   readonly fences?: (uri: string) => boolean;
-  /**
-   * Opens the live migration driver for a guest.
-   * @throws AgentError HYPERVISOR_UNREACHABLE
-   */
+  /** Opens the live migration driver for a guest. @throws AgentError HYPERVISOR_UNREACHABLE */
   readonly migrate?: (hypervisor: Hypervisor, guest: string, runDir: string) => Promise<MigrationDriver>;
   readonly console?: ConsoleOpener;
   /**

@@ -21,8 +21,8 @@ export interface GuestFreezer {
 }
 
 /**
- * Pauses, freezes or kills guests for the dead-man when the lease expires. Never throws and never waits for the agent; a failed call is
- * repeated at the next poll.
+ * Pauses, freezes or kills guests for the dead-man when the lease expires. Never throws and never waits for the agent;
+ * a failed call is repeated at the next poll.
  */
 export interface FenceDriver {
   /** Whether the hypervisor answered the last call. If not, guests cannot be paused through it. */

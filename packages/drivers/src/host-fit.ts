@@ -54,9 +54,6 @@ export interface HostFit {
    * target name of the writable disk that it belongs to.
    */
   requirementsOf(xml: string): readonly Requirement[];
-  /**
-   * Returns the requirements that this host does not meet.
-   * @throws AgentError if the hypervisor does not respond
-   */
+  /** Returns the requirements that this host does not meet. @throws AgentError if the hypervisor does not respond */
   shortfalls(requirements: readonly Requirement[], context: FitContext): Promise<ReadonlyMap<Requirement, Shortfall>>;
 }

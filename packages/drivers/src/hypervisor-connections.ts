@@ -15,10 +15,7 @@ export class HypervisorConnections {
     this.#open = deps.open ?? openHypervisor;
   }
 
-  /**
-   * Returns the URI that serves a guest type.
-   * @throws AgentError HYPERVISOR_UNREACHABLE if none is configured
-   */
+  /** Returns the URI that serves a guest type. @throws AgentError HYPERVISOR_UNREACHABLE if none is configured */
   uriOf(type: GuestType): string {
     const uri = uriOf(type, this.#config);
     if (uri !== undefined) return uri;

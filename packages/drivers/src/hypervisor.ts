@@ -6,7 +6,10 @@ import type { GuestProbes } from "./guest-probes.ts";
 export type XmlView = "active" | "inactive";
 
 export interface XmlOptions {
-  /** Names whose XML must be no older than the last poll: not every change of a definition raises an event. @default none */
+  /**
+   * Names whose XML must be no older than the last poll: not every change of a definition raises an event. @default
+   * none
+   */
   readonly fresh?: ReadonlySet<string>;
 }
 
@@ -54,7 +57,10 @@ export interface LifecycleEvent {
     | "crashed";
 }
 
-/** One hypervisor connection. Every driver passes the contract suite in `packages/agent/test/drivers/hypervisor-contract.ts`. */
+/**
+ * One hypervisor connection. Every driver passes the contract suite in
+ * `packages/agent/test/drivers/hypervisor-contract.ts`.
+ */
 export interface Hypervisor {
   /** The URI that was opened, for messages. */
   readonly uri: string;

@@ -1,4 +1,7 @@
-/** Removes secrets from output. Logs, events, API responses, the status page, the CLI and debug bundles all use these rules. */
+/**
+ * Removes secrets from output. Logs, events, API responses, the status page, the CLI and debug bundles all use these
+ * rules.
+ */
 
 export const hiddenSecret = "***";
 
@@ -12,7 +15,9 @@ const absolutePath = String.raw`(?:^|[\s"'=(>])/[^\s"'?&,;:]{0,1024}`;
  * A rule keeps its first group and hides the rest of its match. A truncated value is hidden up to the end of the text.
  */
 const rule = (source: string): RegExp => new RegExp(source, "gis");
-/** A join token is a JSON array in base64url, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret. */
+/**
+ * A join token is a JSON array in base64url, so it begins with `WyI` or `WyJ`. Its first 80 characters hold no secret.
+ */
 const joinToken = rule(String.raw`(\bberth1-)Wy[IJ][\w-]{80,}`);
 const rules = [
   rule(String.raw`(<cookie\b[^<>]*(?<!/)>)[^<]+`),

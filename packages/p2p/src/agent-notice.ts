@@ -1,4 +1,7 @@
-/** Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be renamed. */
+/**
+ * Messages between agents outside the ownership protocol. Kinds and field names are the wire format and cannot be
+ * renamed.
+ */
 
 import type {
   GuestId,
@@ -214,9 +217,9 @@ export type AgentNotice =
   | { readonly kind: "policy"; readonly document: PolicyDocument };
 
 /**
- * Notices go over direct streams at bulk priority, and sending never blocks. A large one is split into chunks and arrives whole or
- * not at all; above {@link maxNoticeLength} it is dropped. A peer gets only the kinds that its release supports.
- * Observers neither send nor receive remote commands, or definitions and policy, which contain secrets.
+ * Notices go over direct streams at bulk priority, and sending never blocks. A large one is split into chunks and
+ * arrives whole or not at all; above {@link maxNoticeLength} it is dropped. A peer gets only the kinds that its release
+ * supports. Observers neither send nor receive remote commands, or definitions and policy, which contain secrets.
  */
 export interface NoticeChannel {
   sendNotice(host: HostId, notice: AgentNotice): SendOutcome;

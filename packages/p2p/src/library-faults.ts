@@ -35,7 +35,10 @@ function isConnectionFault(error: unknown): error is Error {
   return others.length < frames.length && others.every((frame) => neutralFrame.test(frame));
 }
 
-/** Handles uncaught exceptions, and through Node's default also unhandled rejections, until the returned function is called. */
+/**
+ * Handles uncaught exceptions, and through Node's default also unhandled rejections, until the returned function is
+ * called.
+ */
 export function watchUncaught(listeners: {
   readonly onConnectionFault: (error: Error) => void;
   readonly onBug: (error: unknown) => void;

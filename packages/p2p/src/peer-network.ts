@@ -17,7 +17,10 @@ export interface Member {
 /** This host's view of another member. `/v1/snapshot` returns it unchanged, so its field names are fixed. */
 export interface MemberStatus {
   readonly member: Member;
-  /** `up`: seen within the timeout, and votes can be sent. `incompatible`: connected, but with no common major protocol version. */
+  /**
+   * `up`: seen within the timeout, and votes can be sent. `incompatible`: connected, but with no common major protocol
+   * version.
+   */
   readonly state: "up" | "down" | "incompatible";
   /** Time since the state last changed, or since `start`. */
   readonly stateAgeMs: number;
@@ -175,7 +178,10 @@ export interface PeerNetworkInit {
   readonly fenceMs: number;
   /** The private-network key, from `loadNetworkKey`. */
   readonly networkKey?: Uint8Array;
-  /** Also finds members' private addresses by multicast DNS. `missing`: only while members are unreachable. Off by default. */
+  /**
+   * Also finds members' private addresses by multicast DNS. `missing`: only while members are unreachable. Off by
+   * default.
+   */
   readonly mdns?: boolean | "missing" | { readonly port: number; readonly always?: boolean };
   readonly log?: (line: PeerLogLine) => void;
 }

@@ -16,7 +16,9 @@ export interface DiskLocation {
   readonly network?: DiskSource;
 }
 
-/** A host's view of its storage. Functions throw if a path cannot be read, and return undefined if it does not exist. */
+/**
+ * A host's view of its storage. Functions throw if a path cannot be read, and return undefined if it does not exist.
+ */
 export interface StorageProbe {
   readonly fileId: (path: string) => string | undefined;
   readonly blockDevice: (path: string) => BlockDevice | undefined;

@@ -1,6 +1,7 @@
 /**
- * Destroys TCP connections together with their unsent data. Otherwise a write that was in flight when the network failed is delivered
- * when it recovers, on top of what another host has written since. This needs netlink, which Node lacks, hence `ss` of iproute2.
+ * Destroys TCP connections together with their unsent data. Otherwise a write that was in flight when the network
+ * failed is delivered when it recovers, on top of what another host has written since. This needs netlink, which Node
+ * lacks, hence `ss` of iproute2.
  */
 import { execFile } from "node:child_process";
 import { type AddressInfo, connect, createServer } from "node:net";

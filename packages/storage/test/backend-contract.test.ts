@@ -19,7 +19,10 @@ import {
 import * as probeProcess from "../src/probe-process.ts";
 import { type DrivenStorage, drbdResource, drivenStorage, lostAddress } from "./driven-storage.ts";
 
-/** `identity` is the string that release 0.2.0 hashes for the disk named `a`. Hosts of both releases must agree on it. */
+/**
+ * `identity` is the string that release 0.2.0+500fbbe hashes for the disk named `a`. Hosts of both releases must agree
+ * on it.
+ */
 interface Sample {
   readonly label: string;
   readonly host: DiskHost;

@@ -1,6 +1,7 @@
 /**
- * A private dockerd for the test of docker-compose.yml. It runs in its own namespaces (`engine-sandbox.sh`) and ends with the test, so
- * an engine that the machine has is never touched. Its images stay under /var/cache, so the next run builds in seconds.
+ * A private dockerd for the test of docker-compose.yml. It runs in its own namespaces (`engine-sandbox.sh`) and ends
+ * with the test, so an engine that the machine has is never touched. Its images stay under /var/cache, so the next run
+ * builds in seconds.
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

@@ -5,8 +5,8 @@ import { extendedSuites } from "./suites.ts";
 const fleets = /\/(test\/fleet|packages\/(sim|cli)\/test|packages\/agent\/test\/daemon)\//;
 
 /**
- * Starts long files first, so that the workers finish at about the same time. Vitest knows durations only from earlier runs,
- * which CI does not have.
+ * Starts long files first, so that the workers finish at about the same time. Vitest knows durations only from earlier
+ * runs, which CI does not have.
  */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -4,8 +4,9 @@
  */
 
 /**
- * A script that runs the service and restarts it. It applies `ProtectSystem=strict` with its exceptions, `PrivateTmp`, `ProtectKernelTunables`,
- * the capability bounding set, `NoNewPrivileges`, `Nice`, `UMask` and `Environment`. It does not filter system calls.
+ * A script that runs the service and restarts it. It applies `ProtectSystem=strict` with its exceptions, `PrivateTmp`,
+ * `ProtectKernelTunables`, the capability bounding set, `NoNewPrivileges`, `Nice`, `UMask` and `Environment`. It does
+ * not filter system calls.
  */
 export function serviceScript(unit: string): string {
   const lines = (key: string) =>

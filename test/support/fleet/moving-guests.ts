@@ -8,8 +8,8 @@ import { romFile } from "./ticking-guest.ts";
 export const localFolder = "/var/lib/libvirt/images";
 
 /**
- * By default KVM raises no timer interrupt until the last one is acknowledged. If a busy machine saves the interrupt controller while the
- * timer's line is high, the destination misses an edge, and the guest never gets another tick.
+ * By default KVM raises no timer interrupt until the last one is acknowledged. If a busy machine saves the interrupt
+ * controller while the timer's line is high, the destination misses an edge, and the guest never gets another tick.
  */
 const migratableTimer = "<clock offset='utc'><timer name='pit' tickpolicy='discard'/></clock>";
 

@@ -39,7 +39,9 @@ export interface GuestDisk {
   readonly records: readonly GuestRecord[];
 }
 
-/** Reads a copy of the disk of a guest that is off. After a crash, the journal is replayed first, as a mount would do. */
+/**
+ * Reads a copy of the disk of a guest that is off. After a crash, the journal is replayed first, as a mount would do.
+ */
 export function inspectDisk(image: string): GuestDisk {
   const directory = mkdtempSync(join(tmpdir(), "berth-guest-disk-"));
   const env = { PATH: `${process.env.PATH}:/usr/sbin:/sbin` };

@@ -48,8 +48,8 @@ interface Dependencies extends Pick<HostContext, "config" | "agent" | "home" | "
 }
 
 /**
- * Keeps the newest valid policy in force, and submits the promised guests to the protocol whenever the policy or this host's
- * ability to run them changes. Until a policy was valid in this run of the agent, nothing is submitted.
+ * Keeps the newest valid policy in force, and submits the promised guests to the protocol whenever the policy or this
+ * host's ability to run them changes. Until a policy was valid in this run of the agent, nothing is submitted.
  */
 export class PolicyService implements Service {
   readonly tickMs = 500;

@@ -121,7 +121,8 @@ export class StartPreparer {
       if (policy === undefined) this.#applied.forget(uuid);
       else this.#applied.put(uuid, { stated: policy.stated, applied });
     } catch {
-      // A full state disk must not prevent a failover. Policy is then compared as for a definition seen for the first time.
+      // A full state disk must not prevent a failover. Policy is then compared as for a definition seen for the first
+      // time.
     }
     records.markApplied(record);
   }

@@ -1,6 +1,6 @@
 /**
- * The last host may leave a fleet while its guests keep running. No other host could start them, so the dead-man stops watching them
- * and the agent exits before its lease expires.
+ * The last host may leave a fleet while its guests keep running. No other host could start them, so the dead-man stops
+ * watching them and the agent exits before its lease expires.
  */
 import type { Configuration, GuestId, HostId } from "@berth/claims";
 import type { MemberDocument } from "@berth/p2p/member-document";

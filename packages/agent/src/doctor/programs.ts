@@ -1,4 +1,7 @@
-/** The programs that Berth and its scripts run. `test/platform/deploy/programs.test.ts` keeps this list and the package's relations complete. */
+/**
+ * The programs that Berth and its scripts run. `test/platform/deploy/programs.test.ts` keeps this list and the
+ * package's relations complete.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { seedDirectory } from "@berth/domain-xml";

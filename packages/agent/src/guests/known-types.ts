@@ -13,10 +13,7 @@ export function knownTypesPath(stateDir: string): string {
   return join(stateDir, "hypervisors");
 }
 
-/**
- * Returns an empty list if the file does not exist.
- * @throws AgentError STATE_FILE_UNAVAILABLE, STATE_FILE_CORRUPT
- */
+/** Returns an empty list if the file does not exist. @throws AgentError STATE_FILE_UNAVAILABLE, STATE_FILE_CORRUPT */
 export function readKnownTypes(stateDir: string): readonly GuestType[] {
   const text = readKnown(stateDir);
   const types = text === undefined ? [] : typesIn(text);

@@ -89,7 +89,8 @@ export class Operations implements Service {
       await this.#forward(request, plan);
       return plan;
     }
-    // Not awaited: a failing disk must not block recovery, and the state must not change between validation and fencing.
+    // Not awaited: a failing disk must not block recovery, and the state must not change between validation and
+    // fencing.
     this.#recordInBackground(auditEntry(request, self));
     this.#run(request, plan, self);
     if (plan.reboots !== undefined) await rebootGuest(this.#deps, plan.reboots);

@@ -1,6 +1,7 @@
 /**
- * Reports storage on which a partitioned host can corrupt a guest's disks. Such a host pauses its guests, but its kernel delivers their
- * pending writes whenever the storage is reachable again: only a reset of the host or a fence prevents that.
+ * Reports storage on which a partitioned host can corrupt a guest's disks. Such a host pauses its guests, but its
+ * kernel delivers their pending writes whenever the storage is reachable again: only a reset of the host or a fence
+ * prevents that.
  */
 import { type GuestDisk, guestDisks, parseXmlWithOffsets, positionInSpec } from "@berth/domain-xml";
 import type { Diagnostic, EnvironmentPromise, GuestPromise } from "@berth/model";

@@ -85,7 +85,10 @@ export interface AgentSnapshot {
   readonly journals?: ReadonlyMap<HostId, readonly ReportedEvent[]>;
   /** Each host's latest report on holds, including this host's. */
   readonly holdWords?: ReadonlyMap<HostId, HoldReport>;
-  /** The watchdog device of each host whose dead-man runs, including this host. Absent from releases up to 0.2.0. */
+  /**
+   * The watchdog device of each host whose dead-man runs, including this host. Absent from releases up to
+   * 0.2.0+500fbbe.
+   */
   readonly watchdogs?: ReadonlyMap<HostId, WatchdogReport>;
   /**
    * Builds the placement snapshot. Few responses need it, so it is built on demand and is not in the snapshot's JSON.

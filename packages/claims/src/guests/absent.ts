@@ -159,7 +159,10 @@ export function claimDueMs(context: ControllerContext, g: GuestState): number {
   return known.next === undefined ? g.knownSinceMs : reservedUntilMs(context, g, known.next);
 }
 
-/** The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while it responds. */
+/**
+ * The destination of a migration has the guest's only memory. Slow disks may delay its claim, so it is waited for while
+ * it responds.
+ */
 function reservedUntilMs({ gossip }: ControllerContext, { known, knownSinceMs }: GuestState, next: HostId): number {
   const note = runName(known?.runId ?? "");
   const hasTicket = !["", crashNote].includes(note) && lostStoreHost(note) === undefined;

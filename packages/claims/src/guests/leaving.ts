@@ -59,7 +59,10 @@ export function leave(context: ControllerContext, g: GuestState, promise: Promis
   return false;
 }
 
-/** Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if it is off. */
+/**
+ * Shuts down a guest that does not migrate, if the drain's terms allow it. Otherwise it stays, and is started again if
+ * it is off.
+ */
 function stopForDrain(context: ControllerContext, g: GuestState, leaving: Leaving, now: Now): boolean {
   const next = validDestination(context, g, leaving.next, now);
   const request = g.departure?.request;

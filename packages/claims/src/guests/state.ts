@@ -97,7 +97,10 @@ export interface GuestState {
   lockedDisk: LockedDisk | undefined;
   /** The guest's previous owner. */
   takenFrom: HostId | undefined;
-  /** Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest has run here. */
+  /**
+   * Former owners that the claim no longer names because they are fenced or off. Their locks may remain until the guest
+   * has run here.
+   */
   fencedOwners: readonly Unfenced[];
   /** Set while the guest runs here and one of its stores does not respond. */
   storeLoss: StoreLoss | undefined;

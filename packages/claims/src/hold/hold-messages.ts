@@ -8,8 +8,8 @@ export type HoldSubject = "fleet" | `host/${HostId}` | `guest/${GuestId}`;
 const restartSuffix = " (restart)";
 
 /**
- * Returns the subject that announces an agent restart (`restart-grace.ts`). No host has such a name, so release 0.2.0
- * only relays it.
+ * Returns the subject that announces an agent restart (`restart-grace.ts`). No host has such a name, so release
+ * 0.2.0+500fbbe only relays it.
  */
 export function restartSubject(host: HostId): HoldSubject {
   return `host/${host}${restartSuffix}`;

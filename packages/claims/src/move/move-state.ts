@@ -66,5 +66,8 @@ export interface DrainTerms {
   readonly bootAtMs?: number;
 }
 
-/** How long a complete copy is kept for a handover that is only slow: it takes several syncs on the source, the voters and the destination. */
+/**
+ * How long a complete copy is kept for a handover that is only slow: it takes several syncs on the source, the voters
+ * and the destination.
+ */
 export const slowHandoverMs = 30_000;

@@ -46,7 +46,9 @@ export interface Change {
   readonly deliveries: Map<VoterId, Delivery>;
 }
 
-/** Resend periods without a page until the change goes on without a baseline: releases up to 0.2.0 serve none. */
+/**
+ * Resend periods without a page until the change goes on without a baseline: releases up to 0.2.0+500fbbe serve none.
+ */
 const baselinePeriods = 6;
 /** Resend periods without a page until a change that has sealed nobody is abandoned. */
 const abandonPeriods = 20;

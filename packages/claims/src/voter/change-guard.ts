@@ -1,6 +1,6 @@
 /**
- * Suspends the deletion of registers from the first proposal of a voter change on, because a copy in progress would bring them back
- * (protocol, step 18).
+ * Suspends the deletion of registers from the first proposal of a voter change on, because a copy in progress would
+ * bring them back (protocol, step 18).
  */
 import type { Now } from "../time.ts";
 import type { Ballot } from "../types.ts";

@@ -14,8 +14,8 @@ import type { VoterDependencies } from "./dependencies.ts";
 import type { VoterState } from "./state.ts";
 
 /**
- * Requests a baseline. This cursor, `base/ID/PAGE` and `changes/ID/PAGE` sort before every key, so releases up to 0.2.0
- * treat them as the start of a full snapshot, which they serve only when sealed.
+ * Requests a baseline. This cursor, `base/ID/PAGE` and `changes/ID/PAGE` sort before every key, so releases up to
+ * 0.2.0+500fbbe treat them as the start of a full snapshot, which they serve only when sealed.
  */
 export const baselineCursor = "base";
 

@@ -1,4 +1,7 @@
-/** Sends operator commands. The agent validates them: first in a dry run, whose plan the user confirms, and again when it executes. */
+/**
+ * Sends operator commands. The agent validates them: first in a dry run, whose plan the user confirms, and again when
+ * it executes.
+ */
 import type { AgentClient } from "@berth/agent/api/client";
 import type { OperationRequest, Plan } from "@berth/agent/operations/check-request";
 import type { Command as AgentCommand } from "@berth/agent/operations/command-table";
@@ -29,7 +32,7 @@ export async function prepare(
 ): Promise<Prepared> {
   const request = { command, host, operator, strict: true };
   const current = await client.operate({ ...request, dry_run: true }).catch((error: unknown) => {
-    // An agent up to 0.2.0, still running during an upgrade, rejects the options as unknown.
+    // An agent up to 0.2.0+500fbbe, still running during an upgrade, rejects the options as unknown.
     if (!(error instanceof AgentError && error.code === "OPERATION_INVALID")) throw error;
     if (!unknownToOldAgents.includes(command.kind)) return undefined;
     throw /Unrecognized key|Invalid discriminator/.test(error.message)

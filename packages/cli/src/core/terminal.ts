@@ -103,7 +103,8 @@ async function askOnTerminal(question: string, hidden = false): Promise<string |
 async function countDownOnTerminal(seconds: number): Promise<boolean> {
   const { stdin, stderr } = process;
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
-  // The terminal of a job whose input is closed delivers an end-of-file character, or NUL if that arrived before raw mode.
+  // The terminal of a job whose input is closed delivers an end-of-file character, or NUL if that arrived before raw
+  // mode.
   const onKey = (keys: Buffer) => {
     if (keys.some((key) => key !== 0 && key !== 4)) resolve(keys.toString());
   };

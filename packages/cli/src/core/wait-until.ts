@@ -11,10 +11,7 @@ export interface Wait {
   readonly timeoutSeconds: number;
   /** Names the operation for error messages, such as `the drain`. */
   readonly what: string;
-  /**
-   * Suppresses progress notes, because `poll` prints its own.
-   * @default false
-   */
+  /** Suppresses progress notes, because `poll` prints its own. @default false */
   readonly quiet?: boolean;
 }
 

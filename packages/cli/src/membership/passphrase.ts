@@ -47,7 +47,7 @@ export async function oldPassphrase(options: PassphraseOptions, session: Session
 
 /**
  * Returns the file's first line in two decodings: the current one, and plain UTF-8 including any byte order mark.
- * Releases up to 0.2.0 used the latter, and their encrypted files must still open.
+ * Releases up to 0.2.0+500fbbe used the latter, and their encrypted files must still open.
  */
 function fromFile({ passphraseFile: file }: PassphraseOptions): readonly string[] | undefined {
   if (file === undefined) return undefined;

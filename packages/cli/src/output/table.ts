@@ -9,15 +9,9 @@ export interface Column<T> {
   /** Column header, in upper case. */
   readonly title: string;
   readonly cell: (item: T) => string;
-  /**
-   * Shown only with `-o wide`.
-   * @default false
-   */
+  /** Shown only with `-o wide`. @default false */
   readonly wide?: boolean;
-  /**
-   * Whether the cells are states, outcomes or severities, which are colored.
-   * @default false
-   */
+  /** Whether the cells are states, outcomes or severities, which are colored. @default false */
   readonly coloured?: boolean;
 }
 
@@ -25,10 +19,7 @@ export interface TableOptions {
   readonly wide: boolean;
   readonly headers: boolean;
   readonly paint: Painter;
-  /**
-   * Terminal width at which long cells wrap.
-   * @default no wrapping, so that `grep` sees one line per row
-   */
+  /** Terminal width at which long cells wrap. @default no wrapping, so that `grep` sees one line per row */
   readonly maxWidth?: number | undefined;
 }
 

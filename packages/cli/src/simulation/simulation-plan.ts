@@ -8,10 +8,7 @@ export interface SimulationPlan {
   readonly runFolder: string;
   /** Time that an embedded guest takes to start. */
   readonly startMs: number;
-  /**
-   * Whether each host has a watchdog device, in which case the profile's watchdog variant is used.
-   * @default false
-   */
+  /** Whether each host has a watchdog device, in which case the profile's watchdog variant is used. @default false */
   readonly watchdog?: boolean;
   /** Whether each host has the network `default`, which `berth new` uses. @default false */
   readonly defaultNetwork?: boolean;

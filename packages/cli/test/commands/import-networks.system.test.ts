@@ -1,4 +1,7 @@
-/** A network is imported on one host and converged on another, whose network of that name has its own UUID, MAC address and bridge. */
+/**
+ * A network is imported on one host and converged on another, whose network of that name has its own UUID, MAC address
+ * and bridge.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

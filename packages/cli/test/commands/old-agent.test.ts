@@ -1,6 +1,6 @@
 /**
- * During an upgrade, the new CLI talks to a running 0.2.0 agent, which executes any well-formed command without safety
- * checks.
+ * During an upgrade, the new CLI talks to a running 0.2.0+500fbbe agent, which executes any well-formed command without
+ * safety checks.
  */
 import { createServer, request } from "node:http";
 import { join } from "node:path";
@@ -10,7 +10,9 @@ import { run } from "../support/terminal-double.ts";
 
 const unknownTo020 = /"(strict|dry_run|allow_stranded|skip_held|takeover)"/;
 
-/** Runs a command through a proxy that handles operator commands as 0.2.0 does and forwards all other requests. */
+/**
+ * Runs a command through a proxy that handles operator commands as 0.2.0+500fbbe does and forwards all other requests.
+ */
 async function withOldAgent(line: string) {
   const { agent, directory: folder } = await startFakeFleet();
   const executed: unknown[] = [];

@@ -21,10 +21,7 @@ export type EmbeddedLiveStep = Extract<
   { kind: "change-device" | "set-metadata" | "limit-disk" | "limit-guest" | "set-iothreads" | "pin-thread" }
 >;
 
-/**
- * Returns the live XML after the step.
- * @throws AgentError NOT_FOUND if a device does not exist
- */
+/** Returns the live XML after the step. @throws AgentError NOT_FOUND if a device does not exist */
 export function applyLiveStep(xml: string, step: EmbeddedLiveStep): string {
   const root = rootOf(xml);
   const devices = childNamed(root, "devices") ?? newElement("devices");

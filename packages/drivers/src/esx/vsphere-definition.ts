@@ -25,10 +25,7 @@ export function parseMachine(root: XmlElement, name?: string) {
   throw new AgentError("XML_INVALID", problems.join(" "));
 }
 
-/**
- * Parses a network definition into a virtual switch.
- * @throws AgentError XML_INVALID
- */
+/** Parses a network definition into a virtual switch. @throws AgentError XML_INVALID */
 export function parseSwitch(root: XmlElement) {
   const read = readSwitch(root);
   if (read.errors.length === 0) return read;

@@ -92,10 +92,7 @@ export class VsphereGuests {
     return { machines, refused };
   }
 
-  /**
-   * Creates the guest, or reconfigures the existing one.
-   * @throws AgentError CHANGE_WAITS with vSphere's reason
-   */
+  /** Creates the guest, or reconfigures the existing one. @throws AgentError CHANGE_WAITS with vSphere's reason */
   async define(wanted: Machine, xml: string, mayBegin: () => void, signal: AbortSignal | undefined): Promise<void> {
     const guest = await this.find(wanted.name);
     const backing = await this.#locations.nicBacking();

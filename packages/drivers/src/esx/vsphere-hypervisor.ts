@@ -33,10 +33,7 @@ type StepOf<Kind extends Step["kind"]> = Extract<Step, { readonly kind: Kind }>;
 /** The poll interval during a shutdown, which takes several seconds. */
 const shutdownPollMs = 1000;
 
-/**
- * Connects to vSphere and logs in.
- * @throws AgentError HYPERVISOR_UNREACHABLE
- */
+/** Connects to vSphere and logs in. @throws AgentError HYPERVISOR_UNREACHABLE */
 export async function openVsphere(uri: string, options?: SessionOptions): Promise<Hypervisor> {
   return new VsphereHypervisor(await VsphereSession.open(readTarget(uri), options));
 }

@@ -79,10 +79,7 @@ export class VsphereSession {
     return this.#alive;
   }
 
-  /**
-   * Returns one of the server's managers.
-   * @throws AgentError OPERATION_FAILED if the server lacks it
-   */
+  /** Returns one of the server's managers. @throws AgentError OPERATION_FAILED if the server lacks it */
   service(name: string): ManagedObject {
     const found = this.#content[name];
     if (found === undefined) throw new AgentError("OPERATION_FAILED", `${this.target.host} has no ${name}`);

@@ -142,8 +142,8 @@ export function findGuestProcesses(
 }
 
 /**
- * Sends SIGKILL to this process and to the guest's own cgroup. Hitting another process would take a PID reuse within the
- * microseconds between checking the start time and sending the signal.
+ * Sends SIGKILL to this process and to the guest's own cgroup. Hitting another process would take a PID reuse within
+ * the microseconds between checking the start time and sending the signal.
  */
 export function killProcess(target: ProcessIdentity, paths: ProcessPaths = {}): KillOutcome {
   if (!isAlive(target)) return hasEnded(target) ? "gone" : "failed";

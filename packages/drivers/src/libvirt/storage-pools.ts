@@ -1,4 +1,7 @@
-/** Translates `<disk type='volume'>` to the file, device or network disk behind it. Source: libvirt.org/formatstorage.html */
+/**
+ * Translates `<disk type='volume'>` to the file, device or network disk behind it. Source:
+ * libvirt.org/formatstorage.html
+ */
 import { addAbortListener } from "node:events";
 import { join } from "node:path";
 import { attributeOf, childNamed, childrenNamed, descend, newElement, parseXml, textOf } from "@berth/domain-xml";
@@ -14,10 +17,7 @@ import { isDaemonError, libvirtFailure, unreachable } from "./libvirt-failure.ts
  */
 const deadlineMs = 2 ** 31 - 1;
 
-/**
- * Returns the active pools by name. Reads only what libvirtd has in memory.
- * @throws AgentError
- */
+/** Returns the active pools by name. Reads only what libvirtd has in memory. @throws AgentError */
 export async function readStoragePools(uri: string, signal: AbortSignal): Promise<ReadonlyMap<string, PoolLayout>> {
   const connection = await connect(uri, { readOnly: true, deadlineMs, signal }).catch((error: unknown) => {
     throw unreachable(uri, error);

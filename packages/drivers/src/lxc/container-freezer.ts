@@ -10,10 +10,7 @@ import { type ContainerGroup, freezerState, setFrozen } from "./container-groups
 const freezeDeadlineMs = 4_000;
 const pollMs = 2;
 
-/**
- * Resolves when the kernel reports all the container's processes as frozen.
- * @throws AgentError OPERATION_FAILED
- */
+/** Resolves when the kernel reports all the container's processes as frozen. @throws AgentError OPERATION_FAILED */
 export async function freeze(group: ContainerGroup): Promise<void> {
   const since = performance.now();
   change(group, true);

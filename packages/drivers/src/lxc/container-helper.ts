@@ -1,4 +1,6 @@
-/** libvirt's helper process of a container. It runs outside the container's pid namespace, so the guest cannot alter it. */
+/**
+ * libvirt's helper process of a container. It runs outside the container's pid namespace, so the guest cannot alter it.
+ */
 import { readdirSync } from "node:fs";
 import { readTextOrUndefined } from "@berth/runtime/state/read-text";
 

@@ -20,8 +20,9 @@ export interface OwnAddress {
 }
 
 /**
- * Host-internal interfaces of libvirt, containers and guests. libvirt's default network has the same address on every host, so
- * peers would dial themselves. A bridge such as `br0` is how a host with bridged guests is reached, and is not listed.
+ * Host-internal interfaces of libvirt, containers and guests. libvirt's default network has the same address on every
+ * host, so peers would dial themselves. A bridge such as `br0` is how a host with bridged guests is reached, and is not
+ * listed.
  */
 const hostInternal = /^(virbr|vnet|docker|br-[0-9a-f]{12}$|veth|lxcbr|lxdbr|podman|cni)/;
 

@@ -27,10 +27,7 @@ export interface LanDiscoveryInit {
   readonly fleet: string;
   readonly members: () => MemberList;
   readonly tally: PeerTally;
-  /**
-   * UDP port. Tests use a different one.
-   * @default 5353
-   */
+  /** UDP port. Tests use a different one. @default 5353 */
   readonly port?: number | undefined;
   /** Whether to run discovery even while all members are reachable. */
   readonly always: boolean;

@@ -23,8 +23,8 @@ const kind: KeyFileKind = {
 };
 
 /**
- * The host's Ed25519 key: `host.key` in the state directory, created on first use. A file that is corrupt or readable by
- * others is refused, not replaced: a new key would be a new host, and its guests would have two owners.
+ * The host's Ed25519 key: `host.key` in the state directory, created on first use. A file that is corrupt or readable
+ * by others is refused, not replaced: a new key would be a new host, and its guests would have two owners.
  *
  * @throws AgentError STATE_FILE_CORRUPT
  */
@@ -77,7 +77,8 @@ export function publicKeyOfPeer(peerId: string): KeyObject | undefined {
 function toHostKey(raw: Uint8Array): HostKey {
   const privateKey = privateKeyFromRaw(raw) as Ed25519PrivateKey;
   const signer = privateKeyOf(raw);
-  // libp2p imports the key for every signature, which costs more than signing. Ed25519 is deterministic, so the result is the same.
+  // libp2p imports the key for every signature, which costs more than signing. Ed25519 is deterministic, so the result
+  // is the same.
   privateKey.sign = (message, options) => {
     options?.signal?.throwIfAborted();
     return sign(null, message.subarray(), signer);

@@ -52,7 +52,9 @@ export class MemberList {
     return this.#byPeer.get(peerId);
   }
 
-  /** A member's addresses in canonical form, without those that this host has too, such as that of a host-only bridge. */
+  /**
+   * A member's addresses in canonical form, without those that this host has too, such as that of a host-only bridge.
+   */
   pathsTo({ hostId, addresses }: Member): readonly string[] {
     const known = this.#paths.get(hostId);
     if (known !== undefined) return known;

@@ -6,7 +6,8 @@ import { readBytes, readFailure } from "@berth/runtime/state/read-file";
 const shape = /^\/key\/swarm\/psk\/1\.0\.0\/\n\/base16\/\n[0-9a-f]{64}\n?$/;
 
 /**
- * The private-network key of a fleet (libp2p's `/key/swarm/psk/1.0.0/` text). A host without it cannot start a handshake.
+ * The private-network key of a fleet (libp2p's `/key/swarm/psk/1.0.0/` text). A host without it cannot start a
+ * handshake.
  *
  * @throws AgentError CONFIG_INVALID
  */

@@ -12,7 +12,10 @@ export interface ConnectOptions {
   readonly onOpen?: () => void;
 }
 
-/** Opens a new connection to exactly this address. libp2p's `dial` merges all dials of one peer, whatever their addresses. */
+/**
+ * Opens a new connection to exactly this address. libp2p's `dial` merges all dials of one peer, whatever their
+ * addresses.
+ */
 export type Connect = (address: Multiaddr, options: ConnectOptions) => Promise<Connection>;
 
 /**

@@ -54,7 +54,9 @@ export interface PolicyPromise {
   readonly attributes: readonly Attribute[];
 }
 
-/** `body type name(parameter, ...) { attribute => value; ... }`, `body agent control` and `body file control` included. */
+/**
+ * `body type name(parameter, ...) { attribute => value; ... }`, `body agent control` and `body file control` included.
+ */
 export interface Body {
   readonly kind: "body";
   /** Position of the keyword `body`. */

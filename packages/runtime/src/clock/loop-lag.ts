@@ -1,4 +1,7 @@
-/** Measures event loop lag. The failure detector subtracts it, because a peer's heartbeat may be queued behind our own work. */
+/**
+ * Measures event loop lag. The failure detector subtracts it, because a peer's heartbeat may be queued behind our own
+ * work.
+ */
 
 import { WallTicks } from "./wall-ticks.ts";
 

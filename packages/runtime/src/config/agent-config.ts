@@ -4,10 +4,7 @@ import { defaultMoveSettings, type MoveSettings } from "./move-settings.ts";
 
 /** Agent settings in addition to {@link BerthConfig}, with the same sources and precedence. */
 export interface AgentConfig {
-  /**
-   * tmpfs directory for the socket and the dead-man's files.
-   * @default /run/berth, which the systemd unit creates
-   */
+  /** tmpfs directory for the socket and the dead-man's files. @default /run/berth, which the systemd unit creates */
   readonly runDir: string;
   /** @default `<runDir>/agent.sock` */
   readonly socketPath: string;
@@ -15,27 +12,18 @@ export interface AgentConfig {
   readonly socketGroup: string;
   /** Group with read-only access, through a second socket. @default "": no such socket */
   readonly observerGroup: string;
-  /**
-   * Multiaddrs to listen on for peers, overriding those in the fleet's files.
-   * @default none
-   */
+  /** Multiaddrs to listen on for peers, overriding those in the fleet's files. @default none */
   readonly listen: readonly string[];
   /**
    * Addresses for dialing a member instead of those in the signed member list, such as for NAT, a second network or a
    * simulation.
    */
   readonly peerAddresses: Readonly<Record<HostId, readonly string[]>>;
-  /**
-   * Whether to discover members by mDNS as well.
-   * @default missing: only while a member is unreachable
-   */
+  /** Whether to discover members by mDNS as well. @default missing: only while a member is unreachable */
   readonly mdns: boolean | "missing";
   /** File with the private network's pre-shared key. @default "": none */
   readonly networkKeyFile: string;
-  /**
-   * The watchdog device, such as /dev/watchdog.
-   * @default "": none, which `berth status` reports if it matters
-   */
+  /** The watchdog device, such as /dev/watchdog. @default "": none, which `berth status` reports if it matters */
   readonly watchdog: string;
   /**
    * Disk fencing before a guest starts whose former host may still write to its disks: `none`, `wait` for an operator's
@@ -52,10 +40,7 @@ export interface AgentConfig {
    * @default 127.0.0.1:7948, so that exposing them is the operator's choice
    */
   readonly httpListen: string;
-  /**
-   * Host names that the HTTP listener accepts in addition to this host's own names and addresses.
-   * @default none
-   */
+  /** Host names that the HTTP listener accepts in addition to this host's own names and addresses. @default none */
   readonly httpNames: readonly string[];
   /** Seconds between periodic convergence runs, which repair drift that raises no event. @default 30 */
   readonly passPeriodSeconds: number;
@@ -70,10 +55,7 @@ export interface AgentConfig {
   readonly remoteOrders: boolean;
   /** Relative share of guests that this host takes. @default 1 */
   readonly weight: number;
-  /**
-   * Factor by which the memory assigned to guests may exceed this host's memory.
-   * @default 1: no overcommit
-   */
+  /** Factor by which the memory assigned to guests may exceed this host's memory. @default 1: no overcommit */
   readonly memoryOvercommit: number;
   /**
    * For this long after its boot, a host does not take over guests from owners that it has not reached yet.
@@ -91,10 +73,7 @@ export interface AgentConfig {
    * @default 60
    */
   readonly restartGraceSeconds: number;
-  /**
-   * With `auto`, an overloaded host migrates guests away.
-   * @default manual
-   */
+  /** With `auto`, an overloaded host migrates guests away. @default manual */
   readonly balance: "manual" | "auto";
   readonly moves: MoveSettings;
 }
@@ -115,10 +94,7 @@ export interface GuestRule {
    * @default persistent
    */
   readonly data?: "persistent" | "disposable";
-  /**
-   * What to do after the guest shuts itself down. Only `meta` can set this.
-   * @default restart
-   */
+  /** What to do after the guest shuts itself down. Only `meta` can set this. @default restart */
   readonly onShutdown?: "restart" | "stop";
 }
 

@@ -8,10 +8,7 @@ export interface CloudSettings {
   readonly region?: string;
   /** Name of a profile in the SDK's credential files. */
   readonly profile?: string;
-  /**
-   * Subnet id or name.
-   * @default the first default subnet of the region
-   */
+  /** Subnet id or name. @default the first default subnet of the region */
   readonly subnet?: string;
   /** Name of a key pair. @default none */
   readonly key?: string;
@@ -37,9 +34,14 @@ export interface BerthConfig {
    * @default /var/lib/berth, which the systemd unit creates
    */
   readonly stateDir: string;
-  /** Where disks for `env_disk` and `env_baseline` are created; without a trailing slash. @default libvirt's own directory */
+  /**
+   * Where disks for `env_disk` and `env_baseline` are created; without a trailing slash. @default libvirt's own
+   * directory
+   */
   readonly volumeDir: string;
-  /** How long a guest may take to power off before it is destroyed. @default 60 s: longer than a usual Linux shutdown */
+  /**
+   * How long a guest may take to power off before it is destroyed. @default 60 s: longer than a usual Linux shutdown
+   */
   readonly shutdownTimeoutMs: number;
   /**
    * State of a `create` or `running` guest on a host that lacks its class.
@@ -57,10 +59,7 @@ export interface BerthConfig {
    * @default false, so that policy cannot run code
    */
   readonly allowExecresult: boolean;
-  /**
-   * Lets policy contact other hosts with `readtcp` and `selectservers`.
-   * @default false
-   */
+  /** Lets policy contact other hosts with `readtcp` and `selectservers`. @default false */
   readonly allowNetwork?: boolean;
   /**
    * Uses the in-process simulated hypervisor for every type, with its state in `<stateDir>/embedded.json`.

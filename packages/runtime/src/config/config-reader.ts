@@ -12,10 +12,7 @@ import { environmentConfig, overlay, type PartialConfig } from "./config-sources
 export const defaultConfigFile = "/etc/berth/config.yaml";
 
 export interface ConfigInit {
-  /**
-   * The file named by `--config`, which must exist.
-   * @default /etc/berth/config.yaml, which may be absent
-   */
+  /** The file named by `--config`, which must exist. @default /etc/berth/config.yaml, which may be absent */
   readonly file?: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Settings from the command line. */

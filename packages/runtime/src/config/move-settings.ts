@@ -1,9 +1,6 @@
 /** Live migration parameters; a command may override them. */
 export interface MoveTuning {
-  /**
-   * Bandwidth limit in MiB/s, for the memory and for each disk.
-   * @default 0: no limit
-   */
+  /** Bandwidth limit in MiB/s, for the memory and for each disk. @default 0: no limit */
   readonly bandwidth: number;
   /** Maximum downtime. @default 300, as in QEMU */
   readonly maxPauseMs: number;
@@ -14,15 +11,9 @@ export interface MoveTuning {
 }
 
 export interface MoveSettings extends MoveTuning {
-  /**
-   * Port of the migration endpoint, which is open only during an incoming migration.
-   * @default 7949
-   */
+  /** Port of the migration endpoint, which is open only during an incoming migration. @default 7949 */
   readonly port: number;
-  /**
-   * This host's address on a dedicated migration network.
-   * @default "": the address at which its peers reach it
-   */
+  /** This host's address on a dedicated migration network. @default "": the address at which its peers reach it */
   readonly address: string;
   /**
    * If both hosts set this, memory is sent directly between the hypervisors, without encryption or authentication.

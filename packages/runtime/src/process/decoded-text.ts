@@ -1,6 +1,6 @@
 /**
- * Decodes user-supplied files: UTF-8 or UTF-16 with or without a byte order mark, Windows-1252, or the encoding of an XML
- * declaration. Ambiguous bytes are rejected with their line, never turned into replacement characters.
+ * Decodes user-supplied files: UTF-8 or UTF-16 with or without a byte order mark, Windows-1252, or the encoding of an
+ * XML declaration. Ambiguous bytes are rejected with their line, never turned into replacement characters.
  */
 import { isUtf8 } from "node:buffer";
 

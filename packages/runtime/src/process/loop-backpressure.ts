@@ -1,6 +1,7 @@
 /**
- * Backpressure for bulk work. Starting many guests at once on a host short of CPU delays the lease renewal; a lost lease pauses all
- * guests, and resuming them delays the next renewal. So bulk work waits until the event loop is responsive.
+ * Backpressure for bulk work. Starting many guests at once on a host short of CPU delays the lease renewal; a lost
+ * lease pauses all guests, and resuming them delays the next renewal. So bulk work waits until the event loop is
+ * responsive.
  */
 import { setTimeout as delay } from "node:timers/promises";
 

@@ -1,6 +1,6 @@
 /**
- * The launcher starts the agent in V8's memory saver mode, which saves a quarter of the memory by collecting garbage more often. The
- * mode is switched off while the agent is busy, because its lease matters more.
+ * The launcher starts the agent in V8's memory saver mode, which saves a quarter of the memory by collecting garbage
+ * more often. The mode is switched off while the agent is busy, because its lease matters more.
  */
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 

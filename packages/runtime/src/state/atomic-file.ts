@@ -3,8 +3,9 @@ import { dirname } from "node:path";
 import { withReserve } from "./space-reserve.ts";
 
 /**
- * Replaces a file atomically and durably: write, fsync, rename, fsync of the directory. On a full disk it draws on the space
- * reserve. Callers must allow one writer at a time (see `file-lock.ts`), because the temporary file's name is fixed.
+ * Replaces a file atomically and durably: write, fsync, rename, fsync of the directory. On a full disk it draws on the
+ * space reserve. Callers must allow one writer at a time (see `file-lock.ts`), because the temporary file's name is
+ * fixed.
  */
 export function writeFileAtomically(path: string, text: string): void {
   const directory = dirname(path);

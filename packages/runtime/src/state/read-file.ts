@@ -22,10 +22,7 @@ export const fileLimits = {
 export type FileKind = keyof typeof fileLimits;
 
 export interface ReadOptions {
-  /**
-   * Allows a pipe or /dev/stdin and waits for its writer. Meant for paths from the command line.
-   * @default false
-   */
+  /** Allows a pipe or /dev/stdin and waits for its writer. Meant for paths from the command line. @default false */
   readonly allowPipe?: boolean;
   /** Called with the opened file's status before it is read; may throw. */
   readonly inspect?: (status: Stats) => void;

@@ -1,4 +1,7 @@
-/** Lets Berth write its small state files on a full disk: a reserve file beside them is truncated as needed, and refilled later. */
+/**
+ * Lets Berth write its small state files on a full disk: a reserve file beside them is truncated as needed, and
+ * refilled later.
+ */
 import { statSync, truncateSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";

@@ -53,7 +53,7 @@ export const productionBuilds: Builds = {
   extender: (ports) => new LeaseExtender(ports),
 };
 
-/** Creates a host that behaves like releases up to 0.2.0, which have no state version. */
+/** Creates a host that behaves like releases up to 0.2.0+500fbbe, which have no state version. */
 export function createOldHost(init: HostInit): Host {
   return createHostWith(init, { ...productionRules, inheritedVersion: () => undefined });
 }

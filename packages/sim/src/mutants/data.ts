@@ -77,7 +77,8 @@ export const dataMutants: readonly Mutant[] = [
       name: "resumes-unrecorded",
       weakens: "a guest that was started on other data is resumed before a majority knows",
       seeds: 0,
-      // The protocol also has to hold when the agent restarts during the start, or between the record and its confirmation.
+      // The protocol also has to hold when the agent restarts during the start, or between the record and its
+      // confirmation.
       directed: [[], [20_100], [20_700]].map((restarts) =>
         firstStartWhileMute(restarts.map((atMs) => ({ atMs, kind: "agent-restart", host: 0 }))),
       ),

@@ -8,15 +8,9 @@ import type { Prng } from "../time/prng.ts";
 
 export interface MirrorSpec {
   readonly nodes: readonly [number, number];
-  /**
-   * Whether partitions of the fleet's network also cut the replication link.
-   * @default false (a dedicated link)
-   */
+  /** Whether partitions of the fleet's network also cut the replication link. @default false (a dedicated link) */
   readonly sharesNetwork?: boolean;
-  /**
-   * How long each side takes to detect a failed link.
-   * @default random each time
-   */
+  /** How long each side takes to detect a failed link. @default random each time */
   readonly noticeMs?: readonly [number, number];
   /** A host that runs an old release, which reports no readiness and drops the state version from the register. */
   readonly oldReleaseOn?: number;

@@ -10,10 +10,7 @@ export interface ManySeeds extends SeedTotals {
 
 /** The seeds to run, their generator options, and the number of threads. */
 export interface ManySeedsInit extends SeedWorkerData, SeedBlock {
-  /**
-   * Number of threads.
-   * @default one per core, or 1 for a short run
-   */
+  /** Number of threads. @default one per core, or 1 for a short run */
   readonly jobs?: number;
   /** Called after each block of seeds. */
   readonly onProgress?: (soFar: ManySeeds, block: SeedTotals) => void;

@@ -9,10 +9,7 @@ import type { DiskSpec } from "../storage/guest-disk.ts";
  * scenario defines one explicitly, and shrinking removes faults from it.
  */
 export interface FleetSpec {
-  /**
-   * Whether firewalls admit only TCP, so that lease threads reach no peer.
-   * @default false
-   */
+  /** Whether firewalls admit only TCP, so that lease threads reach no peer. @default false */
   readonly blocksDatagrams?: boolean;
   readonly seed: number;
   readonly profile: ProfileName;
@@ -33,15 +30,9 @@ export interface FleetSpec {
   readonly faults: readonly Fault[];
   /** How long the run continues after the last fault is over. The fleet must have recovered by then. */
   readonly tailMs: number;
-  /**
-   * Permanent faults injected after the fleet has recovered. Their times count from that point.
-   * @default none
-   */
+  /** Permanent faults injected after the fleet has recovered. Their times count from that point. @default none */
   readonly last?: readonly Fault[];
-  /**
-   * Memory available to guests on each host.
-   * @default 64
-   */
+  /** Memory available to guests on each host. @default 64 */
   readonly memoryGib?: number;
   readonly settings?: Pick<HostInit, "powerUpWaitMs" | "balances" | "retentionMs" | "storeFailoverMs">;
 }
@@ -59,10 +50,7 @@ export interface GuestSpec {
   readonly name: string;
   /** The initial protection mode, which policy may change later. */
   readonly mode: "quorum" | "gossip";
-  /**
-   * Whether policy changes the guest's mode during the run, so that it may run twice for a while.
-   * @default false
-   */
+  /** Whether policy changes the guest's mode during the run, so that it may run twice for a while. @default false */
   readonly changesMode?: boolean;
   readonly onIsolated: OnIsolated;
   /** Node numbers of the hosts that match the guest's class. */
@@ -73,19 +61,13 @@ export interface GuestSpec {
    * Node numbers on which a copy runs before any agent is installed. One copy tests adoption, and two test duplicates.
    */
   readonly runsAlreadyOn: readonly number[];
-  /**
-   * The storage that holds the guest's disk.
-   * @default no locks, with QEMU as the client
-   */
+  /** The storage that holds the guest's disk. @default no locks, with QEMU as the client */
   readonly disk?: DiskSpec;
   /** If set, the guest's images and firmware state are modeled, and agents keep a state record for it. */
   readonly data?: DataSpec;
   /** An additional disk with a replica on each of two hosts. Requires `data`. */
   readonly replicas?: MirrorSpec;
-  /**
-   * Whether a new owner fences the previous owner from the disk before starting the guest.
-   * @default false
-   */
+  /** Whether a new owner fences the previous owner from the disk before starting the guest. @default false */
   readonly fencesDisk?: boolean;
   /**
    * Whether the promise is under a class guard, so that other hosts know the guest but never want to run it.
@@ -94,10 +76,7 @@ export interface GuestSpec {
   readonly guarded?: boolean;
   /** Index of the guest whose UUID and disk this guest shares, as after a rename or a copied promise. */
   readonly twinOf?: number;
-  /**
-   * Whether the guest is absent from the initial policy.
-   * @default false
-   */
+  /** Whether the guest is absent from the initial policy. @default false */
   readonly comesLater?: boolean;
   /** The promise's attributes for migration, placement and start order. A preferred class is given as a host name. */
   readonly promise?: Partial<Pick<PromisedGuest, "movable" | "wishes" | "after" | "up" | "placementKey">>;

@@ -15,10 +15,7 @@ export interface WorldOptions {
   readonly steadyHypervisors?: boolean;
   /** Messages for which this returns true are counted but not delivered. Used to measure large fleets. */
   readonly dropped?: (message: Message) => boolean;
-  /**
-   * Start time of each machine, by node number.
-   * @default all within half a second
-   */
+  /** Start time of each machine, by node number. @default all within half a second */
   readonly startsMs?: readonly number[];
   /** Limits each host's policy to the guests whose class matches it. Used to measure large fleets. */
   readonly ownGuestsOnly?: boolean;

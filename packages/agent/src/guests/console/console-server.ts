@@ -97,10 +97,7 @@ export class ConsoleServer {
     for (const [session, { from }] of this.#entries) this.close(from, { session });
   }
 
-  /**
-   * Checks that the session may be opened.
-   * @returns the existing session that it replaces, if any
-   */
+  /** Checks that the session may be opened. @returns the existing session that it replaces, if any */
   #admit({ guest, device, force }: Entry): Entry | undefined {
     const { self, owns, isActive } = this.#deps;
     if (!owns(guest)) throw new AgentError("OPERATION_INVALID", `${self} does not own ${guest}`);

@@ -46,8 +46,8 @@ function requireVoters(snapshot: AgentSnapshot): void {
 }
 
 /**
- * Requires every reachable member to support profile changes. Releases up to 0.2.0 adopt a new profile, but could pause
- * their guests, and their voters do not protect the old leases.
+ * Requires every reachable member to support profile changes. Releases up to 0.2.0+500fbbe adopt a new profile, but
+ * could pause their guests, and their voters do not protect the old leases.
  */
 function requireUpgraded(members: readonly Reachability[], { watchdogs }: AgentSnapshot): void {
   const isOld = ({ self, heard, peer }: Reachability) =>

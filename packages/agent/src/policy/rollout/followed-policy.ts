@@ -53,7 +53,7 @@ export function treeName(digest: string): string {
 
 /**
  * Rebases a stored path on the current state directory, which may have moved. The path is stored as absolute because
- * release 0.2.0 requires that.
+ * release 0.2.0+500fbbe requires that.
  */
 function relocated(path: string, stateDir: string, digest: string): string {
   const at = path.indexOf(`/${treeName(digest)}/`);

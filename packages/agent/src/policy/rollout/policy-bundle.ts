@@ -16,7 +16,10 @@ export const ownFiles: PolicyContent = { entry: null, bundle: "", digest: digest
 /** Limit on the size of an unpacked bundle, in bytes. */
 export const unpackedMax = 64 * 1024 ** 2;
 
-/** The entry of a bundle that names its executable files, separated by NUL. Release 0.2.0 unpacks it as an ordinary file. */
+/**
+ * The entry of a bundle that names its executable files, separated by NUL. Release 0.2.0+500fbbe unpacks it as an
+ * ordinary file.
+ */
 const executablesEntry = ".berth-executables";
 
 /**

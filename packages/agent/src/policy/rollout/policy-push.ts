@@ -43,7 +43,10 @@ export async function pushPolicy(stateDir: string, { by, nowMs }: Pusher, select
   }
 }
 
-/** @throws AgentError NOT_AUTHORISED on a host that cannot sign a policy, or cannot send one; FLEET_ABSENT, FLEET_INVALID */
+/**
+ * @throws AgentError NOT_AUTHORISED on a host that cannot sign a policy, or cannot send one; FLEET_ABSENT,
+ * FLEET_INVALID
+ */
 export function requirePusher(stateDir: string): void {
   const { self, members } = openFleetHome(stateDir);
   fleetKeyOf(stateDir, members);

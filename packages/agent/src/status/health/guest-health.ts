@@ -6,7 +6,9 @@ import type { DiskAccess } from "../../storage/disk-access.ts";
 
 type Report = Pick<HostHealth, "ailing" | "roomless" | "overbooked">;
 
-/** The report is recomputed on every refresh for `activeMs` after an event in the fleet, and otherwise every `idleMs`. */
+/**
+ * The report is recomputed on every refresh for `activeMs` after an event in the fleet, and otherwise every `idleMs`.
+ */
 const activeMs = 3_000;
 const idleMs = 15_000;
 /** The pause after a computation, as a multiple of its duration. */

@@ -22,7 +22,10 @@ const deadManStates = {
   "other-clocks": "using different clocks than the agent",
 };
 
-/** Passes the dead-man's heartbeat to the protocol, and logs each change of this host's lease, dead-man, hypervisor and membership. */
+/**
+ * Passes the dead-man's heartbeat to the protocol, and logs each change of this host's lease, dead-man, hypervisor and
+ * membership.
+ */
 export class HealthMonitor implements Service {
   /** The heartbeat is read four times within the period for which the protocol trusts it. */
   readonly tickMs = 500;

@@ -72,7 +72,7 @@ export interface FindingItem {
   /** One line per affected guest, host or other item. */
   readonly lines: readonly string[];
   readonly what_to_do: string;
-  /** The page and anchor in the manual that explain the finding. Absent from releases up to 0.2.0. */
+  /** The page and anchor in the manual that explain the finding. Absent from releases up to 0.2.0+500fbbe. */
   readonly manual?: string;
   /** A suggested first command. It changes nothing, or at least loses nothing. */
   readonly command?: string;

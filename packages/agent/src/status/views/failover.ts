@@ -48,7 +48,8 @@ export function failoverOf({ guest, promise, claim }: Subject, snapshot: AgentSn
   for (const { on } of hostsByClass(snapshot).get(placementKey(promise.hostClass)) ?? []) {
     const { host, heard, advert } = on;
     if (host === claim?.claim.owner || !heard) continue;
-    // A drain is brief, but a cordon may last: it counts as an obstacle, so that a guest without another host is reported.
+    // A drain is brief, but a cordon may last: it counts as an obstacle, so that a guest without another host is
+    // reported.
     if (advert !== undefined && isCordoned(advert)) obstacles.push({ host, why: "it is cordoned", unknown: false });
     if (advert?.draining === true) continue;
     const { why, kind } = startObstacle(snapshot, host, guest) ?? {};

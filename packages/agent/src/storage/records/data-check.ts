@@ -42,7 +42,10 @@ export function dataObstacle(facts: StartFacts): string | undefined {
   return [...ofDisks, ...ofFirmware].find((obstacle) => obstacle !== undefined);
 }
 
-/** Whether the definition uses the recorded disk, directly or under an overlay. An operator may have detached or replaced it. */
+/**
+ * Whether the definition uses the recorded disk, directly or under an overlay. An operator may have detached or
+ * replaced it.
+ */
 function isInUse({ source }: RecordedDisk, starting: readonly WrittenDisk[]): boolean {
   return starting.some((disk) => disk.source.place === source.place || disk.backing.includes(source.place));
 }
